@@ -19,7 +19,7 @@ from pghalab.course.authoring.self_test import prove_course
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Course, Lesson
 from pghalab.course.places import find_lesson
-from pghalab.course.reading.course_folder import parse_course
+from pghalab.course.reading.course_folder import parse_draft
 from pghalab.course.reading.lint import lint
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import (
@@ -119,8 +119,11 @@ def _try(arguments: argparse.Namespace) -> int:
     name = choose_own_lab(arguments, TRY_LAB)
     with use_course(find_authored_course()):
         tried = load_course()
-        for problem in tried.problems:
-            say(problem)
+        if skipped := {problem.path for problem in tried.problems}:
+            # The loader stops at the first error of a file.
+            for problem in lint(parse_draft()):
+                if problem.path in skipped:
+                    say(problem)
         lesson = _find_own_lesson(tried, arguments.folder)
         with use_lab(name):
             return run_until_signal(try_lesson(tried, lesson, name))
@@ -143,7 +146,7 @@ def _test(arguments: argparse.Namespace) -> int:
     # A test on the user's own lab would prove nothing, and change it.
     lab = choose_own_lab(arguments, TEST_LAB)
     with use_course(folder):
-        tested = parse_course()
+        tested = parse_draft()
         problems = lint(tested)
         for problem in problems:
             say(problem)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from pghalab.commands.expected_outputs import compare_outputs, record_outputs
 from pghalab.commands.parser import CommandParser, report_ignored_lab
-from pghalab.course.reading.course_folder import parse_course
+from pghalab.course.reading.course_folder import parse_course, parse_draft
 from pghalab.course.reading.file_watch import INTERVAL, FileWatch
 from pghalab.course.reading.lint import lint
 from pghalab.course.reading.selection import LESSONS_FOLDER, find_authored_course, find_chosen_course, find_course
@@ -41,11 +41,10 @@ def run(arguments: argparse.Namespace) -> int:
         report_ignored_lab(arguments, "Only `--record` and `--against-lab` use a lab.")
     if arguments.watch:
         return _watch(folder)
-    course = parse_course(folder)
     summary = ""
     if arguments.record:
-        summary = record_outputs(arguments.lab, course)
-        course = parse_course(folder)
+        summary = record_outputs(arguments.lab, parse_course(folder))
+    course = parse_draft(folder)
     problems = lint(course)
     if not problems and arguments.against_lab:
         problems, summary = compare_outputs(arguments.lab, course)
@@ -78,7 +77,7 @@ def _watch(folder: Path) -> int:
 
 def print_problems(folder: Path) -> None:
     """Print the problems of a course with the current time."""
-    problems = lint(parse_course(folder))
+    problems = lint(parse_draft(folder))
     for problem in problems:
         say(problem)
     say(f"{time.strftime('%H:%M:%S')} {len(problems) or 'no'} problem{'' if len(problems) == 1 else 's'}")

@@ -4,13 +4,21 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
 
 from pghalab.course.known_names import suggest
 from pghalab.course.templating import LabNames, replace_node_names
-from pghalab.course.yaml_lines import LessonError, LocatedMapping, YamlError, normalize_spaces, parse_yaml
+from pghalab.course.yaml_lines import (
+    LessonError,
+    LocatedMapping,
+    ReportError,
+    YamlError,
+    normalize_spaces,
+    parse_yaml,
+    raise_error,
+)
 from pghalab.lab.host.files import read_text
 from pghalab.lab.settings import DATA_NODES, DEFAULT_NODES, MAX_NODES, NODE_PREFIX
 
@@ -118,6 +126,8 @@ class CourseDefinition:
     """The file that defines the course."""
     lines: Mapping[str, int] = field(default_factory=dict)
     """The lines of the keys, for messages."""
+    unread_keys: frozenset[str] = frozenset()
+    """The keys that have an error. Only the linter gets a definition that has some."""
 
     @property
     def has_builtin_lessons(self) -> bool:
@@ -158,8 +168,8 @@ def find_packaged_course(folder: Path) -> Path | None:
     return next((path.parent for path in sorted(folder.glob("src/*/[Cc]ourse.y*ml"))), None)
 
 
-def read_definition(path: Path) -> CourseDefinition:
-    """Read a `course.yaml`; raises LessonError, OSError or UnusableFile."""
+def read_definition(path: Path, report: ReportError = raise_error) -> CourseDefinition:
+    """Read a `course.yaml`, and report each wrong key; raises LessonError, OSError or UnusableFile."""
     text = normalize_spaces(read_text(path, MAX_FILE_BYTES))
     try:
         block = parse_yaml(text, 1).with_known_keys(_READERS)
@@ -167,24 +177,28 @@ def read_definition(path: Path) -> CourseDefinition:
             block = parse_yaml(replace_node_names(text, prefix), 1).with_known_keys(_READERS)
     except YamlError as error:
         raise LessonError(error.line, error.message) from error
-    for key in block.data:
-        if key not in _READERS:
-            raise LessonError(block.line(key), f"unknown key `{key}`{suggest(key, _READERS)}")
+    block = replace(block, report=report)
+    block.reject_unknown_keys(_READERS)
     for key in ("id", "title"):
         if key not in block.data:
-            raise LessonError(1, f"the course needs `{key}`")
-    values: dict[str, Any] = {key: read(block, key) for key, read in _READERS.items() if key in block.data}
+            block.require(key, f"the course needs `{key}`", 1)
+    values: dict[str, Any] = {}
+    for key, read in _READERS.items():
+        try:
+            if key in block.data:
+                values[key] = read(block, key)
+        except LessonError as error:
+            block.reject(key, error.message, error.line)
     definition = CourseDefinition(**values, path=path, lines=block.lines)
     if definition.id == BUILTIN and definition.extends:
-        raise LessonError(block.line("id"), f"`{BUILTIN}` is the id of the built-in course; choose another one")
+        block.require("id", f"`{BUILTIN}` is the id of the built-in course; choose another one")
     for key in ("hide", "order"):
         if values.get(key) and not definition.extends:
-            raise LessonError(block.line(key), f"`{key}` needs `extends: {BUILTIN}`")
+            block.require("extends", f"`{key}` needs `extends: {BUILTIN}`", block.line(key))
     if "data_nodes" in values and definition.data_nodes > definition.nodes:
-        raise LessonError(
-            block.line("data_nodes"), f"`data_nodes` must be at most `nodes`, which is {definition.nodes}"
-        )
-    return definition
+        message = f"`data_nodes` must be at most `nodes`, which is {definition.nodes}"
+        block.require("nodes", message, block.line("data_nodes"))
+    return replace(definition, unread_keys=frozenset(block.unread_keys))
 
 
 def _read_text(block: LocatedMapping, key: str) -> str:

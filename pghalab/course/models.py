@@ -130,6 +130,8 @@ class Step:
     line: int = 0
     key_lines: Mapping[str, int] = field(default_factory=dict, compare=False, repr=False)
     """The line of each key of its block."""
+    unread_keys: frozenset[str] = frozenset()
+    """The keys that have an error. Only the linter gets a step that has some."""
 
     def line_of(self, key: str) -> int:
         """Return the line of a key, or the step's own line if its block does not have the key."""
@@ -190,6 +192,15 @@ class Lesson:
     """For a night: the events of its timeline."""
     still_broken: tuple[Finding, ...] = ()
     """For a night: the faults that may be left in the morning."""
+    unread_keys: frozenset[str] = frozenset()
+    """The keys of its front matter that have an error. Only the linter gets a lesson that has some."""
+    unread_step_keys: frozenset[str] = frozenset()
+    """The keys that have an error in any of its steps, also in one that is missing from `steps`."""
+
+    @property
+    def has_unread_steps(self) -> bool:
+        """Whether an error hides the id or the type of a step, so that a reference to a step cannot be checked."""
+        return not self.unread_step_keys.isdisjoint(("id", "kind"))
 
     @property
     def pages(self) -> tuple[Step, ...]:
@@ -233,6 +244,8 @@ class Answer:
     """How severe its messages are: one of `SEVERITIES`."""
     placeholders: Mapping[str, str] = field(default_factory=dict)
     """The declared names in its text, with their meanings."""
+    unread_keys: frozenset[str] = frozenset()
+    """The keys of its front matter that have an error. Only the linter gets an answer that has some."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -266,6 +279,11 @@ class Course:
     def steps(self) -> tuple[Step, ...]:
         """Every step, in order."""
         return tuple(step for lesson in self.lessons for step in lesson.steps)
+
+    @property
+    def has_unread_commands(self) -> bool:
+        """Whether an error hides a step of its lessons, or the command of one."""
+        return any(lesson.has_unread_steps or "command" in lesson.unread_step_keys for lesson in self.lessons)
 
     @cached_property
     def keeping_steps(self) -> Mapping[str, Step]:

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Container, Mapping
+from collections.abc import Callable, Collection, Container, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Any
 
 import yaml
+
+from pghalab.course.known_names import find_similar, suggest
 
 MAX_NESTING_LEVELS = 16
 """The most levels of nested lists and mappings."""
@@ -24,6 +26,15 @@ class LessonError(Exception):
         super().__init__(message)
         self.line = line
         self.message = message
+
+
+ReportError = Callable[[LessonError], None]
+"""Takes an error after which the rest of a file can still be read. It may raise LessonError to stop the reading."""
+
+
+def raise_error(error: LessonError) -> None:
+    """Stop the reading of a file at its first error."""
+    raise error
 
 
 def normalize_spaces(text: str) -> str:
@@ -76,6 +87,33 @@ class LocatedMapping:
     entries: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
     ends: Mapping[str, int] = field(default_factory=dict)
     """The line after the value of each key that has a text."""
+    report: ReportError = raise_error
+    """Takes the errors in its keys."""
+    unread_keys: set[str] = field(default_factory=set)
+    """The keys whose values are unknown, or known only in part, because of an error that was reported."""
+
+    def reject(self, key: str, message: str, line: int | None = None) -> None:
+        """Report an error in a key, by default in its line. If this returns, the caller continues without the value."""
+        self.unread_keys.add(key)
+        self.report(LessonError(self.line(key) if line is None else line, message))
+
+    def require(self, key: str, message: str, line: int | None = None) -> None:
+        """Report a missing value like `reject`, unless an earlier error is the reason."""
+        if key not in self.unread_keys:
+            self.reject(key, message, line)
+
+    def reject_unknown_keys(self, known_keys: Collection[str], where: str = "") -> None:
+        """Report each unknown key. The key that its author has probably meant counts as unread."""
+        for key in self.data:
+            if key not in known_keys:
+                self.reject(key, f"unknown key `{key}`{where}{suggest(key, known_keys)}")
+                self.unread_keys.update(name for name in find_similar(key, known_keys) if name not in self.data)
+
+    def without_unread_keys(self) -> LocatedMapping:
+        """Return the mapping without the rejected values. Both share `unread_keys`."""
+        if not self.unread_keys:
+            return self
+        return replace(self, data={key: value for key, value in self.data.items() if key not in self.unread_keys})
 
     def line(self, key: str) -> int:
         """Return the line of a key, or the first line of the mapping if it does not have the key."""

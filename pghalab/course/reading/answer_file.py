@@ -12,12 +12,11 @@ from typing import Final
 from pghalab.course.answers.commands import UnknownCommand, find_command, replace_lab_values
 from pghalab.course.answers.pages import explain_placeholders, to_pattern
 from pghalab.course.definition import BUILTIN
-from pghalab.course.known_names import suggest
 from pghalab.course.models import DEFAULT_SEVERITY, SEVERITIES, Answer, Course, Step
 from pghalab.course.reading.lesson_file import read_front_matter, read_lines
 from pghalab.course.steps.base import LIST, MAPPING, TEXT, check_type
 from pghalab.course.templating import replace_node_names
-from pghalab.course.yaml_lines import LessonError, LocatedMapping, YamlError
+from pghalab.course.yaml_lines import LessonError, LocatedMapping, ReportError, raise_error
 from pghalab.lab.host.litter import is_litter
 
 FOLDER: Final = "answers"
@@ -43,31 +42,29 @@ def list_answer_files(course_folder: Path) -> list[Path]:
     return sorted(path for path in paths if path.suffix.lower() in (".md", ".markdown") and not is_litter(path))
 
 
-def load_answer(path: Path, course: Course) -> Answer | None:
+def load_answer(path: Path, course: Course, report: ReportError = raise_error) -> Answer | None:
     """Return the answer in a file; None if it has no front matter, as an author's own solutions may.
 
-    Raises LessonError, OSError or UnusableFile.
+    If `report` returns, the answer lacks the wrong value. Raises LessonError, OSError or UnusableFile.
     """
     lines = read_lines(path)
     if not lines or lines[0].strip() != "---":
         return None
     if prefix := course.definition.node_prefix:
         lines = [replace_node_names(line, prefix) for line in lines]
-    try:
-        front, start = read_front_matter(lines, _KEYS)
-    except YamlError as error:
-        raise LessonError(error.line, error.message) from error
+    front, start = read_front_matter(lines, _KEYS, report)
     _check_keys(front)
+    front = front.without_unread_keys()
     names = {**course.definition.answer_names, **front.data.get("names", {})}
     text = "\n".join(
-        _insert_command(course, line, number, names) for number, line in enumerate(lines[start:], start + 1)
+        _insert_command(course, line, number, names, report) for number, line in enumerate(lines[start:], start + 1)
     )
     # Commands that follow each other share a block.
     text = re.sub(r"(?m)^ *```\n *```sh\n", "", text).strip()
     meanings = course.definition.placeholders
     return Answer(
         id=course.definition.qualify(path.stem.lower()),
-        question=front.data["question"].strip(),
+        question=front.data.get("question", "").strip(),
         text=text,
         source="\n" * start + "\n".join(lines[start:]),
         path=path,
@@ -80,20 +77,21 @@ def load_answer(path: Path, course: Course) -> Answer | None:
         is_procedure=_read_choice(front, "kind", KINDS, KINDS[0]) == "procedure",
         severity=_read_choice(front, "severity", SEVERITIES, DEFAULT_SEVERITY),
         placeholders={name: meanings[name] for name in to_pattern(meanings).findall(text)},
+        unread_keys=frozenset(front.unread_keys),
     )
 
 
 def _read_choice(front: LocatedMapping, key: str, choices: Sequence[str], default: str) -> str:
     value: str = front.data.get(key, default).lower()
     if value not in choices:
-        raise LessonError(front.line(key), f"`{key}` must be one of {', '.join(choices)}; found `{value}`")
+        front.reject(key, f"`{key}` must be one of {', '.join(choices)}; found `{value}`")
+        return default
     return value
 
 
 def _check_keys(front: LocatedMapping) -> None:
-    for key, value in front.data.items():
-        if key not in _KEYS:
-            raise LessonError(front.line(key), f"unknown key `{key}` in the front matter{suggest(key, _KEYS)}")
+    front.reject_unknown_keys(_KEYS, " in the front matter")
+    for key, value in front.without_unread_keys().data.items():
         check_type(front, key, _KEYS[key])
         if isinstance(value, dict):
             texts = [*value, *value.values()]
@@ -102,19 +100,21 @@ def _check_keys(front: LocatedMapping) -> None:
         else:
             continue
         if not all(isinstance(text, str) and text.strip() for text in texts):
-            raise LessonError(front.line(key), f"`{key}` must have only texts; quote numbers, and texts with a colon")
-    if not front.data.get("question", "").strip():
-        raise LessonError(1, "the front matter needs `question`")
+            front.require(key, f"`{key}` must have only texts; quote numbers, and texts with a colon")
+    if not str(front.data.get("question", "")).strip():
+        front.require("question", "the front matter needs `question`", 1)
 
 
-def _insert_command(course: Course, line: str, number: int, names: dict[str, str]) -> str:
+def _insert_command(course: Course, line: str, number: int, names: dict[str, str], report: ReportError) -> str:
     reference = REFERENCE.fullmatch(line)
     if reference is None:
         return line
     try:
         _, command = find_command(course, reference[2])
     except UnknownCommand as error:
-        raise LessonError(number, str(error)) from error
+        if not course.has_unread_commands:
+            report(LessonError(number, str(error)))
+        return line
     return textwrap.indent(f"```sh\n{replace_lab_values(command, names)}\n```", reference[1])
 
 

@@ -14,6 +14,7 @@ from pghalab.course.models import Answer, Course, Problem
 from pghalab.course.places import find_place
 from pghalab.course.reading.answer_file import REFERENCE
 from pghalab.course.reading.builtin_answer_lint import MAX_PROCEDURES, check_builtin_answer
+from pghalab.course.reading.follow_ups import are_ids_known, names_key
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import LabError
 from pghalab.markdown import create_parser
@@ -30,17 +31,20 @@ def check_answers(course: Course) -> Iterator[Problem]:
     answers = [answer for answer in course.answers if get_course_id(answer.id) == course.definition.id]
     for answer in answers:
         yield from _to_problems(course, answer, [*_check_lesson(course, answer), *_check_names(answer)])
+    yield from _check_steps(course)
+    if course.has_unread_commands or not are_ids_known(course):
+        return
     if any(answer.is_builtin for answer in answers):
         yield from _check_builtin_answers(course, answers)
     else:
         yield from _check_own_commands(course, answers)
-    yield from _check_steps(course)
     yield from _check_sheet(course)
 
 
 def _to_problems(course: Course, answer: Answer, messages: Iterable[tuple[int, str]]) -> Iterator[Problem]:
     for line, message in messages:
-        yield Problem(answer.path, line, course.definition.to_author_names(message))
+        if not names_key(message, answer.unread_keys):
+            yield Problem(answer.path, line, course.definition.to_author_names(message))
 
 
 def _check_builtin_answers(course: Course, answers: Sequence[Answer]) -> Iterator[Problem]:
@@ -66,7 +70,7 @@ def _check_own_commands(course: Course, answers: Sequence[Answer]) -> Iterator[P
 
 def _check_lesson(course: Course, answer: Answer) -> Iterator[tuple[int, str]]:
     try:
-        if answer.lesson:
+        if answer.lesson and are_ids_known(course):
             find_place(course, answer.lesson)
     except LabError as error:
         yield 1, f"`lesson`: {error}"

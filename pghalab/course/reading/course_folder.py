@@ -31,11 +31,16 @@ from pghalab.course.reading.lesson_file import (
 )
 from pghalab.course.reading.selection import LESSONS_FOLDER, find_chosen_course
 from pghalab.course.steps import EstimateStep, QuestionStep
-from pghalab.course.yaml_lines import LessonError
+from pghalab.course.yaml_lines import LessonError, ReportError, raise_error
 from pghalab.lab.host.files import UnusableFile
 
 Validator = Callable[[Lesson, CourseDefinition], None]
 """Raises LessonError for a lesson that is to be left out."""
+MAX_ERRORS_PER_FILE = 50
+_KEYS_FOR_LESSONS = frozenset(
+    ("id", "extends", "hide", "parts", "widgets", "diagnoses", "nodes", "node_prefix", "answer_names", "placeholders")
+)
+"""The keys of `course.yaml` without which correct lessons and answers would look wrong."""
 
 
 def parse_course(folder: Path | None = None, *, validate: Validator | None = None) -> Course:
@@ -46,15 +51,42 @@ def parse_course(folder: Path | None = None, *, validate: Validator | None = Non
     return _parse_folder(folder or find_chosen_course() or LESSONS_FOLDER, validate)
 
 
+def parse_draft(folder: Path | None = None) -> Course:
+    """Parse a course like `parse_course`, but continue after an error, so that `Course.problems` has all of them.
+
+    A lesson with errors stays in the course as far as it can be read, so this course must not run.
+    """
+    return _read_folder(folder or find_chosen_course() or LESSONS_FOLDER, None, is_draft=True)
+
+
+def _collect_errors(path: Path, problems: list[Problem], definition: CourseDefinition | None = None) -> ReportError:
+    """Return a function that adds the errors of a file to `problems`, and stops the reading if there are too many."""
+    first = len(problems)
+
+    def report(error: LessonError) -> None:
+        if len(problems) - first >= MAX_ERRORS_PER_FILE:
+            raise LessonError(error.line, f"more than {MAX_ERRORS_PER_FILE} errors; the rest are not listed")
+        message = error.message if definition is None else definition.to_author_names(error.message)
+        problems.append(Problem(path, error.line, message))
+
+    return report
+
+
 def _parse_folder(folder: Path, validate: Validator | None) -> Course:
+    return _read_folder(folder, validate, is_draft=False)
+
+
+def _read_folder(folder: Path, validate: Validator | None, *, is_draft: bool) -> Course:
     problems: list[Problem] = []
     # Lessons alone have the parts of the built-in course.
     own_path = find_definition(folder)
     path = own_path or LESSONS_FOLDER / FILE_NAME
     try:
-        definition = read_definition(path)
+        definition = read_definition(path, _collect_errors(path, problems) if is_draft else raise_error)
     except (LessonError, OSError, UnusableFile) as error:
-        return Course((), (_to_problem(path, error),))
+        return Course((), (*problems, _to_problem(path, error)))
+    if definition.unread_keys & _KEYS_FOR_LESSONS:
+        return Course((), tuple(problems))
     if own_path is None:
         definition = replace(
             definition,
@@ -67,19 +99,19 @@ def _parse_folder(folder: Path, validate: Validator | None) -> Course:
             sheet={},
             placeholders={},
         )
-    lessons = _load_lessons(folder, definition, problems, validate)
+    lessons = _load_lessons(folder, definition, problems, validate, is_draft=is_draft)
     if definition.id == BUILTIN:
-        return _load_answers(folder, Course(tuple(lessons), tuple(problems), definition))
+        return _load_answers(folder, Course(tuple(lessons), tuple(problems), definition), is_draft=is_draft)
     base = _parse_folder(LESSONS_FOLDER, validate) if definition.extends else Course((), ())
     course = _add_to_base(base, lessons, problems, definition)
     kept = (answer for answer in base.answers if not answer.lesson or find_practice(course, answer))
-    return _load_answers(folder, replace(course, answers=tuple(kept)))
+    return _load_answers(folder, replace(course, answers=tuple(kept)), is_draft=is_draft)
 
 
 def _load_lessons(
-    folder: Path, definition: CourseDefinition, problems: list[Problem], validate: Validator | None
+    folder: Path, definition: CourseDefinition, problems: list[Problem], validate: Validator | None, *, is_draft: bool
 ) -> list[Lesson]:
-    """Return the valid lessons of a folder, and add the errors of the others to `problems`."""
+    """Return the valid lessons of a folder, in a draft all readable ones, and add the errors to `problems`."""
     lessons: list[Lesson] = []
     try:
         paths = list_lesson_files(folder)
@@ -97,11 +129,12 @@ def _load_lessons(
     seen_lessons: dict[str, Path] = {}
     seen_steps: dict[str, str] = {}
     for path in paths:
+        report = _collect_errors(path, problems, definition) if is_draft else raise_error
         try:
-            lesson = _apply_definition(load_lesson(path, definition.node_prefix), definition)
+            lesson = _apply_definition(load_lesson(path, definition.node_prefix, report), definition, report)
             if validate is not None:
                 validate(lesson, definition)
-            _reject_duplicate_ids(lesson, seen_lessons, seen_steps)
+            _reject_duplicate_ids(lesson, seen_lessons, seen_steps, report)
         except (LessonError, OSError, UnusableFile) as error:
             problem = _to_problem(path, error)
             problems.append(replace(problem, message=definition.to_author_names(problem.message)))
@@ -110,7 +143,7 @@ def _load_lessons(
     return lessons
 
 
-def _load_answers(folder: Path, course: Course) -> Course:
+def _load_answers(folder: Path, course: Course, *, is_draft: bool) -> Course:
     """Return a course with the valid answers of its folder, and the errors of the others."""
     answers = list(course.answers)
     problems = list(course.problems)
@@ -118,8 +151,9 @@ def _load_answers(folder: Path, course: Course) -> Course:
     if len(paths) > MAX_ANSWERS:
         problems.append(Problem(paths[0].parent, 1, f"more than {MAX_ANSWERS} answers; the rest are ignored"))
     for path in paths[:MAX_ANSWERS]:
+        report = _collect_errors(path, problems) if is_draft else raise_error
         try:
-            if answer := load_answer(path, course):
+            if answer := load_answer(path, course, report):
                 answers.append(answer)
         except (LessonError, OSError, UnusableFile) as error:
             problems.append(_to_problem(path, error))
@@ -137,18 +171,18 @@ def _to_problem(path: Path, error: LessonError | OSError | UnusableFile) -> Prob
     return Problem(path, 1, f"cannot be used: {error}")
 
 
-def _apply_definition(lesson: Lesson, definition: CourseDefinition) -> Lesson:
-    """Return a lesson with its part and credit; raises LessonError for a part or widget that the course lacks."""
+def _apply_definition(lesson: Lesson, definition: CourseDefinition, report: ReportError) -> Lesson:
+    """Return a lesson with its part and credit, and report a part or widget that the course lacks."""
     part = lesson.part or next(iter(definition.parts), "")
     if part and part not in definition.parts:
         names = ", ".join(definition.parts)
         problem = (
             f"`part` must be one of {names}; found `{part}`" if names else f"add `{part}` to `parts` in {FILE_NAME}"
         )
-        raise LessonError(find_key_line(lesson.path, "part"), problem)
+        report(LessonError(find_key_line(lesson.path, "part"), problem))
     for step in lesson.steps:
         if step.widget and step.widget not in definition.widgets:
-            raise LessonError(step.line, f"add the widget `{step.widget}` to `widgets` in {FILE_NAME}")
+            report(LessonError(step.line, f"add the widget `{step.widget}` to `widgets` in {FILE_NAME}"))
     if part == lesson.part and lesson.credit:
         return lesson
     default_credit = "" if definition.id == BUILTIN else definition.credit
@@ -282,14 +316,17 @@ def _find_misnamed(folder: Path) -> Iterator[Path]:
                     yield path
 
 
-def _reject_duplicate_ids(lesson: Lesson, lessons: dict[str, Path], steps: dict[str, str]) -> None:
-    """Raise LessonError for an id that is used already. `steps` has the place of each earlier step, and is updated."""
+def _reject_duplicate_ids(lesson: Lesson, lessons: dict[str, Path], steps: dict[str, str], report: ReportError) -> None:
+    """Report each id that is used already. `steps` has the place of each earlier step, and is updated."""
     if lesson.id in lessons:
-        raise LessonError(1, f"the lesson id `{lesson.id}` is already used in {lessons[lesson.id].name}")
+        report(LessonError(1, f"the lesson id `{lesson.id}` is already used in {lessons[lesson.id].name}"))
     places: dict[str, str] = {}
     for step in lesson.steps:
+        if "id" in step.unread_keys:
+            continue
         if where := places.get(step.id) or steps.get(step.id):
-            raise LessonError(step.line_of("id"), f"the step id `{step.id}` is already used in {where}")
+            report(LessonError(step.line_of("id"), f"the step id `{step.id}` is already used in {where}"))
+            continue
         places[step.id] = f"{lesson.path.name}, line {step.line_of('id')}"
     lessons[lesson.id] = lesson.path
     steps.update(places)

@@ -7,7 +7,7 @@ from bisect import bisect
 from dataclasses import dataclass
 from itertools import pairwise
 
-from pghalab.course.yaml_lines import LessonError
+from pghalab.course.yaml_lines import LessonError, ReportError, raise_error
 
 _FENCE = re.compile(r"^ {0,3}(`{3,}|~{3,})(.*)$")
 _BLOCK_KEY = re.compile(r"\s*(id|kind)\s*:", re.IGNORECASE)
@@ -90,8 +90,11 @@ def _remove_comments(line: str, *, is_open: bool) -> tuple[str, bool]:
     return kept, is_open
 
 
-def split_sections(lines: list[str], start: int) -> tuple[str, list[Section]]:
-    """Split the body at `##` headings outside of code blocks, and return the introduction and the sections."""
+def split_sections(lines: list[str], start: int, report: ReportError = raise_error) -> tuple[str, list[Section]]:
+    """Split the body at `##` headings outside of code blocks, and return the introduction and the sections.
+
+    Raises LessonError if a block or a comment is not closed. After an error that it reports, a step may be missing.
+    """
     blocks = _find_code_blocks(lines, start)
     code = {index for block in blocks for index in range(block.first, block.last)}
     titles: dict[int, str] = {}
@@ -100,13 +103,14 @@ def split_sections(lines: list[str], start: int) -> tuple[str, list[Section]]:
             continue
         level, title = _read_heading(lines[index])
         if level == 1 and titles:
-            raise LessonError(index + 1, f"begin the heading of a step with `##`: `## {title}`")
+            report(LessonError(index + 1, f"begin the heading of a step with `##`: `## {title}`"))
+            titles[index] = title
         if level == 2 and not title:
-            raise LessonError(index + 1, "this heading has no text")
+            report(LessonError(index + 1, "this heading has no text"))
         if level == 2:
             titles[index] = title
     heads = list(titles)
-    _reject_lost_steps(lines, start, heads, [block for block in blocks if block.defines_step])
+    _reject_lost_steps(lines, start, heads, [block for block in blocks if block.defines_step], report)
     intro = "\n".join(lines[start : heads[0] if heads else len(lines)]).strip()
     bounds = pairwise([*heads, len(lines)])
     sections = [_read_section(lines, titles[head], head, end, blocks) for head, end in bounds]
@@ -126,13 +130,15 @@ def _read_heading(line: str) -> tuple[int, str]:
     return level, unclosed.rstrip() if unclosed[-1:].isspace() else title
 
 
-def _reject_lost_steps(lines: list[str], start: int, heads: list[int], steps: list[_CodeBlock]) -> None:
-    """Raise LessonError for the block of a step that no section would read."""
+def _reject_lost_steps(
+    lines: list[str], start: int, heads: list[int], steps: list[_CodeBlock], report: ReportError
+) -> None:
+    """Report the block of a step that no section would read."""
     sections = [bisect(heads, step.first) for step in steps]
     for step, section, previous in zip(steps, sections, [0, *sections], strict=False):
         if section == previous:
             fault = "this section has a step already" if section else "this step has no heading"
-            raise LessonError(step.first + 1, f"{fault}: begin each step with `## Title`")
+            report(LessonError(step.first + 1, f"{fault}: begin each step with `## Title`"))
     read = {index for step in steps for index in range(step.first, step.last)}
     for first, last in pairwise([start, *heads, len(lines)]):
         keys = {
@@ -141,7 +147,7 @@ def _reject_lost_steps(lines: list[str], start: int, heads: list[int], steps: li
             if index not in read and (key := _BLOCK_KEY.match(lines[index]))
         }
         if len(keys) == 2:
-            raise LessonError(min(keys.values()) + 1, "this step is not read: open its block with ```yaml step")
+            report(LessonError(min(keys.values()) + 1, "this step is not read: open its block with ```yaml step"))
 
 
 def _read_section(lines: list[str], title: str, head: int, end: int, blocks: list[_CodeBlock]) -> Section:

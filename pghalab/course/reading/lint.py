@@ -24,7 +24,8 @@ from pghalab.course.places import find_measuring_steps, find_place
 from pghalab.course.reading.answer_lint import check_answers
 from pghalab.course.reading.asked_commands import check_by_heart
 from pghalab.course.reading.file_changes import check_file_change
-from pghalab.course.reading.lesson_file import find_key_line, is_lesson_file
+from pghalab.course.reading.follow_ups import are_ids_known, are_lesson_ids_known, is_follow_up
+from pghalab.course.reading.lesson_file import find_key_line
 from pghalab.course.reading.nights import load_nights
 from pghalab.course.reading.page_lint import check_pages
 from pghalab.course.reading.plain_commands import find_script_parts
@@ -53,36 +54,41 @@ _IN_CHECKS = ("node", "address")
 
 
 def lint(course: Course) -> list[Problem]:
-    """Return all problems of a course, sorted by file and line."""
+    """Return all errors of a course, sorted by file and line."""
     problems = list(course.problems)
     definition = course.definition
     problems += (
         Problem(definition.path, line, definition.to_author_names(message))
         for line, message in _check_definition(definition)
     )
-    problems += _check_places(course)
+    lesson_ids_known = are_lesson_ids_known(course)
+    ids_known = are_ids_known(course)
+    if ids_known:
+        problems += _check_places(course)
     problems += _check_route_nights(course)
     problems += _check_node_files(course)
     problems += check_by_heart(course)
     problems += check_answers(course)
     ids = {step.id for step in course.steps}
-    order = {name: number for number, step in enumerate(course.steps) for name in (*step.aliases, step.id)}
+    order: dict[str, int] = {}
+    for number, step in enumerate(course.steps):
+        order.update(dict.fromkeys(step.aliases, number))
+        # In a draft, a later step may have the same id.
+        order.setdefault(step.id, number)
     lessons = [lesson.id for lesson in course.lessons]
-    # An unknown id may be in a lesson that could not be loaded.
-    ids_known = not any(is_lesson_file(problem.path) for problem in course.problems)
     aliases: dict[str, str] = {}
     for number, lesson in enumerate(course.lessons):
         if lesson not in course.own_lessons:
             continue
         messages = [
             *find_faults(lesson, course.definition),
-            *_check_needs(lesson, lessons[:number], lessons, definition, ids_known=ids_known),
+            *_check_needs(lesson, lessons[:number], lessons, definition, ids_known=lesson_ids_known),
             *_check_order(lesson, order, ids_known=ids_known),
         ]
         messages += [*_check_aliases(lesson, ids, aliases), *_check_estimates(lesson)]
         messages += [*_check_evidence(lesson), *_check_asides(lesson)]
         messages += _check_kept_values(lesson, course)
-        if ids_known:
+        if ids_known and not any(other.has_unread_steps for other in course.lessons):
             messages += _check_repeats(lesson, course)
         messages += _check_condition(lesson, definition)
         for step in lesson.steps:
@@ -100,7 +106,9 @@ def lint(course: Course) -> list[Problem]:
             messages += _check_notes(lesson)
             messages += _check_plain_commands(lesson)
             messages += [(step.line, message) for step in lesson.steps for message in check_file_change(step)]
-        problems += (Problem(lesson.path, line, definition.to_author_names(message)) for line, message in messages)
+        for line, message in messages:
+            if not is_follow_up(lesson, line, message):
+                problems.append(Problem(lesson.path, line, definition.to_author_names(message)))
     return sorted(problems, key=lambda problem: (str(problem.path), problem.line))
 
 
@@ -153,7 +161,7 @@ def find_faults(lesson: Lesson, definition: CourseDefinition) -> Iterator[tuple[
     """Yield the line and message of each problem that makes a single lesson unusable."""
     nodes = list_lesson_nodes(definition.nodes)
     mistakes = (*MISTAKES, *definition.diagnoses)
-    if not lesson.credit:
+    if not lesson.credit and "credit" not in definition.unread_keys:
         yield 1, "the front matter needs `credit` with the source of the lesson's text"
     for name in lesson.causes or ():
         if name not in mistakes:
@@ -164,7 +172,8 @@ def find_faults(lesson: Lesson, definition: CourseDefinition) -> Iterator[tuple[
     for number, step in enumerate(lesson.steps):
         values += step.keeps
         yield from _check_step(step, nodes, mistakes, values)
-        if step.needed_until and step.needed_until not in [later.id for later in lesson.steps[number + 1 :]]:
+        later_ids = [later.id for later in lesson.steps[number + 1 :]]
+        if step.needed_until and step.needed_until not in later_ids and not lesson.has_unread_steps:
             yield step.line_of("needed_until"), f"`needed_until`: the lesson has no later step `{step.needed_until}`"
         if not step.page and is_page(step):
             yield step.line_of("page"), "`page: false` needs a step of `kind: lab` without text"
@@ -190,7 +199,7 @@ def _check_kept_values(lesson: Lesson, course: Course) -> Iterator[tuple[int, st
     """Check that each kept value has a name of its own, and can be found in the output."""
     for step in lesson.steps:
         line = step.line_of("keeps")
-        if step.keeps and not step.reads_output:
+        if step.keeps and not _may_read_output(step):
             yield line, f"step `{step.id}` needs an `output` check, because only then its output is saved"
         for name, pattern in step.keeps.items():
             if name in (*PLACEHOLDERS, *_IN_CHECKS) or course.keeping_steps[name] is not step:
@@ -206,7 +215,13 @@ def _check_kept_values(lesson: Lesson, course: Course) -> Iterator[tuple[int, st
                 yield line, f"`keeps`: the pattern of `{name}` finds no value in the expected output"
 
 
+def _may_read_output(step: Step) -> bool:
+    return step.reads_output or "checks" in step.unread_keys
+
+
 def _check_evidence(lesson: Lesson) -> Iterator[tuple[int, str]]:
+    if lesson.has_unread_steps:
+        return
     for at, step in enumerate(lesson.steps):
         if not isinstance(step.kind, QuestionStep) or not step.kind.answered_by:
             continue
@@ -231,6 +246,8 @@ def _check_repeats(lesson: Lesson, course: Course) -> Iterator[tuple[int, str]]:
 
 def _check_estimates(lesson: Lesson) -> Iterator[tuple[int, str]]:
     """Check that a later step measures each estimate. Without a measured value, the lesson is still usable."""
+    if lesson.has_unread_steps:
+        return
     for number, step in enumerate(lesson.steps):
         if isinstance(step.kind, EstimateStep):
             for message in _check_estimate(step.kind, lesson.steps[number + 1 :]):
@@ -241,7 +258,7 @@ def _check_estimate(estimate: EstimateStep, later: Sequence[Step]) -> Iterator[s
     measuring = next((step for step in later if step.id == estimate.measured_by), None)
     if measuring is None:
         yield f"`measured_by`: the lesson has no later step `{estimate.measured_by}`"
-    elif not measuring.reads_output:
+    elif not _may_read_output(measuring):
         yield f"step `{measuring.id}` needs an `output` check, because only then its output is saved"
     try:
         check_pattern(estimate.pattern)
@@ -320,6 +337,8 @@ def _check_aliases(lesson: Lesson, ids: Container[str], taken: dict[str, str]) -
 
 def _check_notes(lesson: Lesson) -> Iterator[tuple[int, str]]:
     """Check that the presenter's notes cover the opening, common questions and enough steps."""
+    if "notes" in lesson.unread_step_keys:
+        return
     noted = [step for step in lesson.steps if step.notes]
     first = lesson.steps[0]
     if not first.notes:
@@ -339,12 +358,14 @@ def _check_notes(lesson: Lesson) -> Iterator[tuple[int, str]]:
 def _find_missing_goals(lesson: Lesson) -> Iterator[tuple[int, str]]:
     """Report steps that would show words that are generated from their checks."""
     for step in lesson.steps:
-        if step.checks and not step.has_goals:
+        if step.checks and not step.has_goals and "checks" not in step.unread_keys:
             yield step.line_of("checks"), f"step `{step.id}` needs a `goal`: a sentence that is true when it is done"
 
 
 def _check_output(step: Step) -> Iterator[str]:
     """Check the expected output. The lesson is usable even if it is wrong."""
+    if "expect" in step.unread_keys:
+        return
     if step.kind.target.command and not step.expect and not step.silent:
         yield f"step `{step.id}` needs `expect` (`pghalab lint --record` writes it) or `silent: true`"
     if step.expect and step.silent:
@@ -416,6 +437,8 @@ def _check_step(
         if not spec.otherwise:
             yield spec.line, f"the guard `{spec.name}` needs `otherwise`: what the user can do if it fails"
     for condition in step.only_if:
+        if step.unread_keys & {"kind", "command"}:
+            break
         if not isinstance(step.kind, CommandStep):
             yield condition.check.line, f"`only_if` is not allowed in a step of kind {step.kind.name}"
         elif condition.words not in target.command:

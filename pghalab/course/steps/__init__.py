@@ -13,9 +13,10 @@ from pghalab.course.steps.types import (
     QuestionStep,
     ReadStep,
     RepairStep,
+    UnreadStep,
     WaitStep,
 )
-from pghalab.course.yaml_lines import LessonError, LocatedMapping
+from pghalab.course.yaml_lines import LocatedMapping
 
 __all__ = [
     "AS_POSTGRES",
@@ -32,6 +33,7 @@ __all__ = [
     "RepairStep",
     "StepCardSpec",
     "StepType",
+    "UnreadStep",
     "WaitStep",
     "is_page",
     "read_kind",
@@ -45,15 +47,16 @@ KINDS: dict[str, type[StepType]] = {
 
 
 def read_kind(block: LocatedMapping) -> StepType:
-    """Read a step's type and its settings; raises LessonError, also for settings of another type."""
+    """Read a step's type and its settings, and reject the wrong ones, also those of another type."""
     name = block.data.get("kind", "")
     kind = KINDS.get(name)
     if kind is None:
-        raise LessonError(block.line("kind"), f"`kind` must be one of {', '.join(KINDS)}; found `{name}`")
+        block.require("kind", f"`kind` must be one of {', '.join(KINDS)}; found `{name}`")
+        return UnreadStep()
     for key in kind.required_keys:
         if not block.data.get(key):
-            raise LessonError(block.line("kind"), f"a step of kind {name} needs `{key}`")
+            block.require(key, f"a step of kind {name} needs `{key}`", block.line("kind"))
     for key in block.data:
         if key not in kind.keys and any(key in other.keys for other in KINDS.values()):
-            raise LessonError(block.line(key), f"`{key}` is not allowed in a step of kind {name}")
+            block.reject(key, f"`{key}` is not allowed in a step of kind {name}")
     return kind.read(block)

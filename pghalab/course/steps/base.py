@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, ClassVar, Literal, Self
+from typing import TYPE_CHECKING, ClassVar, Literal
 
-from pghalab.course.yaml_lines import LessonError, LocatedMapping
+from pghalab.course.yaml_lines import LocatedMapping
 from pghalab.lab.types import User
 
 if TYPE_CHECKING:
@@ -31,36 +31,54 @@ _WORDS: Mapping[Types, str] = {
     MAPPING: "a mapping",
     FLAG: "true or false",
     NUMBER: "a number",
-    TEXTS: "a step id or a list of them",
+    TEXTS: "text or a list of texts",
     WHOLE: "a whole number",
 }
+_MAPPING_CONTENTS: Mapping[str, str] = {
+    "question": "`text` and a list `choices`, each with `text`, `explain` and, if it is correct, `right: true`",
+    "estimate": "`text`, `unit`, `measured_by`, `pattern` and `explain`",
+    "starts": "`patroni`, such as `{patroni: pgha1}`",
+    "edit": "the settings to change, such as `{ttl: 20}`",
+    "keeps": "lines `name: pattern`",
+    "names": "lines `value of the lab: NAME`",
+    "tested_by": "lines `first words of a command: its test`",
+}
+"""The content of each key that takes a mapping."""
 
 
 def check_type(block: LocatedMapping, key: str, types: Types) -> None:
-    """Raise LessonError unless the value of a key has the right type."""
+    """Reject a key unless its value has the right type."""
     value = block.data[key]
-    if not isinstance(value, types) or (isinstance(value, bool) and types is not bool):
-        quotes = ": put it in quotes" if types is TEXT and isinstance(value, (int, float)) else ""
-        raise LessonError(block.line(key), f"`{key}` must be {_WORDS[types]}{quotes}")
+    if isinstance(value, types) and (types is bool or not isinstance(value, bool)):
+        return
+    message = f"`{key}` must be {_WORDS[types]}"
+    if types is TEXT and isinstance(value, (int, float)):
+        message += ": put it in quotes"
+    elif key in _MAPPING_CONTENTS and types is MAPPING:
+        message += f" with {_MAPPING_CONTENTS[key]}"
+    block.reject(key, message)
 
 
 def read_timeout(block: LocatedMapping) -> float:
-    """Return the seconds under `timeout`; raises LessonError unless it is a number above 0."""
-    return parse_seconds("timeout", block.data.get("timeout", DEFAULT_TIMEOUT_SECONDS), block.line("timeout"))
+    """Return the seconds under `timeout`, or the default; rejects the key unless it is a number above 0."""
+    timeout = block.data.get("timeout", DEFAULT_TIMEOUT_SECONDS)
+    if is_duration(timeout):
+        return float(timeout)
+    block.reject("timeout", "`timeout` must be a number of seconds above 0")
+    return DEFAULT_TIMEOUT_SECONDS
 
 
-def parse_seconds(key: str, value: object, line: int) -> float:
-    """Return a value as seconds; raises LessonError unless it is a number above 0."""
-    if isinstance(value, bool) or not isinstance(value, (int, float)) or not 0 < value < 1e9:
-        raise LessonError(line, f"`{key}` must be a number of seconds above 0")
-    return float(value)
+def is_duration(value: object) -> bool:
+    """Return whether a value is a number of seconds above 0."""
+    return isinstance(value, (int, float)) and not isinstance(value, bool) and 0 < value < 1e9
 
 
 def read_choice(block: LocatedMapping, key: str, choices: tuple[str, ...], default: str = "") -> str:
-    """Return the value of a key, or the default; raises LessonError unless it is in `choices`."""
+    """Return the value of a key, or the default; rejects the key unless its value is in `choices`."""
     value = block.data.get(key, default)
     if value not in choices and value != default:
-        raise LessonError(block.line(key), f"`{key}` must be one of {', '.join(choices)}; found `{value}`")
+        block.reject(key, f"`{key}` must be one of {', '.join(choices)}; found `{value}`")
+        return default
     return str(value)
 
 
@@ -120,8 +138,8 @@ class StepType:
     """pghalab does it for the user. Its command is nothing to learn, so it is shown only on request."""
 
     @classmethod
-    def read(cls, block: LocatedMapping) -> Self:
-        """Read the settings from a step's block; raises LessonError."""
+    def read(cls, block: LocatedMapping) -> StepType:
+        """Read the settings from a step's block, and reject the wrong ones. A required key may be missing."""
         return cls()
 
     def find_problems(self, step: Step) -> Iterator[str]:

@@ -23,12 +23,23 @@ from pghalab.course.steps.base import (
     read_choice,
     read_timeout,
 )
-from pghalab.course.yaml_lines import LessonError, LocatedMapping
+from pghalab.course.yaml_lines import LocatedMapping
 from pghalab.lab.types import LabAction, User
 
 if TYPE_CHECKING:
     from pghalab.course.models import Step
     from pghalab.course.progress.progress import Record
+
+
+@dataclass(frozen=True, slots=True)
+class UnreadStep(StepType):
+    """Stands for a type that an error hides, so that the linter can check the rest of the step. It never runs."""
+
+    name: ClassVar[str] = "unknown"
+
+    def find_problems(self, step: Step) -> Iterator[str]:
+        """Yield nothing, because the rules of the real type are unknown."""
+        yield from ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,7 +90,7 @@ class ActionStep(StepType):
 
     @classmethod
     def read(cls, block: LocatedMapping) -> ActionStep:
-        """Read the action from a step's block; raises LessonError."""
+        """Read the action from a step's block."""
         return cls(cast(LabAction, read_choice(block, "action", get_args(LabAction))))
 
     @property
@@ -114,24 +125,17 @@ class QuestionStep(StepType):
     acts: ClassVar[bool] = False
 
     @classmethod
-    def read(cls, block: LocatedMapping) -> QuestionStep:
-        """Read the question from a step's block; raises LessonError."""
-        line = block.line("question")
-        data = block.data["question"]
-        listed = isinstance(data.get("choices"), list) and isinstance(data.get("text"), str)
-        if set(data) != {"text", "choices"} or not listed:
-            raise LessonError(line, "a question needs `text` and a list `choices`, and nothing else")
+    def read(cls, block: LocatedMapping) -> StepType:
+        """Read the question from a step's block."""
+        data = block.data.get("question")
+        if not data:
+            return UnreadStep()
+        for message in _find_question_errors(data):
+            block.reject("question", message)
+        if "question" in block.unread_keys:
+            return UnreadStep()
         choices = data["choices"]
-        for number, choice in enumerate(choices, 1):
-            if not isinstance(choice, dict) or not set(choice) <= _CHOICE_KEYS:
-                fault = "a choice has `text`, `explain` and, if it is correct, `right: true`"
-                raise LessonError(line, f"choice {number}: {fault}")
-            if not all(isinstance(choice.get(key), (str, int, float)) for key in ("text", "explain")):
-                raise LessonError(line, f"choice {number} (`{choice.get('text', '')}`) needs `text` and `explain`")
         right = [index for index, choice in enumerate(choices) if choice.get("right") is True]
-        if not 2 <= len(choices) <= MAX_CHOICES or len(right) != 1:
-            counts = f"found {len(choices)}, {len(right)} correct"
-            raise LessonError(line, f"a question needs 2 to {MAX_CHOICES} choices, one of them correct; {counts}")
         return cls(
             text=data["text"].strip(),
             choices=tuple(str(choice["text"]).strip() for choice in choices),
@@ -170,6 +174,28 @@ class QuestionStep(StepType):
             record.right = True
 
 
+def _find_question_errors(question: Mapping[str, Any]) -> Iterator[str]:
+    choices = question.get("choices")
+    if set(question) != {"text", "choices"} or not isinstance(choices, list) or not isinstance(question["text"], str):
+        yield "a question needs `text` and a list `choices`, and nothing else"
+    if not isinstance(choices, list):
+        return
+    can_count = True
+    for number, choice in enumerate(choices, 1):
+        if not isinstance(choice, dict) or not set(choice) <= _CHOICE_KEYS:
+            # This may be the correct choice.
+            can_count = False
+            yield f"choice {number}: a choice has `text`, `explain` and, if it is correct, `right: true`"
+        elif not all(isinstance(choice.get(key), (str, int, float)) for key in ("text", "explain")):
+            yield f"choice {number} (`{choice.get('text', '')}`) needs `text` and `explain`"
+    if not can_count:
+        return
+    right = sum(choice.get("right") is True for choice in choices)
+    if not 2 <= len(choices) <= MAX_CHOICES or right != 1:
+        counts = f"found {len(choices)}, {right} correct"
+        yield f"a question needs 2 to {MAX_CHOICES} choices, one of them correct; {counts}"
+
+
 Unit = Literal["seconds", "rows"]
 _ESTIMATE_KEYS = ("text", "unit", "measured_by", "pattern", "explain")
 
@@ -193,14 +219,17 @@ class EstimateStep(StepType):
     acts: ClassVar[bool] = False
 
     @classmethod
-    def read(cls, block: LocatedMapping) -> EstimateStep:
-        """Read the question from a step's block; raises LessonError."""
-        line = block.line("estimate")
-        data = block.data["estimate"]
+    def read(cls, block: LocatedMapping) -> StepType:
+        """Read the question from a step's block."""
+        data = block.data.get("estimate")
+        if not data:
+            return UnreadStep()
         if set(data) != set(_ESTIMATE_KEYS) or not all(isinstance(value, str) for value in data.values()):
-            raise LessonError(line, f"an estimate needs the texts {', '.join(_ESTIMATE_KEYS)}, and nothing else")
-        if data["unit"] not in get_args(Unit):
-            raise LessonError(line, f"`unit` must be one of {', '.join(get_args(Unit))}; found `{data['unit']}`")
+            block.reject("estimate", f"an estimate needs the texts {', '.join(_ESTIMATE_KEYS)}, and nothing else")
+        if isinstance(data.get("unit"), str) and data["unit"] not in get_args(Unit):
+            block.reject("estimate", f"`unit` must be one of {', '.join(get_args(Unit))}; found `{data['unit']}`")
+        if "estimate" in block.unread_keys:
+            return UnreadStep()
         return cls(**{key: data[key].strip() for key in _ESTIMATE_KEYS})
 
     def is_completed(self, record: Record) -> bool:
@@ -254,12 +283,12 @@ class CommandStep(StepType):
 
     @classmethod
     def read(cls, block: LocatedMapping) -> CommandStep:
-        """Read the settings from a step's block; raises LessonError."""
+        """Read the settings from a step's block."""
         data = block.data
         return cls(
-            node=data["node"],
+            node=data.get("node", ""),
             user=cast(User, read_choice(block, "user", USERS, "postgres")),
-            command=data["command"].rstrip("\n"),
+            command=data.get("command", "").rstrip("\n"),
             timeout=read_timeout(block),
             fails=data.get("fails", False),
             no_check=data.get("no_check", "").strip(),
@@ -339,9 +368,8 @@ def _read_started_nodes(block: LocatedMapping) -> tuple[str, ...]:
     nodes = starts.get("patroni", [])
     nodes = [nodes] if isinstance(nodes, str) else nodes
     if set(starts) - {"patroni"} or not isinstance(nodes, list) or not all(isinstance(node, str) for node in nodes):
-        raise LessonError(
-            block.line("starts"), "`starts` must name the nodes on which Patroni starts: `{patroni: pgha1}`, or a list"
-        )
+        block.reject("starts", "`starts` must name the nodes on which Patroni starts: `{patroni: pgha1}`, or a list")
+        return ()
     return tuple(nodes)
 
 
@@ -368,10 +396,10 @@ class EditStep(StepType):
 
     @classmethod
     def read(cls, block: LocatedMapping) -> EditStep:
-        """Read the settings from a step's block; raises LessonError."""
+        """Read the settings from a step's block."""
         data = block.data
         user = cast(User, read_choice(block, "user", USERS, "postgres"))
-        return cls(data["edit"], data.get("node", "{{leader}}"), user, read_timeout(block))
+        return cls(data.get("edit", {}), data.get("node", "{{leader}}"), user, read_timeout(block))
 
     def find_problems(self, step: Step) -> Iterator[str]:
         """Yield problems: the configuration is shared, so a single node must change it."""
