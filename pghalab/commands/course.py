@@ -21,6 +21,7 @@ from pghalab.course.models import Course, Lesson
 from pghalab.course.places import find_lesson
 from pghalab.course.reading.course_folder import parse_draft
 from pghalab.course.reading.lint import lint
+from pghalab.course.reading.lint_warnings import find_warnings
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import (
     LESSONS_FOLDER,
@@ -39,7 +40,7 @@ from pghalab.lab.types import LabError
 from pghalab.night.lab import return_to_evening
 from pghalab.night.night import list_nights
 from pghalab.night.proof import list_proven_steps, prove_night
-from pghalab.out import say, table
+from pghalab.out import say, say_error, table
 from pghalab.session.lab_owner import LabOwner
 
 TEST_LAB = "pgct"
@@ -150,6 +151,9 @@ def _test(arguments: argparse.Namespace) -> int:
         problems = lint(tested)
         for problem in problems:
             say(problem)
+        # Standard output is for TAP.
+        for warning in find_warnings(tested):
+            say_error(warning)
         if problems:
             return 1
         with use_lab(lab):

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import argparse
 import time
+from collections.abc import Sequence
 from pathlib import Path
 
 from pghalab.commands.expected_outputs import compare_outputs, record_outputs
 from pghalab.commands.parser import CommandParser, report_ignored_lab
+from pghalab.course.models import Problem
 from pghalab.course.reading.course_folder import parse_course, parse_draft
 from pghalab.course.reading.file_watch import INTERVAL, FileWatch
 from pghalab.course.reading.lint import lint
+from pghalab.course.reading.lint_warnings import find_warnings
 from pghalab.course.reading.selection import LESSONS_FOLDER, find_authored_course, find_chosen_course, find_course
 from pghalab.lab.types import LabError
 from pghalab.out import say
@@ -19,9 +22,10 @@ from pghalab.text import format_count
 
 def add_arguments(parser: CommandParser) -> None:
     parser.describe(
-        "Prints a line for each problem, as FILE:LINE: MESSAGE.",
+        "Prints a line for each problem, as FILE:LINE: MESSAGE. The message of a probable mistake begins with "
+        "`warning:`.",
         example="pghalab lint ./acme --watch",
-        exit_statuses={0: "no problems", 1: "problems were found"},
+        exit_statuses={0: "no problems, or only warnings", 1: "errors were found"},
     )
     parser.add_argument("folder", nargs="?", metavar="FOLDER", help="folder of the course (default: the current one)")
     lab = parser.add_mutually_exclusive_group()
@@ -48,14 +52,20 @@ def run(arguments: argparse.Namespace) -> int:
     problems = lint(course)
     if not problems and arguments.against_lab:
         problems, summary = compare_outputs(arguments.lab, course)
-    for problem in problems:
-        say(problem)
+    warnings = find_warnings(course)
+    _print_sorted([*problems, *warnings])
     if problems:
         return 1
     steps = sum(len(lesson.steps) for lesson in course.own_lessons)
     lessons = len(course.own_lessons)
-    say(f"{format_count(lessons, 'lesson')}, {steps} steps, no problems{summary}")
+    verdict = format_count(len(warnings), "warning") if warnings else "no problems"
+    say(f"{format_count(lessons, 'lesson')}, {steps} steps, {verdict}{summary}")
     return 0
+
+
+def _print_sorted(problems: Sequence[Problem]) -> None:
+    for problem in sorted(problems, key=lambda problem: (str(problem.path), problem.line)):
+        say(problem)
 
 
 def _find_folder(name: str) -> Path | None:
@@ -77,7 +87,7 @@ def _watch(folder: Path) -> int:
 
 def print_problems(folder: Path) -> None:
     """Print the problems of a course with the current time."""
-    problems = lint(parse_draft(folder))
-    for problem in problems:
-        say(problem)
+    course = parse_draft(folder)
+    problems = [*lint(course), *find_warnings(course)]
+    _print_sorted(problems)
     say(f"{time.strftime('%H:%M:%S')} {len(problems) or 'no'} problem{'' if len(problems) == 1 else 's'}")

@@ -21,3 +21,13 @@ def suggest(name: str, known_names: Iterable[str]) -> str:
     if similar := find_similar(name, names):
         return f"; similar: {', '.join(similar)}"
     return f"; known are {', '.join(names)}" if names else ""
+
+
+def suggest_node(name: str, known_names: Iterable[str]) -> str:
+    """Return the end of a message about an unknown node: the known name that differs only in braces or a plural."""
+    names_by_word = {other.strip("{}"): other for other in known_names}
+    word = name.strip("{} ")
+    for candidate in (word, f"{word}s", word.removesuffix("s")):
+        if candidate in names_by_word:
+            return f"; did you mean `{names_by_word[candidate]}`?"
+    return ""

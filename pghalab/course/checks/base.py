@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.events import CheckResult
+from pghalab.course.known_names import suggest_node
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import LabError, Node
 
@@ -123,9 +124,15 @@ def find_param_errors(params: Mapping[str, Any], check: CheckType, node_names: S
         elif param.nodes:
             nodes = value if isinstance(value, list) else [value]
             allowed = (*node_names, *GROUPS) if isinstance(value, str) else node_names
-            errors += [f"`{name}`: unknown node `{node}`" for node in nodes if node not in allowed]
+            errors += [_describe_unknown_node(name, node, node_names) for node in nodes if node not in allowed]
     errors += [f"needs `{name}`" for name, param in check.params.items() if param.required and name not in params]
     return errors
+
+
+def _describe_unknown_node(param: str, node: object, node_names: Sequence[str]) -> str:
+    if node in GROUPS:
+        return f"`{param}`: unknown node `{node}`; a group cannot be in a list: write `{param}: {node}`"
+    return f"`{param}`: unknown node `{node}`{suggest_node(str(node), (*node_names, *GROUPS))}"
 
 
 _TYPE_NAMES = {

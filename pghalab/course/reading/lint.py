@@ -14,7 +14,7 @@ from pghalab.course.diagnostics import MISTAKES
 from pghalab.course.diagnostics.from_course import to_checks
 from pghalab.course.estimates import find_repeated_estimate, measure
 from pghalab.course.kept_values import find_values
-from pghalab.course.known_names import suggest
+from pghalab.course.known_names import suggest, suggest_node
 from pghalab.course.models import CheckSpec, Course, Lesson, Problem, Step
 from pghalab.course.node_files import FOLDER, MAX_TOTAL_BYTES, list_node_files
 from pghalab.course.output_diff.compare import parse_lines
@@ -424,12 +424,14 @@ def _check_step(
         yield step.line, f"`timeout` must be at most {MAX_COMMAND_SECONDS:g} s; found {step.kind.timeout:g}"
     target = step.kind.target
     if target.node and target.node not in (*nodes, EVERY_NODE) and find_placeholders(target.node) <= {"auth_method"}:
-        yield step.line_of("node"), f"unknown node `{target.node}`"
+        names = (*nodes, EVERY_NODE, *(f"{{{{{name}}}}}" for name in (*MEMBER_PLACEHOLDERS, *values)))
+        yield step.line_of("node"), f"unknown node `{target.node}`{suggest_node(target.node, names)}"
     if bool(step.correction) != bool(step.errata):
         yield step.line, "`correction` and `errata` must be used together"
     if bool(step.guard) != bool(step.guard_reason):
         yield step.line, "`guard` and `guard_reason` must be used together"
-    yield from _check_placeholders(step, (*PLACEHOLDERS, *values))
+    for key, word, similar in find_misspelt_placeholders(step, (*PLACEHOLDERS, *values)):
+        yield step.line_of(key), f"unknown placeholder `{{{{{word}}}}}`; did you mean `{{{{{similar}}}}}`?"
     for name in step.diagnoses:
         if name not in mistakes:
             yield step.line, f"unknown diagnosis `{name}`{suggest(name, sorted(mistakes))}"
@@ -448,8 +450,8 @@ def _check_step(
             yield spec.line, message
 
 
-def _check_placeholders(step: Step, placeholders: Sequence[str]) -> Iterator[tuple[int, str]]:
-    """Report placeholders that are spelled almost like a known one. Others belong to programs such as Ansible."""
+def find_misspelt_placeholders(step: Step, placeholders: Sequence[str]) -> Iterator[tuple[str, str, str]]:
+    """Yield the key, the name and the known name of each placeholder that is spelled almost like a known one."""
     target = step.kind.target
     texts = {
         "title": step.title,
@@ -463,7 +465,7 @@ def _check_placeholders(step: Step, placeholders: Sequence[str]) -> Iterator[tup
     for key, text in texts.items():
         for word in sorted(find_placeholders(text) - set(placeholders)):
             if similar := get_close_matches(word, placeholders):
-                yield step.line_of(key), f"unknown placeholder `{{{{{word}}}}}`; did you mean `{{{{{similar[0]}}}}}`?"
+                yield key, word, similar[0]
 
 
 def _check_spec(spec: CheckSpec, nodes: Sequence[str], values: Sequence[str] = ()) -> Iterator[str]:
@@ -481,7 +483,10 @@ def _check_spec(spec: CheckSpec, nodes: Sequence[str], values: Sequence[str] = (
         else:
             yield f"`goal`: unknown placeholder `{{{{{word}}}}}`{suggest(word, values)}"
     placeholders = (*_IN_CHECKS, *values)
-    for word in sorted(find_placeholders(repr(dict(spec.params))) - set(placeholders)):
+    # A wrong placeholder for a node is reported as an unknown node.
+    node_params = {name for name, param in kind.params.items() if param.nodes}
+    others = {name: value for name, value in spec.params.items() if name not in node_params}
+    for word in sorted(find_placeholders(repr(others)) - set(placeholders)):
         yield f"check `{spec.name}`: unknown placeholder `{{{{{word}}}}}`; known are {', '.join(placeholders)}"
     lacks_words = "matches" in kind.params and "matches" in spec.params and "words" not in spec.params
     lacks_pattern = spec.name == "output" and "words" in spec.params and "matches" not in spec.params

@@ -452,7 +452,11 @@ async def test_nodes_are_selected_by_name_or_group(lab, sources):
         ),
         ("config", {"values": "a"}, ["`values` must be a mapping"]),
         ("process", {"name": "etcd", "on": ["pgha1", "pgha9"]}, ["`on`: unknown node `pgha9`"]),
-        ("process", {"name": "etcd", "on": ["data"]}, ["`on`: unknown node `data`"]),
+        (
+            "process",
+            {"name": "etcd", "on": ["data"]},
+            ["`on`: unknown node `data`; a group cannot be in a list: write `on: data`"],
+        ),
         ("process", {"name": "etcd", "on": "data"}, []),
         ("process", {"name": "etcd", "on": "pgha9"}, ["`on`: unknown node `pgha9`"]),
         ("service", {"name": "nginx"}, ["`name` must be one of etcd, patroni, postgres, not `nginx`"]),
