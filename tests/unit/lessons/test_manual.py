@@ -22,6 +22,14 @@ def test_example_has_no_problems(tmp_path, number):
     assert lint(course) == [] and len(course.own_lessons) == 1
 
 
+def test_question_has_no_problems(tmp_path):
+    section = PAGE.with_name("lessons.md").read_text(encoding="utf-8").partition("### A question")[2]
+    (tmp_path / "01-example.md").write_text(EXAMPLES[0] + section.split("````")[1].removeprefix("markdown"))
+    (tmp_path / "course.yaml").write_text("id: acme\ntitle: Acme\ncredit: Acme\nextends: builtin\n", encoding="utf-8")
+    course = load_course(tmp_path)
+    assert lint(course) == [] and course.steps[-1].kind.name == "question"
+
+
 def test_answer_has_no_problems(tmp_path):
     manual = PAGE.with_name("lessons.md").read_text(encoding="utf-8")
     example = re.search(r"(?m)^    ---\n    question:.*\n(?:(?:    .*)?\n)+", manual)[0]
