@@ -10,6 +10,8 @@ _BLOCK = re.compile(r"<<(?!<)|(?:^|[;&|]\s*)(?:for|while|until|if|case)\s|[({]\s
 _CONTINUED = re.compile(r"(?:\\|&&|\|)\s*$")
 _NESTED = re.compile(r"\$[(']|[`#\\]|<<")
 """Syntax in which a backslash at the end of a line may change the meaning."""
+_HERE_DOCUMENT = re.compile(r"""(?<!<)<<-?(['"]?)\w+\1""")
+"""The operator of a here-document, with its delimiter."""
 _WORD = re.compile(r"""(?:"[^"]*"|'[^']*'|\S)+\s*|\s+""")
 _QUOTED_WORD = re.compile(r"""(?:'[^']*'|\S)+\s*""")
 _BREAK = "\\\n"
@@ -44,15 +46,23 @@ def _is_complete(command: str) -> bool:
 def break_lines(command: str, width: int, prompt: int) -> str:
     """Return the same command with a backslash where a terminal of this width would break a word.
 
-    `prompt` is the number of columns before the command. A command with nested syntax is returned unchanged.
+    `prompt` is the number of columns before the command. A command with nested syntax is returned unchanged, and so
+    is one of several lines, except for a first line that begins a here-document.
     """
-    if "\n" in command or _NESTED.search(command) or prompt + len(command) < width:
+    line, newline, rest = command.partition("\n")
+    if newline and not (_HERE_DOCUMENT.search(line) and _is_complete(line)):
         return command
+    if _NESTED.search(_HERE_DOCUMENT.sub("", line)) or prompt + len(line) < width:
+        return command
+    return _break_line(line, width, prompt) + newline + rest
+
+
+def _break_line(line: str, width: int, prompt: int) -> str:
     # A row ends with the backslash, and leaves the last column to the cursor.
     room = width - 2
     rows = [""]
     used = prompt
-    for word in _WORD.findall(command):
+    for word in _WORD.findall(line):
         # The shell also removes the backslash between double quotes, but not between single ones.
         is_long = len(word) > room and word.count('"') == 2 and word.startswith('"')
         for part in _QUOTED_WORD.findall(word) if is_long else (word,):

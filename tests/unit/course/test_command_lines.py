@@ -48,3 +48,30 @@ def test_long_command_is_broken_between_words_and_means_the_same():
 def test_nested_command_is_not_broken():
     command = """echo "$(echo 'one two three four five six seven')" """
     assert break_lines(command, 30, 10) == command
+
+
+def test_line_that_begins_a_here_document_is_broken_and_its_text_is_not():
+    text = "a line that is much wider than the terminal, with a \\ and `quotes`"
+    command = f"cat --number --squeeze-blank - <<'PATCH'\n{text}\nPATCH"
+    broken = break_lines(command, 40, 18)
+    head, _ = broken.split(f"\n{text}\n")
+    assert all(len(row) < 40 for row in (" " * 18 + head).split("\n"))
+    before, after = (subprocess.check_output(["bash", "-c", text]) for text in (command, broken))
+    assert before == after
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "psql --quiet --no-align -c 'select one, two,\n  three'",
+        "ssh pgha2 'cat > /tmp/a-long-name <<END\none\nEND'",
+        "cat $(echo one two three four) <<END\none\nEND",
+    ],
+)
+def test_other_commands_of_several_lines_are_not_broken(command):
+    assert break_lines(command, 30, 10) == command
+
+
+def test_here_document_of_lesson_12_fits_a_projector():
+    command = shipped_course().step("hba-reports").kind.command
+    assert all(len(row) < 100 for row in (" " * 18 + break_lines(command, 100, 18)).split("\n"))
