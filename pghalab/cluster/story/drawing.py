@@ -7,6 +7,7 @@ import time
 from collections.abc import Sequence
 from typing import Final
 
+from pghalab.cluster.models import ClusterEvent
 from pghalab.cluster.story.entries import Entry
 from pghalab.cluster.story.situation import Situation
 from pghalab.cluster.tables import Cell, Line, Tone, measure_line
@@ -22,6 +23,8 @@ _NARROW_INDENT: Final = 2
 _MORE: Final = "↑ more"
 _WITH_LONG_ERROR: Final = frozenset({"no-answer", "etcd-retry", "failsafe-failed"})
 """Their messages end with a Python exception, which is not worth another row."""
+_POLLED: Final = frozenset({"quorum"})
+"""The kinds of events that come neither from a log nor from the watch on Patroni's keys."""
 
 _MINOR: Final = (
     "unknown",
@@ -39,7 +42,7 @@ _MINOR: Final = (
 
 def draw_story(entries: Sequence[Entry], now: Situation | None, since: float | None, width: int) -> list[Block]:
     """Return a block for each entry, and one for the present. Without `since`, entries have the time of day."""
-    times = [_format_time(entry.event.at, since) for entry in entries]
+    times = [_format_time(entry.event, since) for entry in entries]
     time_width = max(map(len, times), default=0)
     node_width = max((len(entry.event.node) for entry in entries), default=0)
     blocks = []
@@ -86,10 +89,17 @@ def fit_blocks(blocks: Sequence[Block], height: int) -> list[Line]:
     return lines
 
 
-def _format_time(at: float, since: float | None) -> str:
+def _format_time(event: ClusterEvent, since: float | None) -> str:
+    """Return when an event happened; empty if only a poll has noticed it.
+
+    A poll can be seconds late, or find a member's port closed before its process has ended. Its time would
+    contradict the figures that a lesson measures on the nodes.
+    """
+    if event.kind in _POLLED:
+        return ""
     if since is None:
-        return time.strftime("%H:%M:%S", time.localtime(at))
-    return f"{round(at - since):2} s"
+        return time.strftime("%H:%M:%S", time.localtime(event.at))
+    return f"{round(event.at - since):2} s"
 
 
 def _draw_entry(entry: Entry, head: Line, width: int) -> Block:

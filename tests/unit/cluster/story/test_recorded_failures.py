@@ -78,3 +78,13 @@ def test_few_rows_keep_the_reasons_of_a_failover():
     assert "demoting self" in shown
     assert "promoted self" in shown
     assert omit_minor_blocks(entries, blocks, 100) == blocks
+
+
+@pytest.mark.parametrize("since", [None, 0.0])
+def test_loss_of_the_quorum_has_no_time_that_contradicts_a_measurement(since):
+    entries = list_entries(play_failure("stop-etcd")[-1])
+    blocks = draw_story(entries, None, since, 100)
+    times = [block[0][0].text for block in blocks]
+    untimed = [entry.event.kind for entry, time in zip(entries, times, strict=True) if time.isspace()]
+    assert untimed == ["quorum"]
+    assert len(set(map(len, times))) == 1
