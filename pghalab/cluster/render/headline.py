@@ -81,7 +81,7 @@ def build_headline(
     parts += primaries
     assessment = assess_cluster(cluster)
     parts += _alert_cells(assessment.alerts, rows)
-    parts.append(_nodes_cell(rows))
+    parts.append(_nodes_cell(rows, cluster.patroni.value))
     etcd = cluster.etcd.value
     patroni = cluster.patroni.value
     # A second cluster runs only while a lesson is about it, so a narrow line leaves it out later than the others.
@@ -125,14 +125,29 @@ def _alert_cells(alerts: Sequence[ClusterAlert], rows: Sequence[NodeHealth]) -> 
     return cells
 
 
-def _nodes_cell(rows: tuple[NodeHealth, ...]) -> Cell:
+def _nodes_cell(rows: tuple[NodeHealth, ...], view: PatroniView | None) -> Cell:
     if all(node.container == "running" and node.ssh == "connecting" for node in rows):
         return Cell("connecting to the nodes", "warn", "half")
     if are_all_silent(rows):
         return Cell("the nodes do not answer", "warn", "ask")
     up = sum(node.container == "running" and node.ssh == "up" for node in rows)
     text = f"{up} of {len(rows)} nodes up"
-    return Cell(text, "ok", "on") if up == len(rows) else Cell(text, "warn", "warn")
+    if up < len(rows):
+        return Cell(text, "warn", "warn")
+    # Beside a stopped server on the map, a green count of the machines would read as good news.
+    if stopped := sum(_lacks_patroni(row, view) for row in rows):
+        return Cell(f"{text}, {stopped} without Patroni", "warn", "warn")
+    return Cell(text, "ok", "on")
+
+
+def _lacks_patroni(row: NodeHealth, view: PatroniView | None) -> bool:
+    """Return whether Patroni is stopped on a node that has a database of the cluster."""
+    if row.patroni != "stopped":
+        return False
+    if view is not None and any(member.name == row.name for member in view.members):
+        return True
+    # After a member's key has expired, it takes a moment to check its disk.
+    return bool(row.system_id) if row.managed is None else row.managed
 
 
 def _etcd_cells(view: EtcdView) -> list[Cell]:

@@ -408,7 +408,9 @@ def test_cluster_that_was_not_started_again_has_one_alert():
     rows = tuple(_node(f"pgha{n}", member=True, managed=n < 4, **STOPPED) for n in range(1, 6))
     assert _alerts(nodes=rows) == ["etcd and Patroni are not running"]
     headline = "".join(map(format_cell, build_headline("pgha", ClusterState(nodes=_reading(rows)))))
-    assert headline == "lab pgha · ✗ no server accepts writes · ● 5 of 5 nodes up · ✗ etcd is not running"
+    assert headline == (
+        "lab pgha · ✗ no server accepts writes · ! 5 of 5 nodes up, 3 without Patroni · ✗ etcd is not running"
+    )
     assert _alerts(nodes=tuple(replace(row, managed=False) for row in rows)) == ["etcd is not running"]
     assert _alerts(nodes=tuple(replace(row, managed=False, member=False) for row in rows)) == [], "it never ran"
 

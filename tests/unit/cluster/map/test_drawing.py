@@ -139,3 +139,14 @@ def test_only_a_known_server_hangs():
     assert "hangs" in draw(change_nodes(load_state("healthy"), pgha1=silent))
     text = draw(change_nodes(load_state("no-majority"), pgha1=silent))
     assert "no answer" in text and "hangs" not in text and "no Patroni" not in text
+
+
+@pytest.mark.parametrize("name", ["crash", "split-brain"])
+def test_headline_does_not_call_the_nodes_fine_while_one_lacks_patroni(name):
+    (cell,) = (cell for cell in build_headline("", load_state(name)) if "nodes up" in cell.text)
+    assert (cell.text, cell.tone) == ("5 of 5 nodes up, 1 without Patroni", "warn")
+
+
+@pytest.mark.parametrize("name", ["no-majority", "copying", "healthy"])
+def test_headline_does_not_miss_patroni_where_it_has_never_run(name):
+    assert "● 5 of 5 nodes up ·" in to_text([build_headline("", load_state(name))])
