@@ -9,6 +9,8 @@ from pghalab.course.kept_values import find_values
 from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.course.running.preparation import find_building_steps
 from pghalab.course.steps import EditStep, QuestionStep, ReadStep, WaitStep
+from pghalab.presenter.pages import MAX_TEXT_ROWS, USUAL_COLUMNS
+from pghalab.widgets.lesson.output_layout import lay_out
 from tests import inherited_files
 from tests.paths import ROOT
 from tests.shipped import shipped_course
@@ -337,3 +339,10 @@ async def test_output_of_su_may_follow_the_echo_of_the_next_command(course, firs
     (check,) = course.step("etcd-sudo").checks
     results = await output(CheckContext(None, output=f"{first_line}\nsudo: pgha1:192.168.50.10\n"), check.params)
     assert all(result.ok for result in results) is passes
+
+
+def test_proof_that_the_configuration_has_no_pg_hba_is_not_folded(course):
+    """A folded line could be the one whose absence the step shows."""
+    lines = course.step("hba-show-config").expect.splitlines()
+    rows = lay_out(lines, USUAL_COLUMNS, height=MAX_TEXT_ROWS)
+    assert [row.text for row in rows] == lines
