@@ -27,6 +27,7 @@ from pghalab.lab.types import LabError
 from pghalab.session.backend import Backend
 from pghalab.session.events import Bus, NoticesChanged, StatesChanged
 
+DONE_BY_CHECKS = "done by its checks; no command was seen"
 _EMPTY_COURSE = Course(lessons=(), problems=())
 
 
@@ -170,6 +171,10 @@ class SessionState:
         if (effort := find_effort(runner.progress, runner.course, runner.course.step(step_id))) is not None:
             return describe_effort(effort)
         record = runner.progress.record(step_id)
+        has_command = bool(self.course.step(step_id).kind.target.command)
+        # Only a step that was checked since the start has results. A restore forgets which commands ran.
+        if has_command and self.statuses[step_id].results and not (record.ran or record.by or self.judged_steps):
+            return DONE_BY_CHECKS
         return describe_typed_completion(record.by, record.by_at)
 
     @property

@@ -29,17 +29,20 @@ async def test_lab_is_prepared_and_saved_behind_the_title_page(hall):
 
 async def test_slow_list_of_snapshots_causes_no_second_snapshot(hall, monkeypatch):
     saved = asyncio.Event()
+    listings = []
 
     async def list_slowly():
         listed = tuple(hall.lab.kept)
         if asyncio.current_task().get_name() == "reading the snapshots":
             await saved.wait()
+            listings.append(listed)
         return listed
 
     monkeypatch.setattr(hall.lab, "snapshots", list_slowly)
     async with talk(hall, "crash", titled=True) as tester:
         await tester.until(lambda: tester.status.readiness == READY)
         saved.set()
+        await tester.until(lambda: listings)
         await tester.go_to("kill", "ready")
         assert hall.lab.acted == ["snapshot before crash"]
 

@@ -18,7 +18,7 @@ from pghalab.session.events import (
     ShellOpened,
 )
 from pghalab.session.session import Session
-from pghalab.session.state import SessionState
+from pghalab.session.state import DONE_BY_CHECKS, SessionState
 from pghalab.terminal import Terminal
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.sources import cluster_of_three
@@ -381,7 +381,7 @@ async def test_change_without_a_typed_command(bench):
         bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         tester.session.step_watcher.check_soon()
         await tester.published.until(lambda: tester.session.state.steps["start"] == "done")
-        assert tester.session.state.describe_completion("start") == ""
+        assert tester.session.state.describe_completion("start") == DONE_BY_CHECKS
 
 
 LISTED = "8e9e, started, pgha1, http://192.168.50.10:2380\n"
