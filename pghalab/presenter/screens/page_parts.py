@@ -198,7 +198,8 @@ def build_title_parts(playlist: Playlist, state: SessionState) -> list[Widget]:
     address = state.page_address
     texts: list[Widget] = [
         Static(plain(page.title, f"bold {ACCENT}"), classes="head"),
-        Static(Content("\n").join(plain(f"• {title}") for title in page.lessons), classes="head"),
+        Static(Content("\n").join(plain(f"• {title}") for title in page.lessons), classes="head lessons"),
+        Static(plain("\n".join(page.credits), QUIET)),
     ]
     columns: list[Widget] = [Vertical(*texts)]
     if address and not is_local_url(address):
@@ -206,8 +207,8 @@ def build_title_parts(playlist: Playlist, state: SessionState) -> list[Widget]:
     parts: list[Widget] = [HorizontalGroup(*columns, classes="title-page")]
     if address:
         label = "On this machine only: " if is_local_url(address) else "Follow and vote: "
-        parts.append(Static(Content.assemble(label, plain(address, f"bold {ACCENT}")), classes="head"))
-    return [*parts, Static(plain("\n".join(page.credits), QUIET))]
+        parts.append(Static(Content.assemble(label, plain(address, f"bold {ACCENT}")), classes="asked"))
+    return parts
 
 
 def build_waiting_page(presentation: Presentation, lesson: Lesson) -> list[Widget]:
