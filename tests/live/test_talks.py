@@ -85,7 +85,7 @@ async def forget_pause(speaker):
     screen = projector.screen
     await speaker.present_until("failover-list", "seen")
     screen.press("s")
-    screen.until(lambda text: "leaves the shell" in text and "$" in text, "the presenter's shell")
+    screen.until(lambda text: ":~$" in text and "patronictl" not in text, "the presenter's shell")
     screen.press("patronictl pause\r")
     screen.until(lambda text: "Success" in text, "the pause", KEY_SECONDS)
     screen.press(LEAVE_SHELL)

@@ -258,6 +258,19 @@ async def test_presenter_types_in_a_shell_of_their_own(console):
         await tester.wait_for("seen")
 
 
+async def test_text_for_a_shell_that_is_still_opening_runs_no_step(console, monkeypatch):
+    async def never_open(*_):
+        await asyncio.Event().wait()
+
+    async with presentation(console) as tester:
+        await tester.type_command()
+        monkeypatch.setattr(tester.screen.shells, "open", never_open)
+        await tester.press("s")
+        await tester.until(lambda: tester.show.own_shell)
+        await tester.press(*"pmSR")
+        assert (tester.show.step.id, tester.show.phase, tester.show.paused) == ("second-start", "ready", False)
+
+
 async def test_any_key_types_the_next_character(console):
     async with presentation(console) as tester:
         await tester.skip_to("second-start")

@@ -284,8 +284,9 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             self.draw()
 
     def on_key(self, event: events.Key) -> None:
-        """Type the next character, if every key types."""
-        if (event.is_printable or event.key in _TYPES) and self.presentation.keystroke():
+        """Type the next character, if every key types. Text for a shell that is still opening controls nothing."""
+        is_text = event.is_printable or event.key in _TYPES
+        if is_text and (self.presentation.own_shell or self.presentation.keystroke()):
             event.stop()
             event.prevent_default()
 
