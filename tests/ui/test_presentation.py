@@ -659,8 +659,22 @@ async def test_remote_answers_a_question_with_two_keys(console):
         assert answers == [False, False, True, False] and tester.show.step.id == "first-read"
 
 
+def record_map_heights(screen, monkeypatch):
+    """Return a list that gets the rows of the map at each layout."""
+    heights = []
+    cluster_views = screen.query_one("#content")
+    show = cluster_views._show
+
+    def record(cluster, map_rows, *rest):
+        heights.append(map_rows)
+        show(cluster, map_rows, *rest)
+
+    monkeypatch.setattr(cluster_views, "_show", record)
+    return heights
+
+
 @pytest.mark.parametrize("size", [(80, 24), (100, 28), (120, 40)])
-async def test_map_keeps_its_place_during_a_failure_and_on_earlier_pages(shop, tmp_path, size):
+async def test_map_keeps_its_place_during_a_failure_and_on_earlier_pages(shop, tmp_path, monkeypatch, size):
     lesson = tmp_path / "shop/01-shop.md"
     lesson.write_text(substitute(lesson.read_text(), {"watch: map": "watch: map\ndrill: true"}))
 
@@ -674,11 +688,15 @@ async def test_map_keeps_its_place_during_a_failure_and_on_earlier_pages(shop, t
         await tester.wait_for_text("Watch the map.", "│ pgha1 ")
         await tester.pilot.pause()
         before = find_frames()
+        # As after a long question.
+        tester.screen.page.wanted_rows = tester.screen.page.least_rows = size[1]
+        heights = record_map_heights(tester.screen, monkeypatch)
         await tester.press("right")
         await tester.wait_for("seen")
         shop.feed(views.patroni(leader="pgha2"), views.writes(1), views.event("pgha1 has lost the key", good=False))
         await tester.wait_for_text("✓ Another server leads", "cannot write")
         await tester.until(lambda: find_frames() == before)
+        assert len(set(heights)) == 1
         await tester.press("left")
         await tester.wait_for_text("Watch the map.", "◂ EARLIER", "pgha1 accepts writes")
         await tester.until(lambda: find_frames() == before and "cannot write" not in tester.text)

@@ -165,6 +165,8 @@ class AudiencePage(VerticalScroll, can_focus=False):
 
     least_rows = 0
     """That height with its output folded."""
+    is_measured = False
+    """False while both heights are still those of the content before."""
     _shows_end = False
 
     class Measured(Message):
@@ -181,6 +183,7 @@ class AudiencePage(VerticalScroll, can_focus=False):
         await replace_children(self, lambda: parts)
         self.set_class(at_top, "-top")
         self.drawn = key
+        self.is_measured = False
         self._shows_end = from_end
         self.scroll_home(animate=False, immediate=True)
         self.call_after_refresh(self._fit_output)
@@ -209,7 +212,8 @@ class AudiencePage(VerticalScroll, can_focus=False):
         if self._shows_end:
             self.scroll_end(animate=False, immediate=True)
         self._hide_split_diagrams()
-        if (wanted, least) != (self.wanted_rows, self.least_rows):
+        if not self.is_measured or (wanted, least) != (self.wanted_rows, self.least_rows):
+            self.is_measured = True
             self.wanted_rows = wanted
             self.least_rows = least
             self.post_message(self.Measured())

@@ -643,6 +643,10 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         if content == "work":
             rows = count_work_rows(self.presentation, self._work, self._work_columns)
             kept_rows = rows.least
+        elif content == "result" and not self.page.is_measured:
+            # The height of the page before could turn the map into a strip for a moment.
+            rows = StepRows(TEXT_ROWS, 0, grows=False)
+            kept_rows = TEXT_ROWS
         elif content == "result":
             # After a change, the map is the result. Otherwise, the output is.
             rows = StepRows(text_rows, self.page.least_rows if changes_cluster(step) else text_rows, grows=False)
