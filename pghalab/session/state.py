@@ -172,8 +172,8 @@ class SessionState:
             return describe_effort(effort)
         record = runner.progress.record(step_id)
         has_command = bool(self.course.step(step_id).kind.target.command)
-        # Only a step that was checked since the start has results. A restore forgets which commands ran.
-        if has_command and self.statuses[step_id].results and not (record.ran or record.by or self.judged_steps):
+        is_unseen = not (record.ran or record.by or step_id in self.judged_steps)
+        if has_command and is_unseen and step_id in runner.tracker.completed_by_checks:
             return DONE_BY_CHECKS
         return describe_typed_completion(record.by, record.by_at)
 

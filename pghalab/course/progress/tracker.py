@@ -28,6 +28,8 @@ class ProgressTracker:
         self.statuses = StepStatuses(course)
         self.preparing: set[str] = set()
         """The running steps that prepare the lab for another one."""
+        self.completed_by_checks: set[str] = set()
+        """The steps that became done because their checks passed outside a run. It is not saved."""
         for step in course.steps:
             progress.migrate_aliases(step)
         keep_finished_lessons(progress, course)

@@ -146,6 +146,7 @@ class Runner:
         if is_new:
             if step.kind.acts:
                 self.journal.append(StepSeen(step.id, "done", results))
+                self.tracker.completed_by_checks.add(step.id)
             self.progress.mark_done(step.id, prepared=step.id in self.tracker.preparing)
             self.progress.save()
         status = StepStatus("done" if record.done else "todo", results, record.at, record.prepared)
