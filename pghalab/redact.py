@@ -16,6 +16,8 @@ from urllib.parse import quote
 from pghalab.text import SEQUENCE, map_texts
 
 MARK = "(removed)"
+_UNKNOWN_VALUE = "#FIXME"
+"""`patroni --generate-config` writes this for each value that it does not know, also for passwords."""
 """The replacement for a secret."""
 MAX_LINE_CHARACTERS = 16_384
 """Longest incomplete line that is buffered, in characters."""
@@ -121,7 +123,7 @@ def list_secrets(config: Any) -> list[str]:
         return []
     secrets = []
     for key, value in config.items():
-        if is_secret_key(key) and isinstance(value, (str, int, float)):
+        if is_secret_key(key) and isinstance(value, (str, int, float)) and value != _UNKNOWN_VALUE:
             secrets.append(str(value).strip())
         else:
             secrets += list_secrets(value)

@@ -7,7 +7,15 @@ import time
 
 import pytest
 
-from pghalab.redact import MARK, MAX_LINE_CHARACTERS, MAX_SECRET_CHARACTERS, OVERLAP_CHARACTERS, Secrets, StreamRedactor
+from pghalab.redact import (
+    MARK,
+    MAX_LINE_CHARACTERS,
+    MAX_SECRET_CHARACTERS,
+    OVERLAP_CHARACTERS,
+    Secrets,
+    StreamRedactor,
+    list_secrets,
+)
 from tests.paths import ROOT
 from tests.shipped import shipped_course
 
@@ -179,3 +187,9 @@ def test_time_is_linear(piece):
     stream.close()
     # It takes about a second. Quadratic time would be minutes.
     assert time.process_time() - began < 30
+
+
+def test_placeholder_of_a_generated_file_is_no_secret():
+    accounts = {"replication": {"password": "#FIXME"}, "superuser": {"password": "hunter2-x"}}
+    secrets = Secrets(list_secrets({"scope": "#FIXME", "authentication": accounts}))
+    assert secrets.redact("scope is #FIXME, not hunter2-x") == "scope is #FIXME, not (removed)"
