@@ -8,6 +8,7 @@ from pghalab.course.diagrams import MAX_COLUMNS, MAX_ROWS, find_diagrams
 from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.course.templating import LabNames
 from pghalab.presenter.history import PresentationHistory
+from pghalab.presenter.moment import capture_moment
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from pghalab.session.steps.step_watcher import StepWatcher
 from pghalab.widgets.lesson.task_text import TaskText
@@ -75,6 +76,7 @@ async def turn_to_diagram(tester, step, phase, rows):
     # As an earlier page, the step is shown without being run.
     history = tester.show.history = PresentationHistory()
     history.at(step, phase)
+    history.keep_moment(capture_moment(tester.show, step))
     history.back = 0
     screen.draw()
 
@@ -101,7 +103,8 @@ async def test_diagrams_of_the_course_are_whole_at_80x24(folder, prefix):
         for place in places:
             await at_step(console, pilot, place.step.id)
             await scroll_to_diagram(pilot, adapt(place.diagram, prefix))
-        tester = await present(console, pilot)
+        # At the start of a lesson, the finished steps would cause the offer to go back.
+        tester = await present(console, pilot, start=console.app.session.state.course.steps[1])
         for place in places:
             phase = "seen" if place.is_after else "say"
             await turn_to_diagram(tester, place.step, phase, adapt(place.diagram, prefix))

@@ -183,7 +183,7 @@ async def test_opening_the_page_to_the_network_is_confirmed(folder, monkeypatch)
 
 
 async def test_page_of_another_terminal_is_shown_instead_of_a_second_one(folder):
-    address = "http://127.0.0.1:8080/abcd2345/"
+    address = "http://192.0.2.7:8080/abcd2345/"
     console = Console(folder)
     async with console.app.run_test(size=(80, 24)) as pilot:
         await opened(console, pilot)

@@ -86,7 +86,7 @@ class ClusterViews(Vertical):
         self._place_map(is_last=views.pins_map)
         if views.has_map:
             heights = self._list_map_heights(cluster, width - SIDE_COLUMNS if is_beside else width)
-            pinned_rows = choose_pinned_map_rows(whole_height, heights) if views.pins_map else 0
+            pinned_rows = choose_pinned_map_rows(whole_height, heights, len(tables)) if views.pins_map else 0
             if pinned := plan_rows_above_map(height, views.rows, pinned_rows, others, has_story=has_story):
                 plan = pinned
             elif has_story:

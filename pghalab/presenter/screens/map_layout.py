@@ -19,6 +19,7 @@ MIN_STORY_ROWS = 4
 MAX_STORY_ROWS = 12
 _FAILURE_STEP_ROWS = 16
 """The rows that a command and its story get before the map of a failure has larger boxes."""
+_USUAL_TABLE_ROWS = 8
 _ANY_HEIGHT = 1000
 _USUAL_ROWS = 14
 """The rows of a cluster's map with medium boxes. A table that the growing map would displace is not shown at all."""
@@ -86,11 +87,10 @@ def plan_rows_with_story(height: int, step: StepRows, map_heights: Sequence[int]
     return RowPlan(max(map_rows, smallest_map), shown, story_rows)
 
 
-def choose_pinned_map_rows(height: int, map_heights: Sequence[int]) -> int:
-    """Return the rows of the map during a failure. They depend only on the screen, so the map keeps its place."""
-    return max(
-        (rows for rows in map_heights if height - rows >= _FAILURE_STEP_ROWS), default=min(map_heights, default=0)
-    )
+def choose_pinned_map_rows(height: int, map_heights: Sequence[int], table_count: int) -> int:
+    """Return the rows of the map during a failure. They do not depend on the step's phase, so it keeps its place."""
+    spare = height - _FAILURE_STEP_ROWS - table_count * _USUAL_TABLE_ROWS
+    return max((rows for rows in map_heights if rows <= spare), default=min(map_heights, default=0))
 
 
 def plan_rows_above_map(
@@ -101,9 +101,9 @@ def plan_rows_above_map(
     if not map_rows or spare < 0:
         return None
     free = height - map_rows - step.wanted
-    shown = fit_tables(free - MIN_STORY_ROWS, tables)
     if not has_story or spare < MIN_STORY_ROWS:
-        return RowPlan(map_rows, shown)
+        return RowPlan(map_rows, fit_tables(free, tables))
+    shown = fit_tables(free - MIN_STORY_ROWS, tables)
     free -= sum(tables[name] for name in shown)
     return RowPlan(map_rows, shown, max(MIN_STORY_ROWS, min(MAX_STORY_ROWS, free)))
 
