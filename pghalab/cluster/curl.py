@@ -8,7 +8,7 @@ import shlex
 from dataclasses import dataclass, field
 from typing import Final
 
-from pghalab.cluster.login import COMMAND_TIMEOUT_SECONDS, CONNECT_TIMEOUT_SECONDS
+from pghalab.cluster.login import COMMAND_TIMEOUT_SECONDS, CONNECT_TIMEOUT_SECONDS, was_too_short
 from pghalab.lab.types import LabError, Node
 
 # Exit statuses of curl.
@@ -44,8 +44,9 @@ async def post(client: Node, url: str, identity: Identity) -> Response | None:
     options = {"url": url, "cert": identity.certificate, "key": identity.key, "user": identity.login}
     # Other processes could read a password among the arguments.
     config = "".join(f"{name} = {json.dumps(value, ensure_ascii=False)}\n" for name, value in options.items() if value)
+    max_time = client.speed.stretch_timeout(CONNECT_TIMEOUT_SECONDS)
     words = ["curl", "-q", "--silent", "--insecure", "--globoff", "--http1.1", "--noproxy", "*", "--config", "-"]
-    words += ["--proto", "=http,https", "--max-time", str(CONNECT_TIMEOUT_SECONDS), "--request", "POST"]
+    words += ["--proto", "=http,https", "--max-time", f"{max_time:g}", "--request", "POST"]
     words += ["--output", "/dev/null", "--write-out", "%{num_connects} %{http_code} %{remote_ip}"]
     try:
         output = await client.run(shlex.join(words), timeout=COMMAND_TIMEOUT_SECONDS, stdin=config)
@@ -55,7 +56,7 @@ async def post(client: Node, url: str, identity: Identity) -> Response | None:
     if result is None or output.exit_status == _UNUSABLE_CERTIFICATE:
         return None
     connections, status, address = result.groups()
-    if output.exit_status == _TIMED_OUT and int(connections):
+    if output.exit_status == _TIMED_OUT and (int(connections) or await was_too_short(client, max_time)):
         return None
     if int(status) or (url.startswith("https:") and output.exit_status in _CLOSED_BY_SERVER):
         return Response(address, int(status))

@@ -22,6 +22,7 @@ from pghalab.cluster.http import NoAnswer, ServiceNotRunning
 from pghalab.cluster.models import Etcd, EtcdEndpoint, EtcdMember, Reading, build_etcd_view, select_own_cluster
 from pghalab.cluster.polling import ServiceTracker
 from pghalab.lab.host import environment
+from pghalab.lab.speed import Deadline
 from pghalab.lab.types import LabError, Node
 
 T = TypeVar("T")
@@ -30,7 +31,7 @@ log = logging.getLogger(__name__)
 PORT: Final = 2379
 PEER_PORT: Final = 2380
 TIMEOUT_SECONDS: Final = 3.0
-"""Seconds for one call."""
+"""Seconds for one request."""
 ASK_PEER_AFTER_SECONDS: Final = 0.7
 """Seconds without an answer after which a member is also asked over its peer port."""
 _SERVICE: Final = "etcd"
@@ -77,8 +78,8 @@ async def fetch_endpoint(node: Node) -> EtcdEndpoint:
     Raises NodeUnreachable, ServiceNotRunning or NoAnswer.
     """
     rpc = _import_etcd3()
-    async with _connect(node) as channel:
-        status = await rpc.MaintenanceStub(channel).Status(rpc.StatusRequest(), timeout=TIMEOUT_SECONDS)
+    async with _connect(node) as channel, _limit_time(node):
+        status = await rpc.MaintenanceStub(channel).Status(rpc.StatusRequest())
     newer = _read_newer_fields(status)
     errors = "; ".join(error.decode() for error in newer.get(_STATUS_ERRORS, ()))
     if not errors and not status.leader:
@@ -151,12 +152,12 @@ async def fetch_lease_ttl(node: Node, key: str) -> int | None:
     Needs a majority; raises as `fetch_endpoint` does.
     """
     rpc = _import_etcd3()
-    async with _connect(node) as channel:
-        answer = await rpc.KVStub(channel).Range(rpc.RangeRequest(key=key.encode()), timeout=TIMEOUT_SECONDS)
+    async with _connect(node) as channel, _limit_time(node):
+        answer = await rpc.KVStub(channel).Range(rpc.RangeRequest(key=key.encode()))
         if not answer.kvs or not answer.kvs[0].lease:
             return None
         request = rpc.LeaseTimeToLiveRequest(ID=answer.kvs[0].lease)
-        lease = await rpc.LeaseStub(channel).LeaseTimeToLive(request, timeout=TIMEOUT_SECONDS)
+        lease = await rpc.LeaseStub(channel).LeaseTimeToLive(request)
         return max(0, int(lease.TTL))
 
 
@@ -191,8 +192,8 @@ async def _ask_both_ports(client_port: Coroutine[Any, Any, T], ask_peer_port: Ca
 
 async def _list_members(node: Node) -> tuple[EtcdMember, ...]:
     rpc = _import_etcd3()
-    async with _connect(node) as channel:
-        listed = await rpc.ClusterStub(channel).MemberList(rpc.MemberListRequest(), timeout=TIMEOUT_SECONDS)
+    async with _connect(node) as channel, _limit_time(node):
+        listed = await rpc.ClusterStub(channel).MemberList(rpc.MemberListRequest())
     return _sort_members(
         EtcdMember(
             member_id=f"{member.ID:x}",
@@ -241,8 +242,8 @@ async def get_prefix(node: Node, prefix: str, *, serializable: bool = False) -> 
     rpc = _import_etcd3()
     key, range_end = _prefix_range(prefix)
     request = rpc.RangeRequest(key=key, range_end=range_end, serializable=serializable)
-    async with _connect(node) as channel:
-        answer = await rpc.KVStub(channel).Range(request, timeout=TIMEOUT_SECONDS)
+    async with _connect(node) as channel, _limit_time(node):
+        answer = await rpc.KVStub(channel).Range(request)
     return dict(map(_decode_item, answer.kvs))
 
 
@@ -254,9 +255,8 @@ async def follow_prefix(node: Node, prefix: str) -> AsyncGenerator[dict[str, str
     rpc = _import_etcd3()
     key, range_end = _prefix_range(prefix)
     async with _connect(node) as channel:
-        answer = await rpc.KVStub(channel).Range(
-            rpc.RangeRequest(key=key, range_end=range_end), timeout=TIMEOUT_SECONDS
-        )
+        async with _limit_time(node):
+            answer = await rpc.KVStub(channel).Range(rpc.RangeRequest(key=key, range_end=range_end))
         values = dict(map(_decode_item, answer.kvs))
         # Without `hasleader`, a member without a leader keeps the watch open but sends no changes.
         watch = rpc.WatchStub(channel).Watch(metadata=(("hasleader", "true"),))
@@ -366,12 +366,21 @@ async def _connect(node: Node) -> AsyncGenerator[Any, None]:
     except grpc.aio.AioRpcError as error:
         log.debug("%s: %r", node.name, error)
         reason = error.details() or error.code().name
-        if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
-            http.require_link(node)
-            raise NoAnswer(f"etcd does not answer within {TIMEOUT_SECONDS:g} s", node=node.name) from None
         if error.code() is grpc.StatusCode.UNAVAILABLE and not reason.startswith("etcdserver:"):
             raise http.explain_failure(node, _SERVICE, tunnel.failure or OSError(0, "the connection ended")) from error
         raise _explain_refusal(node, reason) from error
+
+
+@asynccontextmanager
+async def _limit_time(node: Node) -> AsyncGenerator[None, None]:
+    """Raise NoAnswer at the timeout of a request. gRPC's own deadline could not be extended on a slow machine."""
+    deadline = Deadline(TIMEOUT_SECONDS, node.speed)
+    try:
+        async with deadline.enforce():
+            yield
+    except TimeoutError:
+        http.require_link(node)
+        raise NoAnswer(f"etcd does not answer {deadline.describe()}", node=node.name) from None
 
 
 def _read_newer_fields(message: Any) -> dict[int, list[Any]]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import logging
 from collections.abc import Mapping
@@ -10,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 from weakref import WeakKeyDictionary
 
+from pghalab.lab.speed import Deadline
 from pghalab.lab.types import ErrorKind, LabError, Node, Tunnel
 
 log = logging.getLogger(__name__)
@@ -83,15 +83,16 @@ async def get(
     """Return the response of a service on a node.
 
     `service` is its name in errors, `host` the address on which it listens. Raises NodeUnreachable, ServiceNotRunning
-    or NoAnswer after at most `timeout` seconds.
+    or NoAnswer. `timeout` is extended on a slow machine.
     """
     import aiohttp
 
     tunnel = await open_tunnel(node, port, host)
     use_tls = _use_tls.setdefault(node, {})
     tls = use_tls.get((host, port), False)
+    deadline = Deadline(timeout, node.speed)
     try:
-        async with asyncio.timeout(timeout):
+        async with deadline.enforce():
             try:
                 return await _get(node, port, host, path, tls=tls)
             except aiohttp.ClientConnectionError:
@@ -103,7 +104,7 @@ async def get(
                 return reply
     except TimeoutError:
         require_link(node)
-        raise TimedOut(f"{service} does not answer within {timeout:g} s", node=node.name) from None
+        raise TimedOut(f"{service} does not answer {deadline.describe()}", node=node.name) from None
     except (aiohttp.ClientError, OSError) as error:
         log.debug("%s:%s%s: %r", node.name, port, path, error)
         raise explain_failure(node, service, tunnel.failure or error) from error

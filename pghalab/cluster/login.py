@@ -14,6 +14,8 @@ from pghalab.lab.types import LabError, Node
 
 CONNECT_TIMEOUT_SECONDS: Final = 4
 COMMAND_TIMEOUT_SECONDS: Final = 10.0
+TIMED_OUT: Final = "timeout expired"
+"""The error of libpq at its `connect_timeout`."""
 _NO_CONNECTION: Final = 2
 """An exit status of psql."""
 _PREAMBLE: Final = re.compile(r"^psql: error: (?:connection to server (?:at|on socket) .*? failed: )?")
@@ -56,9 +58,9 @@ def list_clients(nodes: Mapping[str, Node], data_nodes: int, server: str) -> lis
     return clients if len(ordered) > 1 else ordered
 
 
-def build_command(target: Target) -> str:
+def build_command(target: Target, connect_timeout: float = CONNECT_TIMEOUT_SECONDS) -> str:
     """Return the command for `parse_result`. It runs no statement, and reads a password from its input."""
-    options = ["application_name=pghalab", "target_session_attrs=any", f"connect_timeout={CONNECT_TIMEOUT_SECONDS}"]
+    options = ["application_name=pghalab", "target_session_attrs=any", f"connect_timeout={connect_timeout:g}"]
     options.append("replication=true" if target.replicates else "dbname=postgres")
     options += target.options
     if not target.sends_password:
@@ -89,8 +91,18 @@ def parse_result(target: Target, exit_status: int, output: str) -> Login:
 async def attempt(client: Node, target: Target) -> Login:
     """Log in from a node."""
     password = target.password if target.sends_password else ""
+    connect_timeout = client.speed.stretch_timeout(CONNECT_TIMEOUT_SECONDS)
+    command = build_command(target, connect_timeout)
     try:
-        output = await client.run(build_command(target), timeout=COMMAND_TIMEOUT_SECONDS, stdin=password)
+        output = await client.run(command, timeout=COMMAND_TIMEOUT_SECONDS, stdin=password)
     except LabError as error:
         return Login("unknown", error.what)
-    return parse_result(target, output.exit_status, output.stdout)
+    answer = parse_result(target, output.exit_status, output.stdout)
+    if TIMED_OUT in answer.message and await was_too_short(client, connect_timeout):
+        return Login("unknown", answer.message)
+    return answer
+
+
+async def was_too_short(client: Node, connect_timeout: float) -> bool:
+    """Return whether a timeout that has run out proves nothing, because the machine turns out to be slow."""
+    return connect_timeout == CONNECT_TIMEOUT_SECONDS and await client.speed.is_slow()

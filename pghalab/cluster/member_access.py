@@ -169,7 +169,7 @@ class MemberAccessProbe:
         if answer.result == "admitted":
             return OPEN, VALID_LOGIN_SECONDS
         # On a busy machine, one of so many logins can be late.
-        if answer.result == "unknown" or "timeout expired" in answer.message:
+        if answer.result == "unknown" or login.TIMED_OUT in answer.message:
             return UNKNOWN, 0.0
         # The other members' probes may have taken the last one.
         if _NO_FREE_SENDER in answer.message:

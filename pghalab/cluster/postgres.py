@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import re
 import struct
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
@@ -14,6 +16,7 @@ from weakref import WeakKeyDictionary
 from pghalab.cluster import http
 from pghalab.cluster.server_role import ROLE_QUERY, ServerRole, parse_role
 from pghalab.lab.host import environment
+from pghalab.lab.speed import Deadline
 from pghalab.lab.types import Lab, LabError, Node, Tunnel
 
 if TYPE_CHECKING:
@@ -23,6 +26,7 @@ PORT: Final = 5432
 LOOPBACK_HOSTS: Final = ("localhost", "127.0.0.1", "::1")
 TIMEOUT_SECONDS: Final = 5.0
 """Seconds for connecting, and again for the statement."""
+MIN_CONNECT_TIMEOUT_SECONDS: Final = 2.0
 CANCEL_TIMEOUT_SECONDS: Final = 1.0
 """Seconds to cancel a query that timed out; psycopg would wait up to 10 s."""
 LOCK_TIMEOUT_SECONDS: Final = 0.2
@@ -83,25 +87,23 @@ async def fetch_role(
     existing = _connections.get(lab_node)
     if existing is not None:
         try:
-            async with asyncio.timeout(timeout):
+            async with _limit_time(lab_node, timeout):
                 answer = await _read_role(existing)
             # A session keeps the default that it got at its login, also after that was reset.
             if not answer.read_only_default:
                 return answer
-        except TimeoutError:
+        except LabError:
             await close_connection(lab_node)
-            raise _timeout_error(lab_node, timeout) from None
+            raise
         except psycopg.Error:
             pass  # the server may have closed the connection: try a new one
     await close_connection(lab_node)
     connection = await _connect(lab_node, tunnel, "postgres", "postgres", lab.password, timeout, options=_UNLOGGED)
     try:
-        async with asyncio.timeout(timeout):
+        async with _limit_time(lab_node, timeout):
             answer = await _read_role(connection)
     except BaseException as error:
         await connection.close()
-        if isinstance(error, TimeoutError):
-            raise _timeout_error(lab_node, timeout) from None
         if isinstance(error, psycopg.Error):
             raise http.NoAnswer(f"PostgreSQL ended the connection: {str(error).strip()}", node=node) from error
         raise
@@ -123,10 +125,16 @@ async def _read_role(connection: psycopg.AsyncConnection[tuple[Any, ...]]) -> Se
     return parse_role(row)
 
 
-def _timeout_error(node: Node, timeout: float) -> LabError:
-    if node.link != "up":
-        return http.unreachable(node)
-    return http.NoAnswer(f"PostgreSQL does not answer within {timeout:g} s", node=node.name)
+@asynccontextmanager
+async def _limit_time(node: Node, timeout: float, *, server: str = "") -> AsyncIterator[None]:
+    """Raise NoAnswer or NodeUnreachable at a timeout. `server` is the node of PostgreSQL, if it is another one."""
+    deadline = Deadline(timeout, node.speed)
+    try:
+        async with deadline.enforce():
+            yield
+    except TimeoutError:
+        http.require_link(node)
+        raise http.NoAnswer(f"PostgreSQL does not answer {deadline.describe()}", node=server or node.name) from None
 
 
 async def query(
@@ -138,7 +146,7 @@ async def query(
     """
     connection = await _connect_as_postgres(lab, node, database, timeout)
     try:
-        return await _execute(connection, node, sql, timeout)
+        return await _execute(connection, lab.nodes[node], sql, timeout)
     finally:
         await connection.close()
 
@@ -170,14 +178,14 @@ class SharedConnections:
             existing = self._connections.get((node, database))
             if existing is not None:
                 try:
-                    return await _execute(existing, node, sql, TIMEOUT_SECONDS)
+                    return await _execute(existing, lab.nodes[node], sql, TIMEOUT_SECONDS)
                 except LabError:
                     if not existing.closed:
                         raise
                     # The server may have restarted since the last query.
             connection = await _connect_as_postgres(lab, node, database, TIMEOUT_SECONDS)
             self._connections[node, database] = connection
-            return await _execute(connection, node, sql, TIMEOUT_SECONDS)
+            return await _execute(connection, lab.nodes[node], sql, TIMEOUT_SECONDS)
         finally:
             lock.release()
 
@@ -191,19 +199,20 @@ async def _connect_as_postgres(
 
 
 async def _execute(
-    connection: psycopg.AsyncConnection[tuple[Any, ...]], node: str, sql: str, timeout: float
+    connection: psycopg.AsyncConnection[tuple[Any, ...]], node: Node, sql: str, timeout: float
 ) -> list[tuple[Any, ...]]:
     psycopg = _import_psycopg()
+    deadline = Deadline(timeout, node.speed)
     try:
-        async with asyncio.timeout(timeout):
+        async with deadline.enforce():
             cursor = await connection.execute(sql.encode())
             if not cursor.description:
                 return []
             return [tuple(row) for row in await cursor.fetchall()]
     except TimeoutError:
-        raise http.NoAnswer(f"PostgreSQL did not answer the query within {timeout:g} s", node=node) from None
+        raise http.NoAnswer(f"PostgreSQL did not answer the query {deadline.describe()}", node=node.name) from None
     except psycopg.Error as error:
-        raise LabError(f"PostgreSQL: {str(error).strip()}", node=node) from error
+        raise LabError(f"PostgreSQL: {str(error).strip()}", node=node.name) from error
 
 
 async def try_login(lab: Lab, *, via: str, to: str, user: str, database: str, password: str) -> tuple[bool, str]:
@@ -228,7 +237,7 @@ async def probe(node: Node, *, timeout: float = PROBE_TIMEOUT_SECONDS, listener:
     """
     tunnel = await http.open_tunnel(node, listener.port, listener.local_host)
     try:
-        async with asyncio.timeout(timeout):
+        async with _limit_time(node, timeout):
             reader, writer = await asyncio.open_unix_connection(tunnel.socket)
             try:
                 writer.write(_GSS_REQUEST)
@@ -236,8 +245,6 @@ async def probe(node: Node, *, timeout: float = PROBE_TIMEOUT_SECONDS, listener:
                     raise ConnectionError("it closed the connection")
             finally:
                 writer.close()
-    except TimeoutError:
-        raise _timeout_error(node, timeout) from None
     except OSError as error:
         raise http.explain_failure(node, _SERVICE, tunnel.failure or error) from error
 
@@ -271,16 +278,14 @@ async def _connect(
     """
     psycopg = _import_psycopg()
     try:
-        async with asyncio.timeout(timeout + 1):
-            return await _open_connection(tunnel.socket, user, database, password, timeout, options)
-    except TimeoutError:
-        raise _timeout_error(node, timeout) from None
+        async with _limit_time(node, max(timeout, MIN_CONNECT_TIMEOUT_SECONDS), server=server):
+            return await _open_connection(tunnel.socket, user, database, password, options)
     except psycopg.OperationalError as error:
-        raise _explain_connection_error(node, server or node.name, tunnel, error, timeout) from error
+        raise _explain_connection_error(node, server or node.name, tunnel, error) from error
 
 
 async def _open_connection(
-    socket: Path, user: str, database: str, password: str, timeout: float, options: str = ""
+    socket: Path, user: str, database: str, password: str, options: str = ""
 ) -> psycopg.AsyncConnection[tuple[Any, ...]]:
     return await _connection_class().connect(
         host=str(socket.parent),
@@ -293,7 +298,6 @@ async def _open_connection(
         gssencmode="disable",
         target_session_attrs="any",
         application_name="pghalab",
-        connect_timeout=max(2, round(timeout)),
         autocommit=True,
     )
 
@@ -315,16 +319,10 @@ def _connection_class() -> type[psycopg.AsyncConnection[tuple[Any, ...]]]:
     return Connection
 
 
-def _explain_connection_error(
-    node: Node, server: str, tunnel: Tunnel, error: psycopg.OperationalError, timeout: float
-) -> LabError:
-    import psycopg
-
+def _explain_connection_error(node: Node, server: str, tunnel: Tunnel, error: psycopg.OperationalError) -> LabError:
     message = _server_message(error)
     if message.startswith(("FATAL:", "ERROR:")):
         return LoginRefused(f"{_PREFIX}{message}", node=server)
-    if isinstance(error, psycopg.errors.ConnectionTimeout) or "timeout expired" in message:
-        return http.NoAnswer(f"PostgreSQL does not answer within {timeout:g} s", node=server)
     reason = (message.splitlines() or [type(error).__name__])[0]
     return http.explain_failure(node, _SERVICE, tunnel.failure or OSError(0, reason), server=server)
 

@@ -2,16 +2,19 @@
 
 A late answer does not prove that: a service that hangs is late too. So a node computes for a moment, and compares the
 time on the clock with the processor time that it got. This shows other programs as well as a limit of the container.
+
+Every timeout for a node, its services or the container engine is a `Deadline`, or is set with `stretch_timeout`.
 """
 
 from __future__ import annotations
 
 import asyncio
 import math
+import os
 import re
 import time
-from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager, suppress
 from typing import Final, TypeVar
 
 SAMPLE_COMMAND: Final = "LC_ALL=C; TIMEFORMAT='%3R %3U %3S'; time for ((i = 0; i < 10000; i++)); do :; done"
@@ -40,6 +43,15 @@ def parse_slowdown(output: str) -> float | None:
     return elapsed / (user + system) if user + system else None
 
 
+async def sample_load() -> float | None:
+    """Return this machine's load average per processor. It stands in for a sample while no node can be asked."""
+    try:
+        load, _, _ = os.getloadavg()
+    except OSError:
+        return None
+    return load / (os.cpu_count() or 1)
+
+
 class SpeedMeter:
     """Measures on request, so that an idle lab costs nothing. Without `sample`, the machine is never slow."""
 
@@ -54,6 +66,10 @@ class SpeedMeter:
     def was_slow(self) -> bool:
         """Whether a recent measurement has found the machine slow."""
         return self.clock() - self._slow_at < MAX_VERDICT_AGE_SECONDS
+
+    def stretch_timeout(self, seconds: float) -> float:
+        """Return a timeout that cannot be extended once it runs, such as one of a program on a node."""
+        return SLOW_LIMIT_FACTOR * seconds if self.was_slow else seconds
 
     async def is_slow(self) -> bool:
         """Return whether the machine is slow, and measure that unless it is known."""
@@ -101,6 +117,11 @@ class Deadline:
         """The seconds until the present limit."""
         return self._began + self.seconds - self._speed.clock()
 
+    def describe(self) -> str:
+        """Return the present limit as a part of a sentence, such as `within 3 s`."""
+        text = f"within {round(self.seconds, 2):g} s"
+        return f"{text} on this slow machine" if self.is_slow else text
+
     def note_progress(self) -> None:
         """Note that the awaited work has advanced."""
         self._progress_after = self._speed.clock() - self._began
@@ -122,6 +143,21 @@ class Deadline:
         """Return when the time has run out."""
         with suppress(TimeoutError):
             await self.wait_for(asyncio.Event().wait)
+
+    @asynccontextmanager
+    async def enforce(self) -> AsyncIterator[None]:
+        """Cancel a block when the time has run out, and raise TimeoutError, as `asyncio.timeout` does."""
+
+        async def expire() -> None:
+            await self.wait()
+            limit.reschedule(0)
+
+        async with asyncio.timeout(None) as limit:
+            timer = asyncio.create_task(expire(), name="a deadline")
+            try:
+                yield
+            finally:
+                timer.cancel()
 
     async def wait_for(self, begin: Callable[[], Awaitable[T]]) -> T:
         """Return the result of a wait that can be cancelled and begun again; raises TimeoutError."""

@@ -284,12 +284,16 @@ class Node(Protocol):
     def link_reason(self) -> str:
         """Why the connection is down or refused, as a message; empty if it is up."""
 
+    @property
+    def speed(self) -> SpeedMeter:
+        """Whether the machine is slow. All nodes of a lab share it."""
+
     async def run(
         self, command: str, *, user: User = "root", timeout: float = 30.0, stdin: str | None = None
     ) -> CommandOutput:
         """Run a short command that starts nothing on other nodes, and return its output.
 
-        Raises LabError if the node does not answer, or at the timeout.
+        Raises LabError if the node does not answer, or at the timeout, which is extended like a `Deadline`.
         """
 
     def stream(

@@ -76,6 +76,7 @@ class RecordedNode:
     def __init__(self, position: PlaybackPosition, name: str, address: str) -> None:
         self.name = name
         self.address = address
+        self.speed = SpeedMeter()
         self._position = position
 
     @property

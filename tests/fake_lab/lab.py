@@ -56,16 +56,16 @@ class FakeLab:
         """The commands that were run, with their options."""
         self.closed = False
         self.subscribers: list[Callable[[Change], None]] = []
-        self.nodes = self._made()
         self.slowdown = 1.0
         """How many times longer the nodes need for a computation."""
         self.speed = SpeedMeter(self._sample_slowdown)
+        self.nodes = self._made()
 
     async def _sample_slowdown(self) -> float:
         return self.slowdown
 
     def _made(self) -> dict[str, FakeNode]:
-        return {name: FakeNode(name, address) for name, address in self.settings.addresses.items()}
+        return {name: FakeNode(name, address, speed=self.speed) for name, address in self.settings.addresses.items()}
 
     @property
     def name(self) -> str:

@@ -10,6 +10,7 @@ from datetime import UTC, datetime
 
 from pghalab.course.checks.probe import build_file_command
 from pghalab.course.diagnostics.nodes import FOLDERS
+from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.ssh.tunnel import Connection, Tunnel, Tunnels
 from pghalab.lab.types import CommandOutput, CommandResult, CommandStream, LabError, LinkState, Output, User
 from tests.fake_lab.recording import SERVICES, Line, recording
@@ -68,6 +69,7 @@ class FakeNode:
     patroni_log: asyncio.Queue[str | None] = field(default_factory=asyncio.Queue)
     """The unread pieces of Patroni's log. None ends the connection."""
     followers: int = 0
+    speed: SpeedMeter = field(default_factory=SpeedMeter)
 
     def __post_init__(self) -> None:
         self._tunnels = Tunnels(self._connect)

@@ -25,6 +25,8 @@ class Server:
         self.startups: list[dict[str, str]] = []
         """The parameters of each connection."""
         self.queries: list[str] = []
+        self.may_answer = asyncio.Event()
+        self.may_answer.set()
         self.port = 0
         self._writers: list[asyncio.StreamWriter] = []
 
@@ -44,6 +46,7 @@ class Server:
                 if kind != b"Q":
                     return
                 self.queries.append(body.rstrip(b"\0").decode())
+                await self.may_answer.wait()
                 writer.write(self._answer(self.queries[-1]))
         except (asyncio.IncompleteReadError, ConnectionError):
             return

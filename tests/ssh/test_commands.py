@@ -405,6 +405,20 @@ async def test_command_outlasts_its_timeout_on_a_slow_machine(world, machine, tm
     assert [event.how async for event in events] == ["exited"]
 
 
+async def test_probe_outlasts_its_timeout_on_a_slow_machine(world, machine, tmp_path):
+    begun = tmp_path / "begun"
+    gate = tmp_path / "gate"
+
+    async def sample():
+        gate.touch()
+        return 10.0
+
+    node = world.node(machine, speed=SpeedMeter(sample, lambda: 2.0 if begun.exists() else 0.0))
+    await node.run("true")
+    output = await node.run(f"touch {begun}; until [ -e {gate} ]; do sleep 0.05; done", timeout=1.0)
+    assert output.exit_status == 0
+
+
 async def test_node_measures_its_speed(node):
     await node.run("true")
     assert await node.sample_slowdown() > 0

@@ -544,7 +544,7 @@ async def _ask_engine(answer: Awaitable[T], speed: SpeedMeter) -> T:
         return await _wait_for(answer, deadline)
     except TimeoutError as error:
         raise LabError(
-            f"the container engine did not answer within {deadline.seconds:.3g} s",
+            f"the container engine did not answer {deadline.describe()}",
             todo="To find the cause: pghalab doctor",
             kind="engine-timeout",
         ) from error
@@ -559,8 +559,7 @@ async def _ask_node(node: Node, answer: Awaitable[T], deadline: Deadline) -> T:
 
 
 def _describe_late(node: Node, deadline: Deadline) -> LabError:
-    text = f"{node.name} did not answer within {deadline.seconds:.3g} s"
-    return LabError(f"{text} on this slow machine" if deadline.is_slow else text, kind="no-answer")
+    return LabError(f"{node.name} did not answer {deadline.describe()}", kind="no-answer")
 
 
 def parse_processes(listing: str) -> list[Process]:

@@ -14,7 +14,6 @@ from pghalab.course.checks.probe import ClusterProbe, Process
 from pghalab.course.checks.program_logs import PATRONI_STARTED
 from pghalab.course.checks.server_log import SERVER_LOGS
 from pghalab.course.diagnostics.base import UNKNOWN, ask, find_process_user, is_own_server, read_logs
-from pghalab.lab.speed import SLOW_LIMIT_FACTOR
 from pghalab.lab.types import Node
 
 MAX_FIRST_LOOP_SECONDS: Final = 30
@@ -45,7 +44,7 @@ async def is_server_running(probe: ClusterProbe, node: Node) -> bool:
 
 def is_new(probe: ClusterProbe, process: Process) -> bool:
     """Return whether Patroni may not have finished a loop since a process started."""
-    return process.age < MAX_FIRST_LOOP_SECONDS * (SLOW_LIMIT_FACTOR if probe.lab.speed.was_slow else 1)
+    return process.age < probe.lab.speed.stretch_timeout(MAX_FIRST_LOOP_SECONDS)
 
 
 async def find_data_work(probe: ClusterProbe, node: Node) -> str | None:

@@ -187,7 +187,7 @@ async def _create_node(
 
     try:
         container = await engine.call("Creating the container", call)
-        await engine.call("Starting the container", engine.api.start, container)
+        await engine.start_node(container)
     except LabError as error:
         raise await lifecycle.explain_start_error(engine, error, spec.name, spec.address, spec.container) from error
     progress.next(f"{spec.name} was started", f"{spec.name} {spec.address} created and started\n")

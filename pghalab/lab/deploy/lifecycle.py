@@ -19,6 +19,7 @@ from pghalab.lab.host.engine_address import find_client_command
 from pghalab.lab.lab_lock import UNLOCK_ADVICE, fetch_controller, format_unlock_command, may_be_stale, remove_dead_locks
 from pghalab.lab.polling import rest_after
 from pghalab.lab.settings import LabSettings
+from pghalab.lab.speed import Deadline
 from pghalab.lab.types import LabError, ProgressReporter, Report
 from pghalab.text import join_words
 
@@ -157,7 +158,7 @@ async def _save_files(engine: Engine, container: FoundContainer) -> None:
     try:
         await _unpause(engine, container, container.name)
         if container.state == "exited":
-            await engine.call("Starting the container", engine.api.start, container.id)
+            await engine.start_node(container.id)
         await node_files.save_files(engine, container)
     except LabError as error:
         if error.kind == "not-found":  # Another program removed it.
@@ -253,7 +254,7 @@ async def start_node(
         report(f"{name} resumed\n")
     elif container.state != "running":
         try:
-            await engine.call("Starting the container", engine.api.start, container.id)
+            await engine.start_node(container.id)
         except LabError as error:
             raise await explain_start_error(engine, error, name, address, named) from error
         report(f"{name} started\n")
@@ -313,11 +314,11 @@ async def wait_ready(
 
     Raises LabError at the timeout, or at once if a node stopped.
     """
-    limit = READY_SECONDS + READY_PER_NODE * (len(names) - 1)
+    deadline = Deadline(READY_SECONDS + READY_PER_NODE * (len(names) - 1), engine.speed)
     waiting = set(names)
     ready: dict[str, FoundContainer] = {}
     try:
-        async with asyncio.timeout(limit):
+        async with deadline.enforce():
             while waiting:
                 began = time.monotonic()
                 containers = await fetch_nodes(engine, settings)
@@ -338,7 +339,7 @@ async def wait_ready(
         if container and container.ssh_port:
             await require_reachable(first, container.ssh_port, last)
         raise LabError(
-            f"Could not log in to {late} within {limit:.0f} s. Last log lines of {first}: {last or '(none)'}",
+            f"Could not log in to {late} {deadline.describe()}. Last log lines of {first}: {last or '(none)'}",
             todo=f"Read the log: {find_client_command()} logs {container.name if container else first}",
             kind="timeout",
         ) from error

@@ -20,6 +20,7 @@ from pghalab.lab.docker import resources
 from pghalab.lab.docker.resources import LAB_LABEL, FoundContainer, FoundNetwork, FoundVolume
 from pghalab.lab.host import engine_address, install
 from pghalab.lab.host.engine_address import EngineAddress, config_folder
+from pghalab.lab.speed import Deadline, SpeedMeter, sample_load
 from pghalab.lab.types import ErrorKind, LabError
 
 if TYPE_CHECKING:
@@ -139,9 +140,11 @@ async def finish_uncancelled(work: Awaitable[T]) -> T:
 class Engine:
     """A connection to the engine. `client` is the SDK's client, for calls without a method here."""
 
-    def __init__(self, client: DockerClient, address: EngineAddress) -> None:
+    def __init__(self, client: DockerClient, address: EngineAddress, speed: SpeedMeter | None = None) -> None:
         self.client = client
         self.address = address
+        self.speed = speed or SpeedMeter()
+        """Whether this machine is overloaded. Unlike the lab's meter, it needs no node."""
         self._threads = ThreadPoolExecutor(MAX_THREADS, thread_name_prefix="engine")
 
     @classmethod
@@ -156,7 +159,7 @@ class Engine:
             log.info("no engine: %r", error)
             raise explain_unreachable(error, address) from error
         client.api.timeout = CALL_TIMEOUT_SECONDS
-        return cls(client, address)
+        return cls(client, address, SpeedMeter(sample_load))
 
     def close(self) -> None:
         """Close the connection; running calls end at their timeouts."""
@@ -177,12 +180,30 @@ class Engine:
 
     async def query(self, doing: str, function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Run a blocking SDK call that only reads; `doing` begins the message of the LabError that it raises."""
+        await self.speed.is_slow()
+        self.api.timeout = self.speed.stretch_timeout(CALL_TIMEOUT_SECONDS)
         try:
             return await self._run_in_thread(partial(function, *args, **kwargs))
         except LabError:
             raise
         except Exception as error:
             raise to_lab_error(doing, error, self.address) from error
+
+    async def start_node(self, container: str) -> None:
+        """Start the container of a node; raises LabError.
+
+        Starting nodes can itself overload the machine. The request is idempotent, so it is then retried.
+        """
+        deadline = Deadline(CALL_TIMEOUT_SECONDS, self.speed)
+        while True:
+            try:
+                await self.call("Starting the container", self.api.start, container)
+            except LabError as error:
+                is_late = error.kind == "engine-timeout" and await self.speed.is_slow()
+                if not is_late or await deadline.is_over():
+                    raise
+            else:
+                return
 
     async def remove(self, what: str, function: Callable[P, object], *args: P.args, **kwargs: P.kwargs) -> None:
         """Run a blocking SDK call that removes `what`, which may already be missing; raises LabError."""

@@ -139,6 +139,11 @@ class SshNode:
         return self._link.reason
 
     @property
+    def speed(self) -> SpeedMeter:
+        """Whether the machine is slow."""
+        return self._speed
+
+    @property
     def link_error(self) -> LabError:
         """The error that explains why the node is not connected."""
         return self._link.error()
@@ -191,8 +196,9 @@ class SshNode:
                         space_left[event.stream] -= len(text)
                         output[event.stream].append(text)
                 elif event.how == "timeout":
+                    limit = self._speed.stretch_timeout(timeout)
                     raise LabError(
-                        f"a command did not finish within {timeout:g} s: {truncate(command, MAX_QUOTED_CHARACTERS)}",
+                        f"a command did not finish within {limit:g} s: {truncate(command, MAX_QUOTED_CHARACTERS)}",
                         node=self._name,
                         kind="timeout",
                     )
@@ -219,12 +225,10 @@ class SshNode:
         if the generator is closed or its consumer cancelled. A `probe` first gets `MAX_ABANDONED_SECONDS` to finish,
         in the background.
         If the connection is lost, the command is stopped after the reconnect. Background processes of a command that
-        has exited keep running. On a slow machine, the timeout is extended like a `Deadline`, except for a probe.
+        has exited keep running. On a slow machine, the timeout is extended like a `Deadline`.
         """
         began = time.monotonic()
-        # The caller of a probe decides itself whether a late answer is still of use.
-        speed = SpeedMeter() if probe else self._speed
-        deadline = Deadline(math.inf if timeout is None else timeout, speed)
+        deadline = Deadline(math.inf if timeout is None else timeout, self._speed)
         connection = await self._link.connection(min(self._timeouts.connect, timeout or self._timeouts.connect))
         # Later than usual: without a connection it is not needed, and its import fails on a full disk.
         import asyncssh
@@ -316,7 +320,7 @@ class SshNode:
             )
         await self._shells.acquire()
         try:
-            async with asyncio.timeout(self._timeouts.connect):
+            async with Deadline(self._timeouts.connect, self._speed).enforce():
                 session = await _open_session(
                     connection,
                     lambda: ShellSession(self._shells.release),

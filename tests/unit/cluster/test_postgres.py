@@ -151,7 +151,8 @@ async def test_blocked_query_does_not_delay_others(monkeypatch):
         await asyncio.wait([blocked])
 
 
-async def test_timeout_names_the_node():
+async def test_timeout_names_the_node(monkeypatch):
+    monkeypatch.setattr(postgres, "MIN_CONNECT_TIMEOUT_SECONDS", 0.0)
     with silent_server() as port:
         lab = _lab(port)
         with pytest.raises(NoAnswer, match=r"^pgha1: PostgreSQL does not answer within 0\.3 s$") as caught:

@@ -3,12 +3,16 @@
 import asyncio
 from collections import Counter
 from dataclasses import replace
+from unittest.mock import AsyncMock, Mock
 
 import pytest
+import requests
 
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.deploy.planning import plan_deployment
+from pghalab.lab.docker.client import CALL_TIMEOUT_SECONDS
 from pghalab.lab.settings import default_settings
+from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.types import LabError
 from tests.fake_lab.engine import FakeDocker, refusal
 from tests.reported import collect_text
@@ -171,7 +175,7 @@ async def test_login_timeout_shows_last_log_lines(docker, soon, monkeypatch):
     error = caught.value
     assert (error.kind, error.todo) == ("timeout", "Read the log: docker logs pgha2")
     assert error.what == (
-        "Could not log in to pgha2, pgha3 within 0 s. Last log lines of pgha2: one\nsshd: no hostkeys available"
+        "Could not log in to pgha2, pgha3 within 0.1 s. Last log lines of pgha2: one\nsshd: no hostkeys available"
     )
 
 
@@ -381,3 +385,34 @@ async def test_run_all_finishes_before_raising():
     with pytest.raises(LabError, match="failure 0"):
         await lifecycle.run_all(work(number) for number in range(4))
     assert done == [2, 3]
+
+
+def create_engine(docker, load):
+    engine = docker.engine()
+    engine.speed = SpeedMeter(AsyncMock(return_value=load))
+    return engine
+
+
+async def test_late_start_is_retried_on_an_overloaded_machine(docker, monkeypatch):
+    start = Mock(side_effect=[requests.exceptions.ReadTimeout(), None, None, None])
+    monkeypatch.setattr(docker, "start", start)
+    docker.named("pgha1").state = "exited"
+    engine = create_engine(docker, load=20)
+    node = (await lifecycle.fetch_nodes(engine, SETTINGS))["pgha1"]
+    await lifecycle.start_node(engine, node, "pgha1", quiet, "", named="pgha1")
+    assert start.call_count == 2
+    assert docker.timeout == 5 * CALL_TIMEOUT_SECONDS
+
+
+async def test_late_start_fails_on_an_idle_machine(docker):
+    docker.fails["start", "pgha1"] = requests.exceptions.ReadTimeout()
+    docker.named("pgha1").state = "exited"
+    with pytest.raises(LabError, match="did not answer in time"):
+        await lifecycle.start(create_engine(docker, load=1), SETTINGS, quiet, reached)
+    assert docker.timeout == CALL_TIMEOUT_SECONDS
+
+
+async def test_login_gets_more_time_on_an_overloaded_machine(docker, monkeypatch):
+    monkeypatch.setattr(lifecycle, "READY_SECONDS", 0.02)
+    with pytest.raises(LabError, match=r"within 0\.1 s on this slow machine"):
+        await lifecycle.wait_ready(create_engine(docker, load=20), SETTINGS, ("pgha1",), AsyncMock(return_value=False))
