@@ -20,16 +20,20 @@ from pghalab.course.models import CheckSpec, Course, Step
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.hand_work import HandWork, Results
 from pghalab.course.running.observations import FailureWording, decide_disclosure
+from pghalab.course.running.slow_machine import SLOW_ADVICE
 from pghalab.course.templating import LabNames, find_placeholders
 from pghalab.lab.polling import rest_after
 from pghalab.lab.speed import Deadline
-from pghalab.lab.types import Lab, LabError, LinkState
+from pghalab.lab.types import ErrorKind, Lab, LabError, LinkState
 from pghalab.redact import Secrets
 
 CONNECT_TIMEOUT_SECONDS = 15.0
 """Seconds to wait for a connection to a node, or for a slow answer."""
 RETRY_EVERY = 0.4
 """Least seconds between two attempts."""
+_LATE: frozenset[ErrorKind] = frozenset(("connecting", "busy", "timeout", "no-answer", "engine-timeout"))
+"""The errors of a request that may succeed if it is retried."""
+_LATE_ADVICE = "Try again. If that fails too, `pghalab doctor --lab` looks for the cause."
 
 T = TypeVar("T")
 
@@ -169,6 +173,25 @@ class StepEvaluator:
             starting = any(result.begins for result in current)
             if not starting and (not is_node_slow(current, links) or await deadline.is_over()):
                 return value
+            await rest_after(began, RETRY_EVERY)
+
+    async def wait_for_answer(self, ask: Callable[[], Awaitable[T]]) -> T:
+        """Return the result of a request that changes nothing, and retry it after a late answer; raises LabError."""
+        deadline: Deadline | None = None
+        while True:
+            began = time.monotonic()
+            try:
+                return await ask()
+            except LabError as error:
+                if error.kind not in _LATE:
+                    raise
+                if deadline is None:
+                    # It begins now, because one late answer can take all of that time.
+                    deadline = Deadline(CONNECT_TIMEOUT_SECONDS, self.lab.speed)
+                elif await deadline.is_over():
+                    todo = SLOW_ADVICE if deadline.is_slow else error.todo or _LATE_ADVICE
+                    what = f"{error.what.removesuffix('.')}."
+                    raise LabError(what, node=error.node, todo=todo, kind=error.kind) from error
             await rest_after(began, RETRY_EVERY)
 
     async def resolve_placeholders(self, probe: ClusterProbe, words: Iterable[str]) -> Mapping[str, str]:

@@ -11,6 +11,7 @@ import time
 from collections.abc import Collection, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
@@ -97,10 +98,10 @@ async def start_services(
     with report_wait(report, "Checking whether etcd has stopped on a node"):
         await _run_on_all(nodes, _START_ETCD, report_change)
     with report_wait(report, "Checking whether Patroni has stopped on a node"):
-        stopped = await _find_stopped_servers(evaluator)
+        stopped = await evaluator.wait_for_answer(partial(_find_stopped_servers, evaluator))
         if not stopped:
             return has_changed
-        await _refuse_second_leader(evaluator)
+        await evaluator.wait_for_answer(partial(_refuse_second_leader, evaluator))
     await _start_servers(evaluator, start_order, stopped, report, without)
     return True
 
@@ -112,7 +113,7 @@ async def start_only(
     nodes = evaluator.lab.nodes
     await _run_on_all([nodes[service.node] for service in services if service.name == "etcd"], _START_ETCD, report)
     if servers := [nodes[service.node] for service in services if service.name == "Patroni"]:
-        await _refuse_second_leader(evaluator)
+        await evaluator.wait_for_answer(partial(_refuse_second_leader, evaluator))
         await _start_servers(evaluator, start_order, servers, report, ())
 
 
@@ -176,7 +177,8 @@ async def list_stopped(evaluator: StepEvaluator) -> list[str]:
 async def find_stopped_services(evaluator: StepEvaluator) -> list[Service]:
     """Return the services that have data but no process, on the nodes that answer; raises LabError."""
     members = [Service("etcd", name) for name, runs in (await _check_etcd(evaluator)).items() if runs is False]
-    servers = [Service("Patroni", node.name) for node in await _find_stopped_servers(evaluator)]
+    stopped = await evaluator.wait_for_answer(partial(_find_stopped_servers, evaluator))
+    servers = [Service("Patroni", node.name) for node in stopped]
     return [*members, *servers]
 
 
@@ -239,12 +241,12 @@ async def _run_on_all(nodes: list[Node], command: str, report: ReportText) -> No
     """
 
     async def run(node: Node) -> None:
-        until = time.monotonic() + CONNECT_TIMEOUT_SECONDS
+        deadline = Deadline(CONNECT_TIMEOUT_SECONDS, node.speed)
         while True:
             try:
                 printed = await node.run(command, user="postgres", timeout=_COMMAND_SECONDS)
             except LabError as error:
-                if time.monotonic() > until:
+                if await deadline.is_over():
                     report(f"{node.name}: {error.what}")
                     return
                 await asyncio.sleep(RETRY_EVERY)

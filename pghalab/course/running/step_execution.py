@@ -37,7 +37,6 @@ from pghalab.course.progress.progress import Record
 from pghalab.course.run import Run
 from pghalab.course.running.evaluator import (
     CONNECT_TIMEOUT_SECONDS,
-    RETRY_EVERY,
     StepEvaluator,
     is_node_slow,
     list_failures,
@@ -55,7 +54,6 @@ from pghalab.course.templating import MEMBER_PLACEHOLDERS, LabNames, fill_placeh
 from pghalab.lab.parallel import run_on_all
 from pghalab.lab.polling import rest_after
 from pghalab.lab.speed import (
-    SLOW_LIMIT_FACTOR,
     Deadline,
     SpeedMeter,
 )
@@ -314,19 +312,9 @@ class StepExecution:
                 return self.lab.start
 
     async def _fetch_target(self) -> CommandTarget:
-        """Query the cluster and return the command and its node; raises LabError if that is unknown.
-
-        Waits while the console is still connecting to a node, and for late answers on a slow machine.
-        """
-        deadline = Deadline(CONNECT_TIMEOUT_SECONDS, self.lab.speed)
-        while True:
-            try:
-                return await fetch_target(self.step, self._evaluator, self._options.command)
-            except LabError as error:
-                is_late = error.kind == "no-answer" and await self.lab.speed.is_slow()
-                if not (error.kind == "connecting" or is_late) or await deadline.is_over():
-                    raise
-            await asyncio.sleep(RETRY_EVERY)
+        """Query the cluster and return the command and its node; raises LabError if that is unknown."""
+        evaluator = self._evaluator
+        return await evaluator.wait_for_answer(partial(fetch_target, self.step, evaluator, self._options.command))
 
     def _find_node(self, target: CommandTarget) -> Node:
         node = self.lab.nodes.get(target.node)
@@ -336,10 +324,7 @@ class StepExecution:
 
     async def _fetch_changes(self, target: CommandTarget) -> str:
         """Return the changes of the configuration that an edit would make; empty if there are none."""
-        timeout = self.step.kind.timeout
-        if self.lab.speed.was_slow:
-            timeout *= SLOW_LIMIT_FACTOR
-        printed = await self._find_node(target).run(target.command, user=target.user, timeout=timeout)
+        printed = await self._find_node(target).run(target.command, user=target.user, timeout=self.step.kind.timeout)
         if printed.exit_status:
             lines = [line.strip() for line in (printed.stderr or printed.stdout).splitlines() if line.strip()]
             raise LabError(lines[-1] if lines else "the command failed without an error message", node=target.node)

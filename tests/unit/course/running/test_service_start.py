@@ -1,12 +1,13 @@
 """Starting what has data but no process."""
 
+from itertools import count
 from unittest.mock import AsyncMock
 
 import pytest
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.course.checks.patroni_start_order import Decision
-from pghalab.course.running import service_start
+from pghalab.course.running import evaluator, service_start
 from pghalab.lab.types import CommandOutput, LabError
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.control import SYSTEM, at
@@ -131,3 +132,32 @@ async def test_firewall_rule_that_blocks_ssh_is_removed(runner, lab):
     lines = []
     assert await runner.start_services(lines.append)
     assert lines == ["pgha5: removed the firewall rules"]
+
+
+@pytest.mark.parametrize("late_request", range(1, 9))
+@pytest.mark.parametrize("name", ["pgha1", "pgha2", "pgha4"])
+async def test_one_late_answer_does_not_end_the_start(runner, order, lab, monkeypatch, name, late_request):
+    monkeypatch.setattr(evaluator, "RETRY_EVERY", 0.01)
+    node = lab.nodes[name]
+    answer = node.run
+    requests = count(1)
+
+    async def run(command, **options):
+        if next(requests) == late_request:
+            raise LabError("a command did not finish", node=name, kind="timeout")
+        return await answer(command, **options)
+
+    monkeypatch.setattr(node, "run", run)
+    assert await runner.start_services(print)
+    assert order[0] == "pgha2" and sorted(order) == ["pgha1", "pgha2", "pgha3"]
+
+
+@pytest.mark.parametrize(("slowdown", "advice"), [(1, "pghalab doctor --lab"), (10, "Close other programs")])
+async def test_node_that_stays_late_gets_advice(runner, lab, monkeypatch, slowdown, advice):
+    monkeypatch.setattr(evaluator, "RETRY_EVERY", 0.0)
+    monkeypatch.setattr(evaluator, "CONNECT_TIMEOUT_SECONDS", 0.01)
+    lab.slowdown = slowdown
+    lab.nodes["pgha1"].slow = 100_000
+    with pytest.raises(LabError, match="pgha1") as caught:
+        await runner.list_stopped()
+    assert advice in caught.value.todo
