@@ -385,6 +385,8 @@ class EditStep(StepType):
     """Shows the changes of a merge patch, and applies it after the user has confirmed them."""
 
     patch: Mapping[str, Any]
+    command: str
+    """The command that prints the changes. Screens ask for it many times a second."""
     node: str = "{{leader}}"
     user: User = "postgres"
     timeout: float = DEFAULT_TIMEOUT_SECONDS
@@ -399,7 +401,8 @@ class EditStep(StepType):
         """Read the settings from a step's block."""
         data = block.data
         user = cast(User, read_choice(block, "user", USERS, "postgres"))
-        return cls(data.get("edit", {}), data.get("node", "{{leader}}"), user, read_timeout(block))
+        patch = data.get("edit", {})
+        return cls(patch, edit_command(patch), data.get("node", "{{leader}}"), user, read_timeout(block))
 
     def find_problems(self, step: Step) -> Iterator[str]:
         """Yield problems: the configuration is shared, so a single node must change it."""
@@ -410,7 +413,7 @@ class EditStep(StepType):
     @property
     def target(self) -> CommandTarget:
         """The command that prints the changes."""
-        return CommandTarget(self.node, self.user, edit_command(self.patch))
+        return CommandTarget(self.node, self.user, self.command)
 
     @property
     def card(self) -> StepCardSpec:

@@ -31,13 +31,16 @@ def ask_for_known(state: SessionState, step: Step, command: StepCommand) -> Step
     if state.recorded or state.is_done(step.id):
         return command
     by_heart = state.course.definition.by_heart
-    others = [other.id for other in state.course.steps if other.id != step.id]
-    practised = {typed for other in others for typed in state.get_record(other).by_heart}
     asked = {}
     for part in split_commands(command.text):
         listed = find_listed(by_heart, step, part)
-        if listed and can_recall(listed, part, practised):
+        if listed and can_recall(listed, part, _list_typed_elsewhere(state, step)):
             asked[part] = by_heart[listed]
     # One purpose cannot stand for two different commands.
     uses = Counter(asked.values())
     return replace(command, asked={part: purpose for part, purpose in asked.items() if uses[purpose] == 1})
+
+
+def _list_typed_elsewhere(state: SessionState, step: Step) -> set[str]:
+    others = [other.id for other in state.course.steps if other.id != step.id]
+    return {typed for other in others for typed in state.get_record(other).by_heart}
