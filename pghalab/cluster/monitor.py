@@ -40,6 +40,8 @@ from pghalab.cluster.story.log_watch import LogWatch
 from pghalab.cluster.story.narrator import Narrator
 from pghalab.cluster.write_roles import WriteRoleTracker
 from pghalab.cluster.writers import WriterWatch, fetch_writers, find_writer_node
+from pghalab.lab.polling import Backoff
+from pghalab.lab.speed import Deadline
 from pghalab.lab.types import Container, Lab, LabError, LinkChanged, Node
 from pghalab.redact import Secrets
 
@@ -52,6 +54,8 @@ DATA_EVERY: Final = 30.0
 CONFIG_EVERY: Final = 60.0
 CONTAINERS_EVERY: Final = 15.0
 """Seconds between two polls of each source. The lab reports changes of its containers itself."""
+IDLE_FACTOR: Final = 2.5
+"""While nothing happens, the nodes are polled at longer intervals. The panes mark a reading as stale after 10 s."""
 CONTAINERS_RETRY_SECONDS: Final = 3.0
 """Seconds between two polls of the containers while that fails."""
 CONTAINERS_TIMEOUT_SECONDS: Final = 6.0
@@ -68,9 +72,19 @@ LEASE_TICK_SECONDS: Final = 1.0
 class Monitor:
     """Polls nodes, etcd, Patroni and PostgreSQL, and calls `publish` in the event loop with every change."""
 
-    def __init__(self, lab: Lab, publish: Publish = lambda *_: None, cluster: ClusterState | None = None) -> None:
-        """`cluster` is the last known state, which is kept until there is new data. It has the `data_nodes`."""
+    def __init__(
+        self,
+        lab: Lab,
+        publish: Publish = lambda *_: None,
+        cluster: ClusterState | None = None,
+        is_user_active: Callable[[], bool] = lambda: True,
+    ) -> None:
+        """`cluster` is the last known state, which is kept until there is new data. It has the `data_nodes`.
+
+        While the user is not active and the cluster does not change, the monitor polls less often.
+        """
         self._lab = lab
+        self._backoff = Backoff(lab.speed, IDLE_FACTOR, is_user_active)
         self._publish = publish
         self._cluster = cluster or ClusterState()
         self._data_nodes = self._cluster.data_nodes
@@ -107,12 +121,13 @@ class Monitor:
         self._cut_off: frozenset[str] = frozenset()
         """The nodes that get no WAL, or that other nodes do not reach."""
         self._published_at: dict[Source, float] = {}
-        self._etcd_poller = NodePoller(self._names, self._poll_etcd, self._etcd_polled, ETCD_EVERY)
-        self._patroni_poller = NodePoller(self._names, self._poll_patroni, self._patroni_polled, PATRONI_EVERY)
-        self._postgres_poller = NodePoller(self._names, self._poll_postgres, self._postgres_polled, POSTGRES_EVERY)
-        self._data_poller = NodePoller(self._names, self._poll_machine, self._nodes_changed, DATA_EVERY)
-        self._config_poller = NodePoller(self._names, self._poll_config, self._config_polled, CONFIG_EVERY)
-        self._access_poller = NodePoller(self._names, self._poll_access, self._access_polled, VALID_SECONDS)
+        create_poller = partial(NodePoller, self._names, get_factor=self._backoff.get_factor)
+        self._etcd_poller = create_poller(self._poll_etcd, self._etcd_polled, ETCD_EVERY)
+        self._patroni_poller = create_poller(self._poll_patroni, self._patroni_polled, PATRONI_EVERY)
+        self._postgres_poller = create_poller(self._poll_postgres, self._postgres_polled, POSTGRES_EVERY)
+        self._data_poller = create_poller(self._poll_machine, self._nodes_changed, DATA_EVERY)
+        self._config_poller = create_poller(self._poll_config, self._config_polled, CONFIG_EVERY)
+        self._access_poller = create_poller(self._poll_access, self._access_polled, VALID_SECONDS)
         self._key_watch = PrefixWatch(
             self._nodes, PREFIX, self._keys_received, self._keys_lost, self._etcd.is_in_own_cluster
         )
@@ -159,6 +174,7 @@ class Monitor:
         if node is not None and node not in self._nodes:
             return
         names = () if node is None else (node,)
+        self._backoff.reset()
         self._containers_due.set()
         for poller in self._pollers:
             poller.refresh(*names)
@@ -279,11 +295,12 @@ class Monitor:
                 continue
 
     async def _update_containers(self) -> None:
+        deadline = Deadline(CONTAINERS_TIMEOUT_SECONDS, self._lab.speed)
         try:
-            async with asyncio.timeout(CONTAINERS_TIMEOUT_SECONDS):
+            async with deadline.enforce():
                 self._containers = {container.name: container for container in await self._lab.containers()}
         except TimeoutError:
-            self._containers_error = f"The container engine does not answer within {CONTAINERS_TIMEOUT_SECONDS:g} s."
+            self._containers_error = f"The container engine does not answer {deadline.describe()}."
         except LabError as error:
             self._containers_error = str(error)
         else:
@@ -469,6 +486,9 @@ class Monitor:
         return True
 
     def _refresh_access(self) -> None:
+        # Each attempt starts psql or curl on a node. The poller's own interval is enough to confirm a success.
+        if self._backoff.is_idle() and judge_health(self._cluster) == "healthy":
+            return
         if due := [name for name in self._names if self._access.is_due(name) or self._member_access.is_due(name)]:
             self._access_poller.refresh(*due)
 
@@ -657,6 +677,7 @@ class Monitor:
         task.add_done_callback(self._tasks.discard)
 
     def _publish_event(self, event: ClusterEvent) -> None:
+        self._backoff.reset()
         self._cluster = replace(self._cluster, events=(*self._cluster.events, event)[-MAX_KEPT_EVENTS:])
         self._publish(self._cluster, event)
 
@@ -694,8 +715,12 @@ class Monitor:
         last = self._cluster.readings[source]
         now = time.monotonic()
         is_recent = now - self._published_at.get(source, float("-inf")) < REFRESH_AGE_SECONDS
-        if is_recent and (last.value, last.error) == (reading.value, reading.error):
+        has_changed = (last.value, last.error) != (reading.value, reading.error)
+        if is_recent and not has_changed:
             return
+        # etcd's Raft index also grows in an idle cluster. Its other changes cause events.
+        if has_changed and source != "etcd":
+            self._backoff.reset()
         self._published_at[source] = now
         changed: dict[str, Any] = {source: reading}
         self._cluster = replace(self._cluster, **changed)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from collections.abc import Container as ContainerOf
@@ -28,6 +29,7 @@ class NodePoller:
 
     `poll` returns whether it succeeded. After the first failure it runs again after 1 s, then less and less often.
     A poll that outlasts its round calls `done` again when it ends.
+    The interval after a success is `get_factor()` times as long, also if that changes during the interval.
     """
 
     def __init__(
@@ -36,12 +38,15 @@ class NodePoller:
         poll: Callable[[str], Awaitable[bool]],
         done: Callable[[], None],
         every: float,
+        get_factor: Callable[[], float] = lambda: 1.0,
     ) -> None:
         self._names = tuple(names)
         self._poll = poll
         self._done = done
         self._every = every
-        self._due = dict.fromkeys(self._names, 0.0)
+        self._get_factor = get_factor
+        self._due = dict.fromkeys(self._names, -math.inf)
+        """When each node is due with a factor of 1."""
         self._failures = dict.fromkeys(self._names, 0)
         self._pending: dict[str, asyncio.Task[None]] = {}
         self._late: set[str] = set()
@@ -52,7 +57,7 @@ class NodePoller:
     def refresh(self, *names: str) -> None:
         """Poll these nodes now, or all nodes if none is given."""
         for name in names or self._names:
-            self._due[name] = 0.0
+            self._due[name] = -math.inf
         self._wake.set()
 
     def pause(self, paused: bool) -> None:
@@ -74,22 +79,35 @@ class NodePoller:
                 await self._enabled.wait()
                 self._wake.clear()
                 await self._round()
-                waiting = [due for name, due in self._due.items() if name not in self._pending]
-                pause = min(waiting, default=time.monotonic() + self._every) - time.monotonic()
-                try:
-                    async with asyncio.timeout(max(0.05, pause)):
-                        await self._wake.wait()
-                except TimeoutError:
-                    continue
+                await self._wait_until_due()
         finally:
             for task in self._pending.values():
                 task.cancel()
+
+    async def _wait_until_due(self) -> None:
+        """Return when a node is due, or after `refresh`. If all polls are still running, wait for one interval."""
+        while True:
+            waiting = [self._get_due(name) for name in self._names if name not in self._pending]
+            pause = min(waiting) - time.monotonic() if waiting else self._every
+            try:
+                # The factor may shrink meanwhile.
+                async with asyncio.timeout(min(max(0.05, pause), self._every)):
+                    await self._wake.wait()
+            except TimeoutError:
+                if pause > self._every:
+                    continue
+            return
+
+    def _get_due(self, name: str) -> float:
+        if self._failures[name]:
+            return self._due[name]
+        return self._due[name] + (self._get_factor() - 1) * self._every
 
     async def _round(self) -> None:
         began = time.monotonic()
         for name in self._names:
             # Include nodes that are due within the next moment, so that one update shows them all.
-            if name not in self._pending and self._due[name] <= began + 0.1:
+            if name not in self._pending and self._get_due(name) <= began + 0.1:
                 self._pending[name] = asyncio.create_task(self._poll_node(name, began), name=f"poll {name}")
         if self._pending:
             await asyncio.wait(self._pending.values(), timeout=ROUND_TIMEOUT_SECONDS)
@@ -98,7 +116,7 @@ class NodePoller:
 
     async def _poll_node(self, name: str, began: float) -> None:
         succeeded = False
-        self._due[name] = float("inf")
+        self._due[name] = math.inf
         try:
             succeeded = await self._poll(name)
         except Exception:

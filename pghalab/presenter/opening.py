@@ -52,7 +52,7 @@ class Opening:
     def succeed(self) -> None:
         """Note that the lab is prepared, and save the snapshot before the lesson."""
         self.state = "ready"
-        self._session.auto_snapshots.shell_entered(self.step.id)
+        self._session.auto_snapshots.save_in_background(self.step.id)
         self._on_end()
 
     def fail(self, reason: str) -> None:

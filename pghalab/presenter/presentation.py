@@ -746,7 +746,7 @@ class Presentation(PresentationSwitches):
             self.session.progress_actions.set_place(self.step.id)
         self.session.progress_actions.open_step(self.step.id)
         if self.detour is None:
-            self.session.auto_snapshots.shell_entered(self.step.id)
+            self.session.auto_snapshots.save_in_background(self.step.id)
         self._set_phase(phase)
 
     def _go_on(self) -> None:

@@ -272,7 +272,7 @@ def recorded_backend(position: PlaybackPosition) -> Connect:
         return Backend(
             lab=lab,
             runner=runner,
-            monitor=lambda publish, _: RecordedMonitor(position, publish),
+            monitor=lambda publish, *_: RecordedMonitor(position, publish),
             folder=state_dir(REPLAY_LAB),
             recorded=position,
         )

@@ -94,8 +94,8 @@ class Backend:
 
     lab: SessionLab
     runner: Runner
-    monitor: Callable[[Publish, ClusterState], Watcher]
-    """Creates the monitor, given the function that publishes its data and the last known state."""
+    monitor: Callable[[Publish, ClusterState, Callable[[], bool]], Watcher]
+    """Creates the monitor, given the function that publishes its data, the last known state, and `is_user_active`."""
     folder: Path | None = None
     """The lab's state folder, where the user's other programs find the controlling console."""
     read_only_reason: str = ""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 
@@ -21,8 +21,9 @@ from pghalab.session.steps.story_visibility import is_story_secret
 class ClusterWatcher:
     """Runs the monitor and publishes what it reports."""
 
-    def __init__(self, state: SessionState) -> None:
+    def __init__(self, state: SessionState, is_user_active: Callable[[], bool]) -> None:
         self._state = state
+        self._is_user_active = is_user_active
         self._monitor: Watcher | None = None
         self._observed: ClusterState | None = None
         """The last state of the cluster, with nothing hidden."""
@@ -39,7 +40,7 @@ class ClusterWatcher:
         definition = backend.runner.course.definition
         cluster = replace(cluster, taught=definition.has_builtin_lessons, data_nodes=definition.data_nodes)
         self._store(backend, cluster)
-        self._monitor = backend.monitor(partial(self._publish, backend), cluster)
+        self._monitor = backend.monitor(partial(self._publish, backend), cluster, self._is_user_active)
         self._monitor.pause(state.paused)
         backend.runner.evaluator.on_processes = self._processes_listed
         await self._monitor.run()

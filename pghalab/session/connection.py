@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import importlib
+from functools import partial
 
 from pghalab.cluster.monitor import Monitor
 from pghalab.course.models import Course
@@ -43,7 +44,7 @@ async def connect(lab_name: str, course: Course, *, read_only_reason: str = "") 
     return Backend(
         lab=lab,
         runner=runner,
-        monitor=lambda publish, cluster: Monitor(lab, publish, cluster),
+        monitor=partial(Monitor, lab),
         folder=state_dir(lab_name),
         read_only_reason=read_only_reason,
         is_controlled=lambda: stays_read_only or lock.may_be_held(),

@@ -66,12 +66,14 @@ class Session:
         self.state = state
         self.bus = self.state.bus
         self._background = Background(self.bus)
-        self.cluster_watcher = ClusterWatcher(self.state)
+        self.cluster_watcher = ClusterWatcher(self.state, self._is_user_active)
         self.auto_snapshots = AutoSnapshots(
             self.state, self._background, running_command=lambda: self.command_tracker.describe_running_command()
         )
         self.task_runner = TaskRunner(self.state, self.cluster_watcher, self.auto_snapshots.save_before_step)
-        self.step_watcher = StepWatcher(self.state, self.task_runner)
+        self.step_watcher = StepWatcher(
+            self.state, self.task_runner, self._is_user_active, self.auto_snapshots.save_early
+        )
         self.command_tracker = CommandTracker(
             self.state, self.task_runner, self.step_watcher, self._background, self.cluster_watcher
         )
@@ -87,6 +89,10 @@ class Session:
         self._started_at = time.monotonic()
         self._taking_over = False
         self._reopening: asyncio.Task[None] | None = None
+
+    def _is_user_active(self) -> bool:
+        """Return whether a task is running, or a shell is in use."""
+        return self.task_runner.busy or self.command_tracker.is_shell_in_use
 
     # Opening and closing
 

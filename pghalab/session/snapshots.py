@@ -315,8 +315,16 @@ class AutoSnapshots:
         finally:
             run.preparation = ""
 
-    def shell_entered(self, step_id: str) -> None:
-        """Save a snapshot when the user enters a shell, because the lesson may begin there."""
+    def save_early(self, step_id: str) -> None:
+        """Save a lesson's snapshot while its first pages are read, so that its first command need not wait.
+
+        Call this when the lab is ready for the lesson. One that the user only looks at gets none.
+        """
+        if self._state.is_at_place(step_id) and not self.refusal():
+            self.save_in_background(step_id)
+
+    def save_in_background(self, step_id: str) -> None:
+        """Begin to save the snapshot before a step's lesson, if it needs one. In a shell, it may begin at any time."""
         state = self._state
         if state.backend is None or state.read_only or self.saving is not None:
             return

@@ -150,7 +150,7 @@ class Bench:
             release_control=self._release,
         )
 
-    def _monitor(self, publish: Publish, cluster: ClusterState) -> Monitor:
+    def _monitor(self, publish: Publish, cluster: ClusterState, _: Callable[[], bool]) -> Monitor:
         if self.watches:
             return Monitor(self.lab, publish, cluster)
         self.still = StillMonitor(self.lab, publish, cluster)

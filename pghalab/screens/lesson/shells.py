@@ -379,7 +379,7 @@ class ShellArea(ShellPane):
         self._lesson.notify(str(error), severity="error", markup=False)
 
     def _show_shells(self) -> None:
-        self._lesson.console.session.auto_snapshots.shell_entered(self._lesson.step.id)
+        self._lesson.console.session.auto_snapshots.save_in_background(self._lesson.step.id)
         self._lesson.focus_manager.minimize_and_show("shell")
         # Set the focus now, so that the shell gets the keys that follow.
         self._lesson.set_focus(self.view)

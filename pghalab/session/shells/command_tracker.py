@@ -123,6 +123,11 @@ class CommandTracker:
                 return command
         return None
 
+    @property
+    def is_shell_in_use(self) -> bool:
+        """Whether a command is being typed or is running in any shell."""
+        return any(parser.has_input or parser.running is not None for parser in self._terminals)
+
     def expect(self, step_id: str, target: CommandTarget) -> None:
         """Recognise this as the step's own command, because it was inserted at a prompt. It starts a new run."""
         self.forget([step_id])

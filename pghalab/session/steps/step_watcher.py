@@ -5,16 +5,17 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 
-from pghalab.cluster.models import ClusterState
+from pghalab.cluster.models import ClusterEvent, ClusterState
 from pghalab.course.events import explain
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.running.evaluator import is_node_slow
-from pghalab.course.running.preparation import find_condition
+from pghalab.course.running.preparation import find_condition, needs_lab
 from pghalab.course.steps import WaitStep
-from pghalab.lab.polling import rest_after
+from pghalab.lab.polling import Backoff, rest_after
 from pghalab.session.backend import Backend
 from pghalab.session.events import (
     ClusterSeen,
@@ -31,6 +32,8 @@ from pghalab.session.task_runner import TaskRunner
 
 OPEN_STEP_INTERVAL = 2.0
 """Seconds between two checks of the open step while it is not done. Some commands change it without an event."""
+IDLE_FACTOR = 10.0
+"""While nothing happens, the interval is this many times as long, because each check starts programs on the nodes."""
 MAX_PAUSE_SECONDS = 20.0
 """Longest pause in seconds after a check."""
 MAX_LATE_EFFECT_SECONDS = 600.0
@@ -49,9 +52,18 @@ class _Attempt:
 class StepWatcher:
     """Runs the checks of the open step."""
 
-    def __init__(self, state: SessionState, task_runner: TaskRunner) -> None:
+    def __init__(
+        self,
+        state: SessionState,
+        task_runner: TaskRunner,
+        is_user_active: Callable[[], bool],
+        on_ready: Callable[[str], object],
+    ) -> None:
+        """`on_ready` is called with the open step when a check shows that its lesson can begin, and has not."""
         self._state = state
         self._task_runner = task_runner
+        self._is_user_active = is_user_active
+        self._on_ready = on_ready
         self._changed = asyncio.Event()
         """Something may have completed the open step."""
         self._checking = asyncio.Lock()
@@ -78,11 +90,11 @@ class StepWatcher:
                 self.check_soon()
             case TaskStarted():
                 self._state.preparation_failures.clear()
-            case ClusterSeen(cluster, _):
+            case ClusterSeen(cluster, change):
                 previous = self._last_cluster
                 self._last_cluster = _summarise_cluster(cluster)
                 # Commands in other terminals show up here first.
-                if previous != self._last_cluster:
+                if previous != self._last_cluster or isinstance(change, ClusterEvent):
                     self.check_soon()
             case _:
                 pass
@@ -154,10 +166,18 @@ class StepWatcher:
 
     async def run(self, backend: Backend) -> None:
         """Check the open step when something may have completed it, and at intervals, until cancelled."""
+        backoff = Backoff(backend.lab.speed, IDLE_FACTOR, lambda: self._is_user_active() or self._expects_effect())
+        intervals = 0
         while True:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(OPEN_STEP_INTERVAL):
                     await self._changed.wait()
+            intervals += 1
+            if self._changed.is_set():
+                backoff.reset()
+            elif intervals < backoff.get_factor():
+                continue
+            intervals = 0
             # While a step runs, its checks would see an intermediate state.
             await self._task_runner.wait()
             self._changed.clear()
@@ -167,6 +187,13 @@ class StepWatcher:
             # A learner waits for the next check, so the pause is short.
             await rest_after(began, 0, MAX_PAUSE_SECONDS, factor=1)
 
+    def _expects_effect(self) -> bool:
+        """Return whether the open step may be done without any action: its command has just ended, or it waits."""
+        shown = self._state.shown
+        if shown == self._awaited_step and time.monotonic() < self._awaited_until:
+            return True
+        return bool(shown) and isinstance(self._state.course.step(shown).kind, WaitStep)
+
     async def check_open_step(self, backend: Backend) -> None:
         """Check the open step if that can complete it, and find out whether its lesson can begin."""
         state = self._state
@@ -175,7 +202,8 @@ class StepWatcher:
         step = state.course.step(state.shown)
         lesson = state.course.lesson_of(state.shown)
         # Before its stage work, the checks of an exercise pass because nothing is broken yet.
-        can_be_done = (_can_recheck(step) or self._is_awaited(step)) and not list_stage_work(state, lesson, step)
+        may_check = _can_recheck(step) or self._expects_effect() or step.kind.exercise
+        can_be_done = may_check and not list_stage_work(state, lesson, step)
         # The changes of an unfinished lesson could complete steps that were never run.
         if can_be_done and not state.is_done(step.id) and state.find_blocking_lesson(lesson) is None:
             await self.check_now(step.id)
@@ -188,12 +216,18 @@ class StepWatcher:
                 obstacle = state.obstacle if lesson.id == self._answered_lesson else ""
             elif not obstacle:
                 state.preparation_failures.pop(lesson.id, None)
+                if needs_lab(lesson) and not has_begun(backend.runner.progress, lesson) and self._is_current():
+                    self._on_ready(step.id)
             self._answered_lesson = lesson.id
             lacks_image = await self._lacks_image(backend, lesson)
             if (obstacle, lacks_image) != (state.obstacle, state.lacks_image):
                 state.obstacle = obstacle
                 state.lacks_image = lacks_image
                 state.bus.publish(ObstacleChanged())
+
+    def _is_current(self) -> bool:
+        """Return whether the result of the last check still holds: nothing has happened since it began."""
+        return bool(self._checked_lesson) and not self._task_runner.busy
 
     async def _lacks_image(self, backend: Backend, lesson: Lesson) -> bool:
         """Return whether the image is known to be missing, in a lesson that leads to its build."""
@@ -202,11 +236,6 @@ class StepWatcher:
             return False
         results = (await backend.runner.check([build.id]))[build.id]
         return any(result.verdict == "fails" for result in results)
-
-    def _is_awaited(self, step: Step) -> bool:
-        """Return whether a step may be done at any moment: its command has just ended, it waits, or is an exercise."""
-        ended = step.id == self._awaited_step and time.monotonic() < self._awaited_until
-        return ended or isinstance(step.kind, WaitStep) or step.kind.exercise
 
     async def _find_obstacle(self, backend: Backend, lesson: Lesson) -> str | None:
         """Return why a lesson cannot begin yet; empty if it can or has begun, and None while answers are missing."""

@@ -7,6 +7,7 @@ import asyncio
 import io
 import sys
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -18,10 +19,11 @@ from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 from pghalab.lab.types import CommandResult, LabError, ProgressLine
 from pghalab.session.snapshots import DISABLE_VARIABLE, plan_restart, restore_without_console, save_without_console
+from pghalab.session.steps import step_watcher
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.shell import FakeTerminal, mark
-from tests.fake_lab.sources import FakeSources
+from tests.fake_lab.sources import FakeSources, cluster_of_three
 from tests.paths import ROOT
 from tests.reported import output_of
 from tests.shipped import shipped_course
@@ -340,12 +342,54 @@ async def test_no_snapshot_of_a_started_lesson(saving_bench):
 
 async def test_snapshot_when_a_shell_is_entered(saving_bench):
     async with opened(saving_bench, *STEPS) as (session, published):
-        session.auto_snapshots.shell_entered("read")
+        session.auto_snapshots.save_in_background("read")
         assert saving_bench.lab.acted == [], "the shell does not wait for the snapshot"
         await published.until(lambda: saving_bench.lab.acted == [KEPT])
-        session.auto_snapshots.shell_entered("pgha1")
+        session.auto_snapshots.save_in_background("pgha1")
         assert (await finished(session, published, "pgha1")).outcome == "done"
         assert saving_bench.lab.acted == [KEPT]
+
+
+@pytest.fixture
+def needs_cluster(monkeypatch):
+    """The lesson begins with a cluster. The tests check it themselves."""
+    monkeypatch.setattr(step_watcher, "find_condition", lambda course, lesson: "cluster")
+    monkeypatch.setattr(step_watcher, "needs_lab", lambda lesson: True, raising=False)
+    monkeypatch.setattr(step_watcher.StepWatcher, "run", AsyncMock())
+
+
+async def read_first_page(session):
+    session.progress_actions.open_step("read")
+    await session.step_watcher.check_open_step(session.state.backend)
+    await session.auto_snapshots.wait()
+
+
+async def test_snapshot_is_saved_as_soon_as_the_lab_is_ready(saving_bench, needs_cluster):
+    async with opened(saving_bench, *STEPS) as (session, published):
+        session.progress_actions.set_place("read")
+        await read_first_page(session)
+        assert session.state.obstacle and saving_bench.lab.acted == []
+        cluster_of_three(saving_bench.lab, saving_bench.sources)
+        await read_first_page(session)
+        assert saving_bench.lab.acted == [KEPT]
+        await finished(session, published, "pgha1")
+        assert saving_bench.lab.acted == [KEPT]
+
+
+@pytest.mark.parametrize("reason", ["browsing", "begun", "task", "unknown"])
+async def test_no_early_snapshot(saving_bench, needs_cluster, reason):
+    cluster_of_three(saving_bench.lab, saving_bench.sources)
+    async with opened(saving_bench, *STEPS) as (session, _):
+        if reason != "browsing":
+            session.progress_actions.set_place("read")
+        if reason == "begun":
+            session.state.backend.runner.progress.record("pgha1").exit_status = 1
+        elif reason == "task":
+            session.task_runner.run_lab_command("Prepare", lambda backend, report: asyncio.Event().wait())
+        elif reason == "unknown":
+            saving_bench.lab.nodes["pgha2"].slow = 100_000
+        await read_first_page(session)
+        assert saving_bench.lab.acted == []
 
 
 async def test_snapshot_in_the_background_is_shown_and_can_be_stopped(saving_bench, monkeypatch):
@@ -356,7 +400,7 @@ async def test_snapshot_in_the_background_is_shown_and_can_be_stopped(saving_ben
     monkeypatch.setattr(saving_bench.lab, "snapshot", slow)
     async with opened(saving_bench, *STEPS) as (session, published):
         snapshots = session.auto_snapshots
-        snapshots.shell_entered("pgha1")
+        snapshots.save_in_background("pgha1")
         await published.until(lambda: snapshots.saving.describe().endswith(" s · 2 of 4: copying the volumes"))
         snapshots.stop()
         assert (await finished(session, published, "pgha1")).outcome == "done", "it does not begin again"
@@ -373,7 +417,7 @@ async def test_step_waits_for_the_snapshot(saving_bench, monkeypatch):
 
     monkeypatch.setattr(saving_bench.lab, "snapshot", slow)
     async with opened(saving_bench, *STEPS) as (session, published):
-        session.auto_snapshots.shell_entered("pgha1")
+        session.auto_snapshots.save_in_background("pgha1")
         session.task_runner.run_step("pgha1")
         await published.until(lambda: session.task_runner.runs["pgha1"].preparation == "saving a snapshot")
         assert saving_bench.runner.ran == []
@@ -393,7 +437,7 @@ async def test_no_snapshot_unless_all_nodes_run(saving_bench, state):
 async def test_snapshot_is_saved_once_all_nodes_run(saving_bench):
     async with opened(saving_bench, *STEPS) as (session, published):
         saving_bench.lab.put("exited", "pgha3")
-        session.auto_snapshots.shell_entered("pgha1")
+        session.auto_snapshots.save_in_background("pgha1")
         await session.auto_snapshots.wait()
         saving_bench.lab.put("running", "pgha3")
         await finished(session, published, "pgha1")
@@ -466,13 +510,13 @@ async def test_snapshot_is_made_up_for_after_the_command(saving_bench):
         _, terminal = await tester.open("pgha2")
         terminal.begin("top")
         await tester.published.until(lambda: tester.session.command_tracker.describe_running_command())
-        tester.session.auto_snapshots.shell_entered("pgha1")
+        tester.session.auto_snapshots.save_in_background("pgha1")
         await tester.published.until(
             lambda: [text for text in tester.published.notices() if "Wait for it to end" in text]
         )
         terminal.finish()
         await tester.published.until(lambda: not tester.session.command_tracker.describe_running_command())
-        tester.session.auto_snapshots.shell_entered("pgha1")
+        tester.session.auto_snapshots.save_in_background("pgha1")
         await tester.published.until(lambda: saving_bench.lab.acted == [KEPT])
 
 
