@@ -9,12 +9,12 @@ import sys
 import tempfile
 from dataclasses import asdict
 
-from tests.bench import classroom, console, failover_report, play
+from tests.bench import classroom, console, failover_report, open_step, play
 from tests.bench.figure import Figure, compare
 from tests.bench.lab import bench_lab
 from tests.bench.plain_cluster import measure_baselines
 
-PARTS = ("start", "goto", "restore", "idle", "keys", "story", "leader", "class", "report", "play")
+PARTS = ("start", "goto", "restore", "idle", "step", "keys", "story", "leader", "class", "report", "play")
 LAB_PARTS = {"goto", "restore", "idle", "keys", "story", "leader"}
 BASELINE_PARTS = {"goto", "restore", "idle", "class"}
 """These are compared with the plain cluster."""
@@ -44,6 +44,9 @@ def measure(parts):
             with bench_lab(folder) as lab:
                 yield from measure_lab(lab, parts, baselines)
                 yield from measure_latencies(lab, parts)
+        if "step" in parts:
+            with bench_lab(folder) as lab:
+                yield from measure_open_steps(lab)
         if "play" in parts:
             yield play.measure_start()
 
@@ -59,6 +62,14 @@ def measure_lab(lab, parts, baselines):
         yield compare("restore / plain docker", seconds, baselines.restore_seconds, "s", limit=2)
     if "idle" in parts:
         yield compare_idle("idle console", console.measure_idle(lab), baselines, limit=25)
+
+
+def measure_open_steps(lab):
+    """Yield what a console with an open shell adds to the processor time of a lab."""
+    for step_id in open_step.STEPS:
+        load = open_step.measure_open_step(lab, step_id)
+        unit = f"% of a core; the console itself takes {load.console * 100:.2g} %"
+        yield compare(f"shell at {step_id} / idle lab", load.cost * 100, load.idle_lab * 100, unit, limit=2)
 
 
 def compare_idle(name, core_share, baselines, *, limit):
