@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -20,7 +20,7 @@ from pghalab.lab.deploy.planning import (
     VolumeSpec,
 )
 from pghalab.lab.docker.client import Engine, finish_uncancelled
-from pghalab.lab.docker.engine_kind import is_podman
+from pghalab.lab.docker.engine_kind import is_podman, is_rootless
 from pghalab.lab.docker.resources import SSH_PORT, FoundContainer
 from pghalab.lab.image.build import find_mismatch, is_current
 from pghalab.lab.settings import LabSettings
@@ -30,8 +30,10 @@ log = logging.getLogger(__name__)
 
 RECREATE = "Recreate all nodes, which keeps the data: pghalab build, pghalab rm, pghalab up"
 """What to do about nodes of another release."""
-PODMAN_SYSCTLS = {"net.ipv4.ping_group_range": "0 65534"}
-"""Lets every user run `ping`, as Docker does. A rootless engine has few group IDs above this range."""
+PING_SYSCTLS = {"net.ipv4.ping_group_range": "0 65534"}
+"""Lets every user run `ping`, as Docker does if it runs as root. A rootless engine has few group IDs above these."""
+MAX_OPEN_FILES = 16384
+"""A node's `ulimit -n`. Some engines pass on a billion, and HAProxy sizes its tables by this limit."""
 
 
 @dataclass(slots=True)
@@ -64,7 +66,7 @@ async def create(
     progress.next("creating the network and the volumes")
     try:
         new_network = await _ensure_network(engine, plan, survey, created, report)
-        podman = is_podman(await engine.info())
+        info = await engine.info()
         existing_volumes = {volume.name for volume in survey.volumes}
         await lifecycle.run_all(
             make_volume(engine, volume, created.volumes)
@@ -72,9 +74,7 @@ async def create(
             if volume.name not in existing_volumes
         )
         creations = [
-            _create_node(engine, node, created, progress, podman=podman)
-            for node in plan.nodes
-            if node.number not in existing
+            _create_node(engine, node, created, progress, info) for node in plan.nodes if node.number not in existing
         ]
         starts = [
             _start_existing(engine, existing[node.number], node, report, progress, new_network=new_network)
@@ -178,28 +178,54 @@ async def make_volume(engine: Engine, spec: VolumeSpec, created: list[str]) -> N
 
 
 async def _create_node(
-    engine: Engine, spec: NodeSpec, created: _Created, progress: ProgressReporter, *, podman: bool
+    engine: Engine, spec: NodeSpec, created: _Created, progress: ProgressReporter, info: Mapping[str, Any]
 ) -> None:
-    def call() -> str:
-        container = make_container(engine, spec, podman=podman)
+    def call(limit_open_files: bool) -> str:
+        container = make_container(engine, spec, info=info, limit_open_files=limit_open_files)
         created.containers.append((container, spec.name))
         return container
 
     try:
-        container = await engine.call("Creating the container", call)
-        await engine.start_node(container)
+        container = await engine.call("Creating the container", call, limit_open_files=True)
+        if not await _start_within_hard_limit(engine, container):
+            # Without a limit of its own, the node inherits the engine's lower one.
+            await engine.remove(spec.name, engine.remove_container, container)
+            created.containers.remove((container, spec.name))
+            container = await engine.call("Creating the container", call, limit_open_files=False)
+            await engine.start_node(container)
     except LabError as error:
         raise await lifecycle.explain_start_error(engine, error, spec.name, spec.address, spec.container) from error
     progress.next(f"{spec.name} was started", f"{spec.name} {spec.address} created and started\n")
 
 
-def make_container(engine: Engine, spec: NodeSpec, *, podman: bool) -> str:
+async def _start_within_hard_limit(engine: Engine, container: str) -> bool:
+    """Start a container, or return False if one of its ulimits exceeds the engine's own; raises LabError.
+
+    A rootless engine cannot raise its hard limits, and the API does not report them.
+    """
+    try:
+        await engine.start_node(container)
+    except LabError as error:
+        # runc reports "error setting rlimit", and crun "setrlimit".
+        if "rlimit" not in error.what:
+            raise
+        log.info("a ulimit was refused: %s", error.what)
+        return False
+    return True
+
+
+def make_container(engine: Engine, spec: NodeSpec, *, info: Mapping[str, Any], limit_open_files: bool) -> str:
     """Create a node's container without starting it, and return its ID; raises the SDK's exceptions."""
     from docker.types import Ulimit
 
     api = engine.api
+    podman = is_podman(info)
     limits = spec.limits
-    files = [Ulimit(name="fsize", soft=limits.file_size, hard=limits.file_size)] if limits.file_size else None
+    ulimits = []
+    if limits.file_size:
+        ulimits.append(Ulimit(name="fsize", soft=limits.file_size, hard=limits.file_size))
+    if limit_open_files:
+        ulimits.append(Ulimit(name="nofile", soft=MAX_OPEN_FILES, hard=MAX_OPEN_FILES))
     aliases = node_dns.list_aliases(spec, podman=podman)
     raw = api.create_container(
         spec.image,
@@ -213,12 +239,12 @@ def make_container(engine: Engine, spec: NodeSpec, *, podman: bool) -> str:
             port_bindings={SSH_PORT: ("127.0.0.1", None)},
             cap_add=list(CAPABILITIES),
             dns_search=node_dns.list_search_domains(podman=podman),
-            sysctls=PODMAN_SYSCTLS if podman else None,
+            sysctls=PING_SYSCTLS if podman or is_rootless(info) else None,
             pids_limit=limits.processes,
             mem_limit=limits.memory,
             memswap_limit=limits.memory,
             nano_cpus=round(limits.processors * 1e9) or None,
-            ulimits=files,
+            ulimits=ulimits or None,
             restart_policy={"Name": "no"},
             # Must match the name in the networking configuration, else the engine ignores the address.
             network_mode=spec.network,

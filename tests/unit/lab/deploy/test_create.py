@@ -347,3 +347,61 @@ async def test_containers_have_the_limits_of_their_lab(docker, output):
     (first, _) = options
     assert (first["mem_limit"], first["memswap_limit"], first["pids_limit"]) == (1000, 1000, 10)
     assert first["nano_cpus"] == 500_000_000 and first["ulimits"][0].hard == 500
+
+
+def read_ulimits(container):
+    return {limit["Name"]: (limit["Soft"], limit["Hard"]) for limit in container.host.get("Ulimits", ())}
+
+
+@pytest.mark.parametrize("info", [{"SecurityOptions": ["name=rootless"]}, {"BuildahVersion": "1.39"}])
+async def test_every_user_may_ping_on_rootless_docker_and_podman(docker, output, monkeypatch, info):
+    monkeypatch.setattr(docker, "info", lambda: info)
+    await up(docker, output)
+    assert docker.named("pgha1").host.get("Sysctls") == {"net.ipv4.ping_group_range": "0 65534"}
+
+
+async def test_nodes_do_not_inherit_the_engines_limit_of_open_files(docker, output):
+    await up(docker, output)
+    assert read_ulimits(docker.named("pgha1")) == {"nofile": (16384, 16384)}
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        "runc create failed: unable to start container process: error during container init: "
+        "error setting rlimits for ready process: error setting rlimit type 7: operation not permitted: unknown",
+        "crun: setrlimit `RLIMIT_NOFILE`: Operation not permitted: OCI permission denied",
+    ],
+    ids=["runc", "crun"],
+)
+async def test_nodes_start_on_an_engine_with_a_lower_hard_limit(docker, output, monkeypatch, message):
+    start = docker.start
+    refused = []
+
+    def start_within_limit(container):
+        if "nofile" in read_ulimits(docker.held[container]):
+            refused.append(container)
+            raise refusal(500, message)
+        start(container)
+
+    monkeypatch.setattr(docker, "start", start_within_limit)
+    await up(docker, output, replace(SETTINGS, limits=NodeLimits(file_size=500)))
+    assert len(refused) == 2
+    assert [(node.state, read_ulimits(node)) for node in docker.held.values()] == [
+        ("running", {"fsize": (500, 500)})
+    ] * 2
+
+
+async def test_other_refused_limit_is_reported_and_rolled_back(docker, output):
+    docker.fails["start", "pgha2"] = refusal(500, "error setting rlimit type 1: operation not permitted")
+    with pytest.raises(LabError, match="rlimit type 1"):
+        await up(docker, output)
+    assert everything(docker) == (set(), set(), set())
+
+
+async def test_nodes_without_a_limit_of_open_files_are_kept(docker, output):
+    docker.deploy(SETTINGS, state="exited")
+    before = set(docker.held)
+    await planning.check_plan(docker.engine(), SETTINGS, auto=False)
+    ready = await up(docker, output)
+    assert set(docker.held) == before and create.outdated_warnings(ready.values()) == []
