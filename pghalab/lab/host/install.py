@@ -8,6 +8,7 @@ import os
 import platform
 import pwd
 import shlex
+import stat
 import sys
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -28,6 +29,9 @@ _CONTEXT_STARTS = {
 }
 """Start commands of engines whose installer creates a Docker context, by context name."""
 _PODMAN_MACHINE_SOCKET = "$(podman machine inspect --format '{{.ConnectionInfo.PodmanSocket.Path}}')"
+_ROOTLESS_SOCKETS = {"Podman": "podman/podman.sock", "Docker": "docker.sock"}
+"""The sockets of rootless engines, relative to the user's runtime directory."""
+_PROFILE_ADVICE = "Add the export to your shell's profile too, because each new terminal needs it."
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,7 +104,8 @@ def suggest_engine(system: System, *, installed: bool, root: bool, inside: Syste
         )
     if system == "rhel":
         podman = suggest_podman(root=root)
-        return Advice("Install Podman, and start its socket.", f"{sudo}dnf install -y podman && {podman.command}")
+        todo = f"Install Podman, and start its socket. {_PROFILE_ADVICE}"
+        return Advice(todo, f"{sudo}dnf install -y podman && {podman.command}")
     return Advice("Install Docker Engine: https://docs.docker.com/engine/install/", "")
 
 
@@ -109,7 +114,7 @@ def suggest_podman(*, root: bool) -> Advice:
     user = "" if root else "--user "
     folder = "/run" if root else "$XDG_RUNTIME_DIR"
     return Advice(
-        "Start Podman's socket, and set DOCKER_HOST to its address.",
+        f"Start Podman's socket, and set DOCKER_HOST to its address. {_PROFILE_ADVICE}",
         f"systemctl {user}enable --now podman.socket && export DOCKER_HOST=unix://{folder}/podman/podman.sock",
     )
 
@@ -119,6 +124,8 @@ def suggest_for_this_system() -> Advice:
     address = engine_address.resolve()
     system = detect_system()
     root = os.geteuid() == 0
+    if not address.setting and (advice := _suggest_own_engine()):
+        return advice
     if start := _CONTEXT_STARTS.get(address.context):
         return Advice(f"Start the engine of the Docker context {address.context}.", start)
     if profile := _find_colima_profile(address):
@@ -133,6 +140,30 @@ def suggest_for_this_system() -> Advice:
     return suggest_engine(system, installed=installed, root=root, inside=detect_system(release=""))
 
 
+def _suggest_own_engine() -> Advice | None:
+    """Suggest the user's rootless engine in place of the default socket; None if there is none.
+
+    This comes before any other advice, because that would lead to another engine, without the user's labs.
+    """
+    runtime_directory = Path(os.environ.get("XDG_RUNTIME_DIR") or f"/run/user/{os.geteuid()}")
+    for engine, name in _ROOTLESS_SOCKETS.items():
+        socket = runtime_directory / name
+        if _is_own_socket(socket):
+            url = shlex.quote(f"unix://{socket}")
+            todo = f"You have your own {engine} socket. Set DOCKER_HOST to its address. {_PROFILE_ADVICE}"
+            return Advice(todo, f"export DOCKER_HOST={url}")
+    return None
+
+
+def _is_own_socket(path: Path) -> bool:
+    try:
+        status = path.stat()
+    except OSError:
+        return False
+    # After `su`, XDG_RUNTIME_DIR can still be another user's.
+    return stat.S_ISSOCK(status.st_mode) and status.st_uid == os.geteuid()
+
+
 def _suggest_other_engine(system: System, *, root: bool) -> Advice | None:
     """Suggest how to start an installed engine that no setting names; `colima stop` deletes its Docker context."""
     if has_tool("colima"):
@@ -144,7 +175,8 @@ def _suggest_other_engine(system: System, *, root: bool) -> Advice | None:
     if system == "macos":
         # The start fails if the machine is already running, but the variable is needed then too.
         return Advice(
-            "Start Podman's machine, and set DOCKER_HOST. If you have no machine yet, run `podman machine init` first.",
+            "Start Podman's machine, and set DOCKER_HOST. If you have no machine yet, run `podman machine init` first. "
+            f"{_PROFILE_ADVICE}",
             f'podman machine start; export DOCKER_HOST="unix://{_PODMAN_MACHINE_SOCKET}"',
         )
     return suggest_podman(root=root)
@@ -182,7 +214,9 @@ def _suggest_podman_at(address: EngineAddress, system: System, *, root: bool) ->
 
 
 def suggest_socket_access(socket: Path) -> Advice:
-    """Suggest how to get permission for an engine's socket."""
+    """Suggest the user's own engine, or else how to get permission for an engine's socket."""
+    if socket == EngineAddress().socket and (advice := _suggest_own_engine()):
+        return advice
     user = ""
     group = "docker"
     with contextlib.suppress(KeyError, OSError):

@@ -2,6 +2,7 @@
 
 import json
 import os
+import socket as sockets
 from dataclasses import asdict
 from pathlib import Path
 from types import SimpleNamespace
@@ -9,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 from pghalab.lab import doctor
-from pghalab.lab.docker.client import Engine
+from pghalab.lab.docker.client import Engine, explain_unreachable
 from pghalab.lab.host import disk_space, engine_address, install
 from pghalab.lab.host.access import suggest_access
 from pghalab.lab.host.engine_address import EngineAddress
@@ -26,6 +27,7 @@ DEBIAN = {"ID": "debian"}
 def state(tmp_path, monkeypatch):
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path / "state"))
     monkeypatch.delenv("PGHALAB_MIN_FREE_GB", raising=False)
+    monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path / "run"))
     return tmp_path / "state"
 
 
@@ -271,6 +273,48 @@ def test_engine_advice_depends_on_the_error(kind, command, monkeypatch):
     fact = doctor.explain_missing_engine(LabError("It cannot be used.", todo="Mend the settings.", kind=kind))
     assert command in fact.command and bool(command) is bool(fact.command)
     assert (fact.todo == "Mend the settings.") is (kind == "engine-settings")
+
+
+@pytest.fixture
+def create_own_socket(tmp_path, monkeypatch):
+    """Return a function that creates a socket in the user's runtime directory, while no setting names an engine."""
+    monkeypatch.setattr(engine_address, "resolve", EngineAddress)
+
+    def create(name):
+        path = tmp_path / "run" / name
+        path.parent.mkdir(parents=True)
+        # The whole path can be too long for a socket's address.
+        monkeypatch.chdir(path.parent)
+        with sockets.socket(sockets.AF_UNIX) as server:
+            server.bind(path.name)
+        return path
+
+    return create
+
+
+@pytest.mark.parametrize("kind", ["no-permission", "no-engine"])
+@pytest.mark.parametrize(("name", "engine"), [("podman/podman.sock", "Podman"), ("docker.sock", "Docker")])
+def test_users_own_engine_is_suggested_first(create_own_socket, kind, name, engine):
+    path = create_own_socket(name)
+    finding = doctor.explain_missing_engine(LabError("It cannot be used.", kind=kind))
+    assert finding.command == f"export DOCKER_HOST=unix://{path}"
+    assert engine in finding.todo and "shell's profile" in finding.todo
+
+
+def test_other_commands_suggest_the_users_own_engine_too(create_own_socket):
+    path = create_own_socket("podman/podman.sock")
+    assert f"export DOCKER_HOST=unix://{path}" in explain_unreachable(PermissionError(), EngineAddress()).todo
+
+
+@pytest.mark.parametrize("kind", ["no-permission", "no-engine"])
+def test_chosen_engine_is_not_replaced_by_the_users_own(create_own_socket, monkeypatch, tmp_path, kind):
+    create_own_socket("podman/podman.sock")
+    monkeypatch.setattr(engine_address, "resolve", lambda: EngineAddress(f"unix://{tmp_path}/other", "DOCKER_HOST"))
+    assert "export" not in doctor.explain_missing_engine(LabError("It cannot be used.", kind=kind)).command
+
+
+def test_advice_to_start_podman_names_the_shells_profile():
+    assert "shell's profile" in install.suggest_podman(root=False).todo
 
 
 def test_vs_code_gets_the_setting_for_its_keys():
