@@ -90,7 +90,9 @@ async def _run_steps(arguments: argparse.Namespace) -> int:
                 if arguments.json:
                     await reporting.run_steps(runner, steps, reporting.JsonReporter(), reports, arguments.without)
                 else:
-                    with reporting.TextReporter(len(steps)) as reporter:
+                    # The steps that prepare a lesson are not known in advance, so they get no number.
+                    counted = {step.id for step in steps}
+                    with reporting.TextReporter(len(steps), counts=lambda step: step.id in counted) as reporter:
                         async with reporter.show_activity():
                             await reporting.run_steps(runner, steps, reporter, reports, arguments.without)
     return _summary(course, steps, reports, time.monotonic() - started, quiet=arguments.json)

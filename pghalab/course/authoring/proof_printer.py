@@ -29,7 +29,7 @@ class ProofPrinter:
         async with aclosing(proofs):
             async for proof in proofs:
                 self._proofs.append(proof)
-                self._reports.append(replace(proof.report, faults=proof.faults))
+                self._reports.append(replace(proof.report, faults=proof.faults, skipped=proof.skipped))
                 say(to_tap(len(self._proofs), proof))
 
     def finish(self, *, skipped_are_proven: bool = False) -> int:

@@ -45,7 +45,7 @@ def write_report(path: str, text: str, mode: str = "w") -> None:
 def to_junit(course: Course, steps: Sequence[Step], reports: Sequence[StepReport]) -> str:
     """Return a JUnit report with a suite for each lesson and a case for each step.
 
-    Steps that did not run count as skipped.
+    Steps that did not run, or that a proof could not test, count as skipped.
     """
     by_step = {report.step.id: report for report in reports}
     root = ElementTree.Element("testsuites", name="pghalab")
@@ -54,13 +54,14 @@ def to_junit(course: Course, steps: Sequence[Step], reports: Sequence[StepReport
         if not lesson_steps:
             continue
         finished = [by_step[step.id] for step in lesson_steps if step.id in by_step]
+        untested = [report for report in finished if report.ok and report.skipped]
         suite = ElementTree.SubElement(
             root,
             "testsuite",
             name=lesson.id,
             tests=str(len(lesson_steps)),
             failures=str(sum(not report.ok for report in finished)),
-            skipped=str(len(lesson_steps) - len(finished)),
+            skipped=str(len(lesson_steps) - len(finished) + len(untested)),
             time=f"{sum(report.run.duration for report in finished):.3f}",
         )
         for step in lesson_steps:
@@ -83,6 +84,8 @@ def to_junit(course: Course, steps: Sequence[Step], reports: Sequence[StepReport
                 if report.run.log:
                     lines.append(f"log: {report.run.log}")
                 failure.text = clean("\n".join(lines))
+            elif report.skipped:
+                ElementTree.SubElement(case, "skipped", message=clean(report.skipped))
             if report is not None and report.comparison is not None:
                 output = [f"output: {summarize(report.comparison)}", *describe_differences(report.comparison)]
                 ElementTree.SubElement(case, "system-out").text = clean("\n".join(output))

@@ -66,6 +66,8 @@ class StepReport:
     """Problems that `run --prove` found, even if the step is done."""
     last_lines: tuple[str, ...] = ()
     """The end of the output of its command on a node, without secrets. A program prints its error there."""
+    skipped: str = ""
+    """Why a proof could not test the step; empty if it did."""
 
     @property
     def outcome(self) -> Outcome:

@@ -4,6 +4,7 @@ import asyncio
 import io
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -168,3 +169,31 @@ def test_goto_shows_why_it_waits(monkeypatch):
     monkeypatch.setattr(reporting, "prepare", wait_for_cause)
     assert cli.main(["goto", "welcome"]) == 0
     assert out.getvalue().count("why: The lock file is empty.\n    Correct the cause.\n") == 1
+
+
+def test_steps_that_prepare_a_lesson_are_not_counted(monkeypatch, capsys):
+    run_steps = reporting.run_steps
+    prerequisites = ids("welcome")[:2]
+
+    async def prepare_and_run(runner, steps, reporter, reports, without):
+        for step in prerequisites:
+            reports.append(await reporting.run_step(runner, runner.course.step(step), reporter))
+        await run_steps(runner, steps, reporter, reports, without)
+
+    monkeypatch.setattr(reporting, "run_steps", prepare_and_run)
+    assert cli.main(["run", "--lesson", "quorum"]) == 0
+    printed = capsys.readouterr().out
+    total = len(ids("quorum"))
+    assert re.findall(r"^ *(\d+/\d+) ", printed, re.MULTILINE) == [f"{n}/{total}" for n in range(1, total + 1)]
+    assert all(step in printed for step in prerequisites)
+
+
+def test_step_that_a_proof_skips_is_skipped_in_the_junit_report(tmp_path, capsys):
+    file = tmp_path / "junit.xml"
+    assert cli.main(["run", "--to", ids("welcome")[0]]) == 0
+    assert cli.main(["run", "--lesson", "welcome", "--prove", "--junit", str(file)]) == 0
+    assert capsys.readouterr().out.count("# SKIP") == 1
+    (suite,) = ElementTree.parse(file).getroot()
+    assert (suite.get("failures"), suite.get("skipped")) == ("0", "1")
+    assert [skipped.get("message") for skipped in suite.iter("skipped")] == ["already done before the test"]
+    assert suite[0].find("skipped") is not None
