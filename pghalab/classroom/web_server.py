@@ -16,6 +16,7 @@ import ssl
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import cache
+from hashlib import sha256
 from html import escape
 from pathlib import Path
 from urllib.parse import quote
@@ -171,13 +172,16 @@ class ClassServer(CodeServer):
             raise web.HTTPFound(machine_address(classroom, machine, code))
         else:
             joins = is_same_code(code, classroom.join_code)
-            response = _html(request, self._fill_title("join.html" if joins else "console.html"))
+            response = _html(request, self._fill_page("join.html" if joins else "console.html"))
         self.remember_viewer(request, response)
         return response
 
-    def _fill_title(self, page: str) -> bytes:
-        """Return a page with the title of the course."""
-        return self._files[page].replace(b"{title}", escape(self._service.title).encode())
+    def _fill_page(self, page: str) -> bytes:
+        """Return a page with the title of the course, and the key of the participant's place in localStorage."""
+        # The hash tells classes apart, but is too short to reveal the join code to the holder of a personal address.
+        class_hash = sha256(self._service.classroom.join_code.encode()).hexdigest()[:4]
+        filled = self._files[page].replace(b"{place-key}", f"place in {class_hash}".encode())
+        return filled.replace(b"{title}", escape(self._service.title).encode())
 
     async def _file(self, request: web.Request) -> web.StreamResponse:
         name = request.match_info["name"]
@@ -256,7 +260,7 @@ class ClassServer(CodeServer):
         number = request.query.get("number", "")
         if number.isdecimal() and (machine := classroom.find_machine(number=int(number))):
             raise web.HTTPFound(f"{machine_address(classroom, machine, classroom.board_code)}watch?number={number}")
-        return _html(request, self._fill_title("console.html"))
+        return _html(request, self._fill_page("console.html"))
 
     def _find_watched(self, request: web.Request) -> Participant:
         number = request.query.get("number", "")

@@ -143,6 +143,7 @@ function receive(kind, value) {
     case "name":
       who = value;
       showName(false);
+      if (!watches && who) rememberPlace();
       byId("ask").hidden = !watches;
       document.title = `${value} · ${byId("course").textContent}`;
       break;
@@ -200,6 +201,14 @@ function receive(kind, value) {
       showName(value);
       break;
   }
+}
+
+// Lets the join page offer this place, also if the participant came by a personal address.
+function rememberPlace() {
+  const code = location.pathname.split("/")[1];
+  try {
+    localStorage.setItem(document.body.dataset.placeKey, JSON.stringify({ code, name: who }));
+  } catch { /* The browser stores nothing; the address still works. */ }
 }
 
 function showName(mayType) {

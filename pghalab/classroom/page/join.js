@@ -1,6 +1,7 @@
 // Takes a place in the class, and remembers it for this browser.
 const byId = (id) => document.getElementById(id);
-const place = `place in ${location.pathname.split("/")[1].toLowerCase()}`;
+const placeKey = document.body.dataset.placeKey; // console.js writes it too
+const earlierPlaceKey = `place in ${location.pathname.split("/")[1].toLowerCase()}`; // of pghalab 0.7 and earlier
 const button = byId("join").querySelector("button");
 
 // Without this script, which can be late or lost, the form does nothing.
@@ -34,15 +35,16 @@ byId("join").addEventListener("submit", async (event) => {
 
 function remember(value) {
   try {
-    if (value) localStorage.setItem(place, JSON.stringify(value));
-    else localStorage.removeItem(place);
+    localStorage.removeItem(earlierPlaceKey);
+    if (value) localStorage.setItem(placeKey, JSON.stringify(value));
+    else localStorage.removeItem(placeKey);
   } catch { /* The browser stores nothing; the address still works. */ }
 }
 
 async function offerOwnPlace() {
   let own = null;
   try {
-    own = JSON.parse(localStorage.getItem(place));
+    own = JSON.parse(localStorage.getItem(placeKey) ?? localStorage.getItem(earlierPlaceKey));
   } catch { /* As above. */ }
   if (!own?.code) return;
   const { status } = await fetch(`../${own.code}/icon.svg`).catch(() => ({ status: 0 }));
@@ -53,5 +55,4 @@ async function offerOwnPlace() {
   byId("continue").href = `../${own.code}/`;
   byId("continue").textContent = `Continue as ${own.name}`;
   byId("back").hidden = false;
-  byId("elsewhere").hidden = true;
 }
