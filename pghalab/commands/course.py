@@ -45,7 +45,7 @@ from pghalab.session.lab_owner import LabOwner
 
 TEST_LAB = "pgct"
 """The lab for tests. Its name is as long as that in the lessons, so that tables stay aligned."""
-TEST_OWNER = LabOwner("test", "a test")
+TEST_OWNER = LabOwner("test", "a test", removes_snapshots=True)
 
 
 def add_arguments(parser: CommandParser) -> None:

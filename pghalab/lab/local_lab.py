@@ -16,7 +16,7 @@ from pghalab.lab.deploy import create, lifecycle, planning, recorded_settings
 from pghalab.lab.deploy.node_access import NodeAccess
 from pghalab.lab.deploy.planning import plan_deployment
 from pghalab.lab.docker.client import Engine, finish_uncancelled
-from pghalab.lab.docker.resources import PURPOSE_LABEL, SNAPSHOT_LABEL, FoundContainer, FoundVolume
+from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer, FoundVolume
 from pghalab.lab.host import disk_space, paths
 from pghalab.lab.image.build import build_image, image_versions
 from pghalab.lab.lab_lock import LabLock
@@ -24,7 +24,13 @@ from pghalab.lab.node_pool import NodePool
 from pghalab.lab.settings import LabSettings, save_settings
 from pghalab.lab.snapshots.clone import clone_snapshot
 from pghalab.lab.snapshots.manager import OnStart, SnapshotManager
-from pghalab.lab.snapshots.store import NOWHERE, RESTORE_LABEL, CoursePosition, SnapshotInfo, find_pausable_containers
+from pghalab.lab.snapshots.store import (
+    NOWHERE,
+    CoursePosition,
+    SnapshotInfo,
+    find_pausable_containers,
+    list_data_purposes,
+)
 from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.ssh.node import SshNode
 from pghalab.lab.types import Container, LabError, Report, ReportLine, report_nothing
@@ -213,8 +219,8 @@ class LocalLab:
 
     async def data_purposes(self) -> set[str]:
         """Return for whom the lab's data was created, with "" for a volume without that label; raises LabError."""
-        all_labels = [dict(volume.labels) for volume in await self._fetch_volumes()]
-        return {labels.get(PURPOSE_LABEL, "") for labels in all_labels if RESTORE_LABEL not in labels}
+        engine = await self.engine()
+        return list_data_purposes(await engine.volumes(), self.name)
 
     async def _fetch_volumes(self) -> list[FoundVolume]:
         """Return the lab's volumes, without those of its snapshots."""

@@ -32,6 +32,9 @@ Origin = Literal["file", "defaults", "engine"]
 _PACKAGE = re.compile(r"[a-z0-9][a-z0-9+.-]+")
 NODE_PREFIX = re.compile(r"[a-z]([a-z0-9-]{0,28}[a-z-])?")
 
+USER_PURPOSE = "user"
+"""The purpose of the data and the snapshots that no command may delete unasked."""
+
 
 @dataclass(frozen=True, slots=True)
 class NodeLimits:
@@ -73,8 +76,8 @@ class LabSettings:
     limits: NodeLimits = NodeLimits()
     packages: tuple[str, ...] = ()
     """Debian packages that the image has besides the packages of every lab."""
-    purpose: str = field(default="user", compare=False)
-    """The label of new volumes, which decides who may wipe them; not stored. See `session/lab_owner.py`."""
+    purpose: str = field(default=USER_PURPOSE, compare=False)
+    """The owner of new volumes and snapshots, who may wipe them; not stored. See `session/lab_owner.py`."""
     origin: Origin = field(default="defaults", compare=False)
     """The source of these settings."""
     notices: tuple[str, ...] = field(default=(), compare=False)

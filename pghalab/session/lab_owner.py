@@ -1,17 +1,25 @@
-"""The one rule for wiping a lab: a command may delete only the data that it has created itself.
+"""The one rule for wiping a lab: a command may delete or overwrite only what it has created itself.
 
-Each new volume gets its purpose as a label. Unlike a file in the state folder, a label is there from the first moment
-of the data, survives a restore, and disappears with the data.
+Data and snapshots record their owner as a purpose, and a restore of the user's snapshot makes the data the user's. A
+command that meets anything else either refuses the lab (`LabOwner.claim`) or saves it first (`save_users_data`).
+
+The purpose of data is a label of its volumes. Unlike a file in the state folder, a label is there from the first moment
+of the data, and disappears with the data.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
+from pghalab.advice import complete_commands
+from pghalab.lab.deploy.lifecycle import join_names
 from pghalab.lab.host.files import write_atomic
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab
-from pghalab.lab.types import LabError
+from pghalab.lab.settings import USER_PURPOSE
+from pghalab.lab.snapshots.store import unused_name
+from pghalab.lab.types import LabError, Report
+from pghalab.session.snapshots import read_position
 
 REMOVE_ADVICE = "Remove that lab: pghalab down -f"
 """For an owner that cannot use another lab."""
@@ -36,6 +44,8 @@ class LabOwner:
     """The file with which earlier releases marked its lab. An empty one means that the saved date is final."""
     earlier_lab: str = ""
     """The lab that earlier releases reserved for it without such a file."""
+    removes_snapshots: bool = False
+    """Whether it deletes the lab's snapshots with the data."""
 
     async def may_wipe(self, lab: LocalLab) -> bool:
         """Return whether the lab has no data other than this owner's; raises LabError."""
@@ -46,18 +56,35 @@ class LabOwner:
 
     async def claim(self, lab: LocalLab) -> None:
         """Make the lab's next data this owner's, and perhaps delete its last; raises LabError if it has other data."""
-        if not await self.may_wipe(lab):
-            raise LabError(
-                f"The lab {lab.name} has data that is not from {self.title}, and {self.title} would delete it.",
-                todo=self.refusal_advice,
-            )
         purposes = await lab.data_purposes()
+        if not await self.may_wipe(lab):
+            raise LabError(self._describe_other_data(lab.name, purposes), todo=self.refusal_advice)
+        if self.removes_snapshots:
+            await self._require_no_users_snapshot(lab)
         settings = replace(lab.settings, purpose=self.purpose)
         if self.subnet and not purposes and settings.origin == "defaults":
             settings = replace(settings, subnet=self.subnet)
         await lab.configure(settings)
         if purposes == _UNLABELLED:
             await self._remove_earlier_data(lab)
+
+    def _describe_other_data(self, lab: str, purposes: set[str]) -> str:
+        if purposes == _UNLABELLED:
+            return (
+                f"The lab {lab} has data that does not record who created it, and {self.title} would delete it. "
+                "It is from pghalab 0.6 or earlier, or from an exported file."
+            )
+        return f"The lab {lab} has data that is not from {self.title}, and {self.title} would delete it."
+
+    async def _require_no_users_snapshot(self, lab: LocalLab) -> None:
+        names = [saved.name for saved in await lab.snapshots() if saved.belongs_to_user]
+        if len(names) == 1:
+            what = f"your snapshot {names[0]}, and {self.title} would delete it"
+        elif names:
+            what = f"your snapshots {join_names(names)}, and {self.title} would delete them"
+        else:
+            return
+        raise LabError(f"The lab {lab.name} has {what}.", todo=self.refusal_advice)
 
     async def _has_created_earlier(self, lab: LocalLab) -> bool:
         """Return whether data without a label is this owner's. A marker is not enough, because it outlives its lab."""
@@ -81,3 +108,13 @@ class LabOwner:
             write_atomic(marker, "running")
         await lab.rm()
         await lab.rmvolumes()
+
+
+async def save_users_data(lab: LocalLab, name: str, report: Report) -> None:
+    """Save a snapshot before a restore overwrites the lab's data, unless a command owns it; raises LabError."""
+    if not await lab.data_purposes() & {USER_PURPOSE, *_UNLABELLED}:
+        return
+    # Snapshots without a name are pruned, so later restores would push out the one with the user's work.
+    name = unused_name(name, [saved.name for saved in await lab.snapshots()])
+    await lab.snapshot(name, report, place=read_position(lab))
+    report(complete_commands(f"Your data was saved. To get it back: pghalab restore {name}") + "\n")

@@ -21,11 +21,13 @@ from pghalab.course.running.runner import Runner
 from pghalab.course.running.waiting import STOPS_CLUSTER, STOPS_LEADER, select_obstacle
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.local_lab import LocalLab
+from pghalab.lab.settings import USER_PURPOSE
 from pghalab.lab.snapshots import scripts
 from pghalab.lab.snapshots.restore import wait_on_nodes
 from pghalab.lab.snapshots.store import SnapshotInfo
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import CauseLine, LabError, ProgressLine, Report, ReportLine, report_nothing
+from pghalab.session.lab_owner import save_users_data
 from pghalab.session.lab_tasks import run_prerequisites
 from pghalab.session.snapshots import read_position, restore_without_console
 
@@ -81,11 +83,13 @@ async def return_to_start(
     """Restore the snapshot of a start, or prepare the lab and save one; raises LabError.
 
     The preparation begins with new nodes if `wipe` is set, for which a `LabOwner` must have claimed the lab.
-    Otherwise the data stays, and the preparation continues on it.
+    Otherwise the preparation continues on the lab's data, and the user's data is saved before a restore.
     """
     snapshots = {snapshot.name: snapshot for snapshot in await lab.snapshots()}
     created = await lab.data_created()
     if start.snapshot in snapshots:
+        if not wipe:
+            await save_users_data(lab, f"before-{start.purpose}", report)
         # The fault of `then` is for the user to find. It has left the cluster a leader.
         async with _report_causes(runner, report, STOPS_LEADER if start.then else STOPS_CLUSTER) as watched:
             await _restore(lab, runner, snapshots[start.snapshot], watched)
@@ -103,7 +107,8 @@ async def return_to_start(
                 kind="differs",
             )
         report(f"The steps or files before this lesson have changed since snapshot {name}.\n")
-        await lab.snapshot(name, report, remove=True)
+        if snapshots[name].purpose != USER_PURPOSE:
+            await lab.snapshot(name, report, remove=True)
     if start.then is None:
         if is_disposable:
             await _create_nodes(lab, runner, report, has_data=bool(created))

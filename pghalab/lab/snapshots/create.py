@@ -83,6 +83,11 @@ async def create_snapshot(
     if not name:
         automatic = True
         name = automatic_name(time.time(), existing, place.before)
+    purpose = settings.purpose
+    data_purposes = store.list_data_purposes(volumes, settings.name)
+    if automatic and place.before and len(data_purposes) == 1:
+        # The user has not asked for this copy, so it belongs to the owner of the data.
+        purpose = data_purposes.pop() or purpose
     nodes = await lifecycle.fetch_nodes(engine, settings)
     lab_volumes = tuple(
         volume.name for volume in volumes if volume.lab == settings.name and not _belongs_to_snapshot(volume.labels)
@@ -127,6 +132,7 @@ async def create_snapshot(
             proxies=services.proxies,
             place=place,
             pghalab=__version__,
+            purpose=purpose,
         )
         await finish_snapshot(engine, settings, snapshot)
     except BaseException:

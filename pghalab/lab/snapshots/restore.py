@@ -8,19 +8,20 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import replace
 
 from pghalab.lab.deploy import create, lifecycle, planning, recorded_settings
 from pghalab.lab.deploy.lifecycle import join_names
 from pghalab.lab.deploy.planning import VolumeSpec, plan_deployment
 from pghalab.lab.docker.client import Engine, finish_uncancelled
 from pghalab.lab.docker.resources import LAB_LABEL, FoundContainer
-from pghalab.lab.settings import LabSettings
+from pghalab.lab.settings import USER_PURPOSE, LabSettings
 from pghalab.lab.snapshots import scripts, store
 from pghalab.lab.snapshots.create import MIN_FREE_BYTES, disk_space_error
 from pghalab.lab.snapshots.store import FORMAT, RESTORE_LABEL, SnapshotInfo, megabytes, restore_volume
 from pghalab.lab.speed import Deadline, SpeedMeter
-from pghalab.lab.types import LabError, ProgressReporter, Report
+from pghalab.lab.types import LabError, ProgressReporter, Report, report_nothing
 
 ETCD_SECONDS = 20.0
 """Seconds to wait for a majority of etcd's members."""
@@ -47,13 +48,33 @@ async def restore(
 
     All checks run before the first change; then `on_start` is called. `up` creates and starts the nodes. If the restore
     is interrupted after that, the next change of the lab completes it.
+
+    The data of a user's snapshot is the user's, even if a command has created the lab.
     """
     volumes = await engine.volumes()
     snapshot = store.find(volumes, settings.name, name)
     _require_compatible(settings, snapshot, versions or {})
     _, survey = await planning.check_plan(engine, settings, auto=False)
+    if snapshot.belongs_to_user:
+        settings = replace(settings, purpose=USER_PURPOSE)
     plan = plan_deployment(settings, "")
     existing = {volume.name for volume in survey.volumes}
+    started = False
+
+    async def start() -> None:
+        nonlocal started
+        if not started:
+            started = True
+            # Before the marker: if the process is killed in between, the lab is unchanged.
+            on_start(snapshot)
+            await _mark_restore(engine, settings, snapshot.name)
+
+    owning_commands = store.list_data_purposes(volumes, settings.name) - {USER_PURPOSE, ""}
+    if snapshot.belongs_to_user and owning_commands:
+        # The label of a volume cannot be changed.
+        names = [volume.name for volume in plan.volumes if volume.name in existing]
+        await _remove_data(engine, settings, snapshot, names, start)
+        existing -= set(names)
     created: list[str] = []
     await lifecycle.run_all(
         create.make_volume(engine, volume, created) for volume in plan.volumes if volume.name not in existing
@@ -61,16 +82,12 @@ async def restore(
     began = time.monotonic()
     progress = ProgressReporter(report, 10)
     progress.next("checking the disk space", f"restoring snapshot {snapshot.name}: {snapshot.services}\n")
-    started = False
     try:
         async with scripts.copy_container(
             engine, settings, snapshot.name, [volume.name for volume in plan.volumes], back=True
         ) as copier:
             await _require_free_space(engine, copier, snapshot)
-            started = True
-            # Before the marker: if the process is killed in between, the lab is unchanged.
-            on_start(snapshot)
-            await _mark_restore(engine, settings, snapshot.name)
+            await start()
             progress.next("stopping the nodes")
             # Killed at once, because their data is replaced anyway.
             await lifecycle.stop(engine, settings, lambda _: None, seconds=0, save=False)
@@ -111,6 +128,23 @@ async def restore(
         if task is None or not task.cancelling():
             await store.remove_volume(engine, restore_volume(settings.name))
     return snapshot
+
+
+async def _remove_data(
+    engine: Engine,
+    settings: LabSettings,
+    snapshot: SnapshotInfo,
+    volumes: Sequence[str],
+    start: Callable[[], Awaitable[None]],
+) -> None:
+    """Check that a snapshot fits on the disk, call `start`, and remove the nodes and these volumes; raises LabError."""
+    async with scripts.copy_container(engine, settings, snapshot.name, volumes, back=True) as copier:
+        await _require_free_space(engine, copier, snapshot)
+    await start()
+    await lifecycle.stop(engine, settings, report_nothing, seconds=0, save=False)
+    containers = await engine.lab_containers(settings.name)
+    await lifecycle.remove_containers(engine, containers, ProgressReporter(report_nothing, 0), save=False)
+    await lifecycle.run_all(store.remove_volume(engine, volume) for volume in volumes)
 
 
 async def _require_free_space(engine: Engine, copier: str, snapshot: SnapshotInfo) -> None:

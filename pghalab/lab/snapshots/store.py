@@ -15,7 +15,8 @@ from dataclasses import asdict, dataclass, field
 from pghalab import codec
 from pghalab.lab.deploy.lifecycle import join_names
 from pghalab.lab.docker.client import Engine
-from pghalab.lab.docker.resources import LAB_LABEL, SNAPSHOT_LABEL, FoundVolume
+from pghalab.lab.docker.resources import LAB_LABEL, PURPOSE_LABEL, SNAPSHOT_LABEL, FoundVolume
+from pghalab.lab.settings import USER_PURPOSE
 from pghalab.lab.types import LabError
 
 ABOUT_LABEL = "pghalab.snapshot.about"
@@ -31,6 +32,8 @@ MIN_FREE_BYTES_TO_KEEP_ALL = 5 * 1024**3
 """With this many free bytes, the snapshots before all lessons are kept; each has about 150 MB."""
 FORMAT = 1
 _NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,40}")
+_START_NAME = re.compile(r"(drill|night|play|try)-.+-[0-9a-f]{8}")
+"""The name under which a command of pghalab 0.7 or earlier saved the start of its lab."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,6 +94,15 @@ class SnapshotInfo:
     """The pghalab version that created it; empty before 0.2.0."""
     origin: str = ""
     """The lab from which it was copied, or empty."""
+    purpose: str = ""
+    """Its owner, like the label of a volume; empty in 0.7.0 and earlier."""
+
+    @property
+    def belongs_to_user(self) -> bool:
+        """Whether its data is the user's, and not that of a command which can create it again."""
+        if self.purpose:
+            return self.purpose == USER_PURPOSE
+        return _START_NAME.fullmatch(self.name) is None
 
     @property
     def before(self) -> str:
@@ -208,6 +220,13 @@ def unfinished(volumes: Iterable[FoundVolume], lab: str) -> dict[str, Mapping[st
         for name, labels in labels_by_volume.items()
         if SNAPSHOT_LABEL in labels and name not in kept and labels[SNAPSHOT_LABEL] not in newer
     }
+
+
+def list_data_purposes(volumes: Iterable[FoundVolume], lab: str) -> set[str]:
+    """Return for whom a lab's data was created, with "" for a volume without that label."""
+    all_labels = [dict(volume.labels) for volume in volumes if volume.lab == lab]
+    data_labels = [labels for labels in all_labels if SNAPSHOT_LABEL not in labels and RESTORE_LABEL not in labels]
+    return {labels.get(PURPOSE_LABEL, "") for labels in data_labels}
 
 
 def restoring(volumes: Iterable[FoundVolume], lab: str) -> str:

@@ -127,6 +127,7 @@ def test_only_snapshots_of_the_same_start_are_outdated(folder):
 
 async def test_changed_content_is_built_on_new_nodes(folder, lab):
     lab.created = ""
+    lab.settings = replace(lab.settings, purpose="try")
     assert await go(lab, load_start(folder)) == (["up", "snapshot"], ["make one"])
     assert await go(lab, load_start(folder)) == (["restore", "wait"], [])
     edit(folder / "01-one.md", "make one", "make more")
@@ -147,6 +148,32 @@ async def test_data_of_the_user_is_not_deleted(folder, lab):
     edit(folder / "01-one.md", "make more", "make less")
     with pytest.raises(LabError, match="it has your data"):
         await go(lab, load_start(folder))
+
+
+async def test_users_data_is_saved_before_each_restore(folder, lab):
+    start = load_start(folder)
+    await go(lab, start)
+    lines = []
+    for _ in range(2):
+        assert await go(lab, start, report=lines.append) == (["snapshot", "restore", "wait"], [])
+    assert [(saved.name, saved.automatic) for saved in lab.kept[1:]] == [("before-try", False), ("before-try-2", False)]
+    assert lab.acted[1] == f"restore {start.snapshot}"
+    assert any("restore before-try-2" in str(line) for line in lines)
+
+
+async def test_users_data_is_not_replaced_if_it_cannot_be_saved(folder, lab, monkeypatch):
+    await go(lab, load_start(folder))
+    monkeypatch.setattr(lab, "snapshot", AsyncMock(side_effect=LabError("The disk is full.")))
+    with pytest.raises(LabError, match="The disk is full"):
+        await go(lab, load_start(folder))
+    assert lab.acted == []
+
+
+async def test_users_snapshot_with_the_name_of_a_start_is_kept(folder, lab):
+    await lab.snapshot("try-two")
+    lab.kept = [replace(lab.kept[0], purpose="user")]
+    await go(lab, load_start(folder), wipe=True)
+    assert [saved.name for saved in lab.kept] == ["try-two", load_start(folder).snapshot]
 
 
 @pytest.mark.parametrize("name", ["01-one.md", "02-two.md"])
