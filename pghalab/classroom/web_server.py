@@ -16,7 +16,6 @@ import ssl
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import cache
-from hashlib import sha256
 from html import escape
 from pathlib import Path
 from urllib.parse import quote
@@ -178,9 +177,9 @@ class ClassServer(CodeServer):
 
     def _fill_page(self, page: str) -> bytes:
         """Return a page with the title of the course, and the key of the participant's place in localStorage."""
-        # The hash tells classes apart, but is too short to reveal the join code to the holder of a personal address.
-        class_hash = sha256(self._service.classroom.join_code.encode()).hexdigest()[:4]
-        filled = self._files[page].replace(b"{place-key}", f"place in {class_hash}".encode())
+        # Not the join code, which a personal address must not reveal.
+        place_key = f"place in the class of {self._service.classroom.started}"
+        filled = self._files[page].replace(b"{place-key}", place_key.encode())
         return filled.replace(b"{title}", escape(self._service.title).encode())
 
     async def _file(self, request: web.Request) -> web.StreamResponse:
