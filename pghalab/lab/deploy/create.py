@@ -206,8 +206,7 @@ async def _start_within_hard_limit(engine: Engine, container: str) -> bool:
     try:
         await engine.start_node(container)
     except LabError as error:
-        # runc reports "error setting rlimit", and crun "setrlimit".
-        if "rlimit" not in error.what:
+        if error.kind != "ulimit-refused":
             raise
         log.info("a ulimit was refused: %s", error.what)
         return False

@@ -394,6 +394,9 @@ def _classify(explanation: str, status: int | None) -> ErrorKind:
         return "subnet-taken"
     if "network" in text and "not found" in text:
         return "no-network"
+    # runc reports "error setting rlimit", and crun "setrlimit".
+    if "rlimit" in text:
+        return "ulimit-refused"
     # "already in progress": the object is being removed by another process.
     if status == HTTPStatus.NOT_FOUND or "already in progress" in text:
         return "not-found"
