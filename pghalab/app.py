@@ -23,6 +23,7 @@ from pghalab.policy import UNRESTRICTED, ConsolePolicy
 from pghalab.presenter.screens.app import PresentingApp
 from pghalab.presenter.screens.opening import OpeningScreen
 from pghalab.screens import shutdown
+from pghalab.screens.ambiguous_keys import is_shell_focused
 from pghalab.screens.base import SessionMessage, on_session_event
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.next_app import NextApp, OpenCourse, OpenNight, OpenPlayground, OpenRecording
@@ -366,14 +367,14 @@ class PghalabApp(PresentingApp):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Disable Ctrl+Q and Ctrl+P in a shell, where Ctrl+Q resumes output."""
-        if action in ("quit", "command_palette") and self._in_shell:
+        if action in ("quit", "command_palette") and is_shell_focused(self.screen):
             return False
         return super().check_action(action, parameters)
 
     @property
     def escape_to_minimize(self) -> bool:
         """Let Escape restore an enlarged pane, unless a shell needs the key, for example in vim."""
-        return super().escape_to_minimize and not self._in_shell
+        return super().escape_to_minimize and not is_shell_focused(self.screen)
 
     def get_system_commands(self, screen: Screen[object]) -> Iterable[SystemCommand]:
         """Add the keys of the current screen and the lab menu to the command palette."""

@@ -17,18 +17,17 @@ from textual.message import Message
 from textual.notifications import Notification, SeverityLevel
 from textual.screen import ModalScreen, Screen
 
-from pghalab.actions import PLACES
 from pghalab.advice import NIGHT_LAB, PLAY_LAB
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Lesson
 from pghalab.course.reading.selection import read_setting
-from pghalab.keymap import Keymap, is_foreign_letter, keys_of, load
+from pghalab.keymap import Keymap, is_foreign_letter, load
 from pghalab.lab.host import desktop
 from pghalab.lab.host.paths import lab_folder, layout_file
 from pghalab.policy import UNRESTRICTED, ConsolePolicy
+from pghalab.screens.ambiguous_keys import resolve_key
 from pghalab.screens.base import ConsoleScreen, to_message
 from pghalab.screens.console_driver import ConsoleDriver
-from pghalab.screens.input_parser import EscapedKey, RenamedKey
 from pghalab.screens.next_app import NextApp
 from pghalab.screens.pasted_lines import PastedLines
 from pghalab.screens.root_app import RootApp
@@ -47,9 +46,6 @@ KEY_SECONDS = 0.25
 
 LAYOUT_NOTICE_SECONDS = 5.0
 """Seconds for which the notice about the keyboard layout is shown. Further keys in that time do not repeat it."""
-
-_UNSHIFTED_KEYS = {"shift+enter": "\r", "shift+backspace": "\x7f", "shift+escape": "\x1b"}
-"""The characters of the keys for which an ordinary terminal ignores Shift."""
 
 Result = TypeVar("Result")
 
@@ -215,35 +211,9 @@ class BaseApp(RootApp):
             self._waiting_keys.append(event)
             await self._dispatch_waiting_keys()
 
-    def _resolve_key(self, event: Key) -> list[Key]:
-        """Return the plain keys that an ambiguous combination stands for, unless it has an action."""
-        if isinstance(event, RenamedKey) and self._is_bound(event.pressed.key):
-            return [event.pressed]
-        if event.key in _UNSHIFTED_KEYS and not self._is_bound(event.key):
-            return [Key(event.key.removeprefix("shift+"), _UNSHIFTED_KEYS[event.key])]
-        if isinstance(event, EscapedKey) and not self._is_bound(event.key):
-            # In a text field, an Escape that was really Alt would discard the text.
-            in_text_field = self.focused is not None and self.focused.check_consume_key("space", " ")
-            if not in_text_field:
-                return [Key("escape", "\x1b"), event.plain]
-        return [event]
-
-    @property
-    def _in_shell(self) -> bool:
-        return getattr(self.focused, "takes_every_key", False)
-
-    def _is_bound(self, key: str) -> bool:
-        """Return whether a key has an action where the focus is."""
-        active = self.screen.active_bindings.get(key)
-        if not self._in_shell:
-            return active is not None
-        if active is not None and active.binding.priority:
-            return True
-        return any(key in keys_of(f"shell.{action.name}", self.user_keymap) for action in PLACES["shell"].actions)
-
     async def _dispatch_key(self, event: Key | Paste) -> None:
         if isinstance(event, Key):
-            event, *following = self._resolve_key(event)
+            event, *following = resolve_key(event, self.screen, self.user_keymap)
             self._waiting_keys.extendleft(reversed(following))
         self._presses += 1
         if isinstance(event, Key) and isinstance(self.screen, ConsoleScreen):

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import os
 
+from textual.events import Event, Key
+
 from pghalab import keymap
 from pghalab.keymap import Keymap
 from pghalab.screens import shutdown
+from pghalab.screens.ambiguous_keys import resolve_key
 from pghalab.screens.console_driver import ConsoleDriver
 from pghalab.screens.root_app import RootApp
 from pghalab.theme import DARK, LIGHT
@@ -36,6 +39,14 @@ class CompanionApp(RootApp):
         """Restore the terminal when the program is terminated by a signal."""
         if not self.is_headless:
             shutdown.listen(self, self.leave)
+
+    async def on_event(self, event: Event) -> None:
+        """Read ambiguous keys as the console does."""
+        if isinstance(event, Key) and not event.is_forwarded:
+            for key in resolve_key(event, self.screen, self.user_keymap):
+                await super().on_event(key)
+        else:
+            await super().on_event(event)
 
     def leave(self, code: int) -> None:
         """Exit with this status."""

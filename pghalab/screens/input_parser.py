@@ -2,6 +2,7 @@
 
 Textual's drivers end at the first byte that is not UTF-8. They have no option for that, and their parser is private.
 That parser also loses an Escape before most keys, so this module reads those pairs itself.
+It reads the sequence of an unknown key as typed characters, so this module drops it.
 """
 
 from __future__ import annotations
@@ -28,23 +29,34 @@ _UNFINISHED_SEQUENCE = re.compile(rb"\x1b(?:O|\[(?:M[^\x1b]{0,2}|[\d:;]{0,1024})
 _UNFINISHED_CHARACTER = re.compile(rb"\x1b?(?:[\xc2-\xdf]|[\xe0-\xef][\x80-\xbf]?|[\xf0-\xf4][\x80-\xbf]{0,2})\Z")
 _INVALID_BYTE = re.compile(r"\x1b?[\udc80-\udcff]")
 """As decoded with `surrogateescape`. An Escape before the byte stands for Alt, and belongs to the same key."""
-_TOKEN = re.compile(r"\x1b\[[\d:;]+[u~]|\x1b\[[ -~]|\x1bO[A-DFHMP-Sa-dj-y]|\x1b[^\x1b]|.", re.DOTALL)
-"""The sequence of a key, the start of another sequence, an Escape with a character, or one character."""
+_KEY_SEQUENCE = re.compile(r"\x1b\[[\d:;]*[A-LN-Za-z~^$@]")
+"""A whole CSI sequence in the form that keys have. rxvt ends some with a sign, and `M` belongs to the mouse."""
+_ESCAPED_KEY = re.compile(r"\x1b(?:[^\x1b]|\x1b\[(?!20[01]~)[\d;]*[A-HPQSZa-d~^$@]|\x1bO[A-DFHP-S])")
+"""An Escape before a character, or before a key such as an arrow. Terminals send Alt with that key like this."""
+_TOKEN = re.compile(
+    rf"{_KEY_SEQUENCE.pattern}|\x1b\[[ -~]|\x1bO[A-DFHMP-Sa-dj-y]|{_ESCAPED_KEY.pattern}|.", flags=re.DOTALL
+)
+"""The sequence of a key, the start of another sequence, an Escape with a key, or one character."""
+_UNNAMED_KEY = re.compile(r"\x1b\[(?:2[5-9]|3[0-4])(?:;\d+)?~")
+"""F13 to F20, and Menu. Textual takes the number for the code of a character, so F19 would act as `!`."""
 _ESCAPE = "\x1b"
 _TEXTUAL_ALT_KEYS = {"b": "ctrl+left", "f": "ctrl+right", "\x7f": "ctrl+w", "\t": "shift+tab"}
 """Textual's widgets expect these names for an Escape with these characters."""
 
 
 class EscapedKey(Key):
-    """An Escape and a key that arrived together: either Alt with that key, or two keys that were typed quickly."""
+    """An Escape and a key that arrived together: either Alt with that key, or two keys that were typed quickly.
+
+    It has no character, because widgets would type it.
+    """
 
     def __init__(self, plain: Key) -> None:
         if plain.character in _TEXTUAL_ALT_KEYS:
             super().__init__(_TEXTUAL_ALT_KEYS[plain.character], None)
         elif plain.key.isupper():
-            super().__init__(f"alt+shift+{plain.key.lower()}", plain.character)
+            super().__init__(f"alt+shift+{plain.key.lower()}", None)
         else:
-            super().__init__(f"alt+{plain.key}", plain.character)
+            super().__init__(f"alt+{plain.key}", None)
         self.plain = plain
         """The key after the Escape."""
 
@@ -103,21 +115,21 @@ class InputParser:
         elif token == _ESCAPE:
             # Textual's parser would wait a second time.
             yield Key("escape", _ESCAPE)
-        elif token[:-1] != _ESCAPE:
+        elif not _ESCAPED_KEY.fullmatch(token):
             yield from self._parse(token)
         elif may_be_alt:
-            for event in self._parse(token[-1]):
+            for event in self._parse(token[1:]):
                 yield EscapedKey(event) if isinstance(event, Key) else event
         else:
             yield Key("escape", _ESCAPE)
-            yield from self._parse(token[-1])
+            yield from self._parse(token[1:])
 
     def _parse(self, token: str) -> Iterator[Message]:
         try:
             text = token if self._in_paste else normalize_sequence(token)
-            events = list(self._parser.feed(text)) if text else []
+            events = self._read_events(text)
             combination = remove_alternates(token) if text != token else ""
-            as_pressed = list(self._parser.feed(combination)) if combination else []
+            as_pressed = self._read_events(combination)
             match events, as_pressed:
                 case [Key() as event], [Key() as pressed] if event.key != pressed.key:
                     yield RenamedKey(event, pressed)
@@ -127,8 +139,22 @@ class InputParser:
             log.warning("dropped an escape sequence with an invalid number: %s", error)
             self._replace_parser()
 
+    def _read_events(self, text: str) -> list[Message]:
+        """Return the events of Textual's parser; none for a key that it does not know."""
+        if not text:
+            return []
+        if self._in_paste:
+            return list(self._parser.feed(text))
+        if _UNNAMED_KEY.fullmatch(text):
+            return []
+        events = list(self._parser.feed(text))
+        if not events and _KEY_SEQUENCE.fullmatch(text):
+            # The parser is waiting for more, and would then report each character as a key.
+            self._replace_parser()
+        return events
+
     def _replace_parser(self) -> None:
-        """Replace a parser that has failed. The terminal does not repeat the sizes that locate the mouse."""
+        """Replace a parser that is stuck. The terminal does not repeat the sizes that locate the mouse."""
         parser = XTermParser()
         parser.mouse_pixels = self._parser.mouse_pixels
         parser.terminal_size = self._parser.terminal_size

@@ -23,12 +23,36 @@ _MODIFIER_CODES = {*range(57358, 57361), *range(57441, 57455)}
 _KEYPAD_BY_CODE = dict(enumerate("0123456789./*-+\r=,", start=57399))
 _US_KEY_BY_CYRILLIC = dict(zip("йцукенгшщзхъфывапролдячсмить", "qwertyuiop[]asdfghjklzxcvbnm", strict=True))
 """For terminals that do not report the key of the US layout."""
+_US_SHIFTED_BY_KEY = dict(zip("`1234567890-=[]\\;',./", '~!@#$%^&*()_+{}|:"<>?', strict=True))
+
+
+def _types_text(key: re.Match[str]) -> bool:
+    """Return whether a key types the text that it carries, and is not a combination."""
+    modifiers = _read_modifiers(key)
+    if not key["text"] or modifiers & ~(_SHIFT | _ALT):
+        return False
+    if not modifiers & _ALT:
+        return True
+    # A Mac's Option key types another character. Windows Terminal and VS Code send the key's own one with Alt.
+    own = chr(int(key["code"]))
+    text = _read_text(key)
+    # The reported shifted key cannot decide this, because Ghostty repeats there the character that Option types.
+    is_shifted = bool(modifiers & _SHIFT) and text == _US_SHIFTED_BY_KEY.get(own)
+    return text.lower() != own.lower() and not is_shifted
+
+
+def _read_modifiers(key: re.Match[str]) -> int:
+    return max(0, int(key["modifiers"] or 1) - 1) & ~_LOCKS
+
+
+def _read_text(key: re.Match[str]) -> str:
+    return "".join(chr(int(number)) for number in key["text"].split(":"))
 
 
 def remove_alternates(sequence: str) -> str:
     """Return a combination as it is reported without alternate keys; empty for text and for other input."""
     key = _KEY.fullmatch(sequence)
-    if key is None or key["text"] or not key["modifiers"]:
+    if key is None or _types_text(key) or not key["modifiers"]:
         return ""
     return f"\x1b[{key['code']};{key['modifiers']}u"
 
@@ -44,11 +68,10 @@ def normalize_sequence(sequence: str) -> str:
     code = int(key["code"])
     if code in _MODIFIER_CODES:
         return ""
-    modifiers = max(0, int(key["modifiers"] or 1) - 1) & ~_LOCKS
-    # On a Mac, Alt types characters too.
-    if key["text"] and not modifiers & ~(_SHIFT | _ALT):
-        return "".join(chr(int(number)) for number in key["text"].split(":"))
+    if _types_text(key):
+        return _read_text(key)
 
+    modifiers = _read_modifiers(key)
     character = _KEYPAD_BY_CODE.get(code, chr(code))
     if modifiers & _CTRL and not character.isascii():
         character = chr(int(key["base"])) if key["base"] else _US_KEY_BY_CYRILLIC.get(character, character)

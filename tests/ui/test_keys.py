@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 
+import pytest
 from textual.binding import Binding
 from textual.command import CommandList
 from textual.events import AppBlur, AppFocus
@@ -61,15 +62,32 @@ async def test_keys_of_the_settings_work_and_are_named_everywhere(folder):
         await until(pilot, lambda: screen.step.id == "second-edit")
 
 
-async def test_own_combination_works_if_the_terminal_reports_alternate_keys(folder):
+def send_bytes(console, data):
+    for event in InputParser().feed(data):
+        console.app.post_message(event)
+
+
+@pytest.mark.parametrize("typed", [b"\x1b[49:33;4u", b"\x1b[49:33;4;33u"], ids=["without text", "with text"])
+async def test_own_combination_works_if_the_terminal_reports_alternate_keys(folder, typed):
     user_settings_file().parent.mkdir(parents=True, exist_ok=True)
     user_settings_file().write_text('[keymap]\nlesson.hint = "alt+shift+1"\n')
     console = Console(folder)
     async with console.app.run_test(size=(80, 24)) as pilot:
         screen = await at_step(console, pilot, "second-start")
-        for event in InputParser().feed(b"\x1b[49:33;4u"):
-            console.app.post_message(event)
+        send_bytes(console, typed)
         await until(pilot, lambda: screen.step_view.hints_shown == 1)
+
+
+async def test_alt_keys_without_an_action_do_not_leave_the_lesson(folder):
+    console = Console(folder)
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        screen = await at_step(console, pilot, "second-start")
+        # Option+Left and Option+Right in the Mac's Terminal, Alt+Up in rxvt, Alt+Shift+Q, Alt+Enter and Alt+H.
+        for typed in (b"\x1bb", b"\x1bf", b"\x1b\x1b[A", b"\x1bQ", b"\x1b\r", b"\x1bh", b"?"):
+            send_bytes(console, typed)
+        await until(pilot, lambda: isinstance(console.app.screen, HelpScreen) or not console.app.is_running)
+        assert console.app.screen_stack[-2] is screen
+        assert (screen.step.id, screen.step_view.hints_shown) == ("second-start", 0)
 
 
 async def test_key_of_another_layout_is_explained(folder):

@@ -7,6 +7,7 @@ from textual.widgets import Input
 
 from pghalab.screens import input_parser
 from pghalab.screens.base_app import BaseApp
+from pghalab.screens.companion_app import CompanionApp
 from pghalab.screens.input_parser import InputParser
 from pghalab.widgets.shell.terminal import TerminalView
 from tests.waiting import until
@@ -39,6 +40,14 @@ KEYS = {
     "Alt+>": ("\x1b>", "46:62;4u"),
     "Alt+Shift+O": ("\x1bO", "111:79;4u"),
     "Alt+ü": ("\x1bü", "252::91;3u"),
+    "Alt+. with its text": ("\x1b.", "46;3;46u"),
+    "Alt+B with its text": ("\x1bb", "98;3;98u"),
+    "Alt+B with its text and Caps Lock": ("\x1bb", "98;67;66u"),
+    "Alt+Shift+B with its text": ("\x1bB", "98:66;4;66u"),
+    "Alt+_ with its text": ("\x1b_", "45:95;4;95u"),
+    "Alt+> in VS Code": ("\x1b>", "62:62;4;62u"),
+    "Option+Shift+7 on a German Mac": ("\\", "55:47;4;92u"),
+    "Option+Shift+7 on a German Mac, in Ghostty": ("\\", "55:92;4;92u"),
     "Alt+Ctrl+E": ("\x1b\x05", "101;7u"),
     "Ctrl+C with Num Lock": ("\x03", "99;133u"),
     "Ctrl+C, Greek": ("\x03", "968::99;5u"),
@@ -63,11 +72,11 @@ KEYS = {
 END = "¶"
 
 
-class KeyApp(BaseApp):
+class KeyWidgets:
     """A shell and a text field."""
 
-    def __init__(self):
-        super().__init__("keys")
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
         self.parser = InputParser()
         self.sent = bytearray()
         self.view = TerminalView(lambda _, data: self.sent.extend(data))
@@ -100,10 +109,18 @@ class KeyApp(BaseApp):
         return self.sent.decode().removesuffix(END)
 
 
-@pytest.fixture
-def app(monkeypatch):
+class ConsoleKeyApp(KeyWidgets, BaseApp):
+    """Reads keys as the lessons, the presentation and the browser's console do."""
+
+
+class CompanionKeyApp(KeyWidgets, CompanionApp):
+    """Reads keys as a night, “What if?”, the notes and the board do."""
+
+
+@pytest.fixture(params=["console", "companion"])
+def app(request, monkeypatch):
     monkeypatch.setattr(input_parser, "ESCAPE_DELAY", 0)
-    return KeyApp()
+    return ConsoleKeyApp("keys") if request.param == "console" else CompanionKeyApp()
 
 
 @pytest.mark.parametrize("protocol", ["ordinary", "kitty"])
@@ -126,7 +143,13 @@ async def test_escape_before_quick_keys_reaches_the_node(app, modes):
 
 
 @pytest.mark.parametrize(
-    ("typed", "target", "sent"), [("\x1b2", "live", b""), ("\x1b[50;3u", "live", b""), ("\x1b\x1d", "lesson", b"\x1b")]
+    ("typed", "target", "sent"),
+    [
+        ("\x1b2", "live", b""),
+        ("\x1b[50;3u", "live", b""),
+        ("\x1b[50;3;50u", "live", b""),
+        ("\x1b\x1d", "lesson", b"\x1b"),
+    ],
 )
 async def test_keys_that_leave_the_shell(app, typed, target, sent):
     async with app.run_test():
@@ -137,18 +160,29 @@ async def test_keys_that_leave_the_shell(app, typed, target, sent):
         assert (app.left_to, app.sent) == (target, sent)
 
 
-async def test_combinations_without_an_action_are_plain_keys_outside_the_shell(app):
+async def test_alt_keys_stay_whole_outside_the_shell(app):
     async with app.run_test():
         app.set_focus(None)
-        app.type("\x1bj", "\x1b", "k", "\x1b[57441;2u", "\x1b[13;2u", "z")
+        app.type("\x1bj", "\x1bQ", "\x1bb", "\x1b\r", "\x1b\x1b[D", "\x1b[106;3;106u", "z")
         await until(lambda: "z" in app.pressed)
-        assert app.pressed == ["escape", "j", "escape", "k", "enter", "z"]
+        assert app.pressed == ["alt+j", "alt+shift+q", "ctrl+left", "alt+enter", "alt+left", "alt+j", "z"]
+
+
+async def test_quick_escape_and_shift_enter_are_plain_keys_outside_the_shell(app):
+    async with app.run_test():
+        app.set_focus(None)
+        app.type("\x1b", "k", "\x1b[27u\x1b[106;;106u", "\x1b\x1b", "\x1b[57441;2u", "\x1b[13;2u", "z")
+        await until(lambda: "z" in app.pressed)
+        assert app.pressed == ["escape", "k", "escape", "j", "escape", "escape", "enter", "z"]
 
 
 async def test_alt_keys_edit_a_text_field(app):
     async with app.run_test():
         field = app.query_one(Input)
         app.set_focus(field)
-        app.type("one two\x1b\x7f\x1bb\x1b#")
-        await until(lambda: field.value == "#one ")
+        app.type("one two\x1b\x7f\x1bb")
+        await until(lambda: (field.value, field.cursor_position) == ("one ", 0))
+        app.type("\x1bx#")
+        await until(lambda: "#" in field.value)
+        assert field.value == "#one "
         assert "escape" not in app.pressed

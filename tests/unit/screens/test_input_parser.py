@@ -18,6 +18,11 @@ NOISE = {
     "mouse that looks like a character": b"\x1b[MC\xc3\xa9",
     "mouse beyond the last column": b"\x1b[MC\x00\xe4",
     "cut mouse before a whole one": b"\x1b[MC\x1b[MC\x84*",
+    "Ctrl+Insert in rxvt": b"\x1b[2^",
+    "Shift+PgUp in rxvt": b"\x1b[5$",
+    "unknown key with a letter": b"\x1b[9;5z",
+    "F19, whose number is the code of !": b"\x1b[33~",
+    "Menu, whose number is the code of Ctrl+]": b"\x1b[29~",
     "key beyond unicode": b"\x1b[9999999u",
     "key with a huge number": b"\x1b[99999999999999999999u",
 }
@@ -69,6 +74,32 @@ def test_keys_and_pastes_can_be_split_anywhere(parse):
 
 def test_escape_is_alt_only_within_one_read(parse):
     assert [event.key for event in parse(b"\x1b2", b"\x1b", b"2")] == ["alt+2", "escape", "2"]
+
+
+@pytest.mark.parametrize(
+    ("data", "keys"),
+    [
+        (b"\x1b\x1b[D", ["alt+left"]),
+        (b"\x1b\x1bOP", ["alt+f1"]),
+        (b"\x1b\x1b[5~", ["alt+pageup"]),
+        (b"\x1b\x1b[2^", []),
+        (b"\x1b\x1b[106;;106u", ["escape", "j"]),
+    ],
+)
+def test_escape_before_a_special_key_is_alt(parse, data, keys):
+    assert [event.key for event in parse(data, PAUSE)] == keys
+
+
+def test_escape_stays_a_key_before_other_sequences(parse):
+    assert [event.key for event in parse(b"\x1b", b"\x1b[D")] == ["escape", "left"]
+    for sequence in (b"\x1b[I", b"\x1b[O", b"\x1b[<35;1;1M", b"\x1b[200~a\x1b[201~"):
+        escape, _ = parse(b"\x1b" + sequence)
+        assert escape.key == "escape"
+
+
+def test_alt_key_types_no_character(parse):
+    """Text fields, the list of lessons and the presenter's typing would take the character."""
+    assert [event.character for event in parse(b"\x1b1\x1bx\x1bX")] == [None] * 3
 
 
 def test_paste_loses_only_its_invalid_bytes(parse):
