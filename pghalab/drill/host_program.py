@@ -8,6 +8,7 @@ import logging
 import os
 import secrets
 import subprocess
+import sys
 from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
@@ -182,6 +183,9 @@ async def end_leftover(lab: str) -> None:
 
 
 def _peek_exit_status(pid: int) -> int | None:
+    # On macOS, Python has `os.waitid` only from 3.13.
+    if sys.platform != "linux":
+        raise NotImplementedError("programs run on the host only on Linux")
     # The child stays a zombie, so no other process can get the ID of its session.
     result = os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
     if result is None:
