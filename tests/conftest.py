@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from pghalab.lab.host.environment import prepare_grpc
+from pghalab.lab.host.ipc import create_socket_folder
 from tests.paths import ROOT
 from tests.shipped import cache_shipped_courses
 
@@ -101,6 +102,13 @@ def no_garbage():
     asyncio reports an unfinished task when it is collected, which can be many tests later.
     """
     gc.collect()
+
+
+@pytest.fixture
+def socket_folder():
+    """A folder for Unix sockets. On macOS, their paths are limited to 104 bytes, and `tmp_path` is too long."""
+    with create_socket_folder() as folder:
+        yield Path(folder)
 
 
 @pytest.fixture

@@ -1,7 +1,26 @@
-"""A host with only some programs."""
+"""The programs of the host: which ones it has, and a host with only some."""
 
 import os
 import shutil
+import subprocess
+from functools import cache
+
+GNU_PROGRAMS = ("find", "sed", "stat", "tar", "timeout")
+"""One program of each package is not enough: Ubuntu 26.04 mixes the Rust coreutils with GNU's."""
+
+
+@cache
+def has_gnu():
+    """Return whether the standard programs are GNU's, as on the nodes."""
+    return all(map(is_gnu, GNU_PROGRAMS))
+
+
+def is_gnu(program):
+    if shutil.which(program) is None:
+        return False
+    done = subprocess.run([program, "--version"], capture_output=True, text=True, check=False)
+    # The sed of BusyBox prints "This is not GNU sed".
+    return "(GNU " in done.stdout
 
 
 def install_tools(monkeypatch, *paths):

@@ -196,9 +196,8 @@ def test_output_is_ascii_on_a_plain_terminal(plain, line, tmp_path):
         printed.decode("ascii")
 
 
+@pytest.mark.linux_only("/dev/full")
 def test_full_disk_is_reported_once(monkeypatch):
-    if not Path("/dev/full").exists():
-        pytest.skip("this system has no /dev/full")
     with Path("/dev/full").open("w") as full:
         done = subprocess.run(
             [sys.executable, "-m", "pghalab", "--help"], stdout=full, stderr=subprocess.PIPE, text=True, check=False

@@ -3,12 +3,14 @@
 import shutil
 import subprocess
 from textwrap import dedent
+from types import SimpleNamespace
 
 import pytest
 
-from tests import prove, run
+from tests import host_tools, prove, run
 from tests.browser import chromium
 from tests.paths import ROOT
+from tests.plugins import linux_only
 from tests.results import Outcome, Result, describe_commit, read_results, summarize
 
 PREAMBLE = """
@@ -63,6 +65,46 @@ def test_quick_run_ends_with_the_next_command_and_the_counts(
     *earlier, command, last = capfd.readouterr().out.splitlines()
     assert command.endswith(": make test-slow") and last == counts
     assert any(line.startswith("FAILED: the part") for line in earlier) == bool(status)
+
+
+def test_linux_only_test_is_skipped_and_listed_on_a_mac(write_proofs, tmp_path, monkeypatch, capfd):
+    write_proofs("""
+        from types import SimpleNamespace
+        from tests.plugins import linux_only
+
+        linux_only.sys = SimpleNamespace(platform="darwin")
+
+        @pytest.mark.linux_only("/proc")
+        def test_process(): assert False
+
+        def test_good(): ...
+    """)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(run, "CHECKS", ["true"])
+    assert run.run_quick(run.Parts(tmp_path), ["-n0", SAMPLE]) == 0
+    reason, command, *_, counts = capfd.readouterr().out.partition("\nSKIPPED 1: ")[2].splitlines()
+    assert reason == "needs Linux, for /proc" and SAMPLE in command
+    assert counts == "1 passed, 0 failed, 1 skipped, 0 not run"
+
+
+@pytest.mark.parametrize(
+    ("program", "version", "reason"),
+    [
+        ("timeout", "timeout (GNU coreutils) 9.1", ""),
+        ("timeout", "timeout (uutils coreutils) 0.2.2", "needs GNU's programs, for scripts"),
+        ("sed", "This is not GNU sed version 4.0", "needs GNU's programs, for scripts"),
+    ],
+)
+def test_scripts_for_gnu_are_skipped_with_other_programs(tmp_path, monkeypatch, program, version, reason):
+    versions = dict.fromkeys(host_tools.GNU_PROGRAMS, "tool (GNU tools) 1.0") | {program: version}
+    for name, text in versions.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\necho '{text}'\n")
+        (tmp_path / name).chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr(linux_only, "sys", SimpleNamespace(platform="linux"))
+    monkeypatch.setattr(linux_only, "has_gnu", host_tools.has_gnu.__wrapped__)
+    assert linux_only.find_skip_reason("scripts", gnu=True) == reason
+    assert linux_only.find_skip_reason("scripts") == ""
 
 
 def test_slow_run_has_the_folders_that_the_quick_one_lacks():

@@ -11,6 +11,12 @@ from pghalab.lab.ssh.node import SshNode
 from tests.ssh.machine import Machine, Seen, World
 
 
+def pytest_itemcollected(item: pytest.Function) -> None:
+    """Mark each test with a machine, which finds the processes of a command as the nodes do."""
+    if "world" in item.fixturenames:
+        item.add_marker(pytest.mark.linux_only("/proc"))
+
+
 @pytest.fixture
 async def world(tmp_path: Path) -> AsyncIterator[World]:
     made = World(tmp_path)
@@ -25,8 +31,6 @@ def seen() -> Seen:
 
 @pytest.fixture
 async def machine(world: World) -> Machine:
-    if not Path("/proc/self/environ").exists():
-        pytest.skip("the machine finds the processes of a command in /proc, as the nodes do")
     return await world.machine()
 
 

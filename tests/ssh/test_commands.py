@@ -345,6 +345,7 @@ async def test_next_console_ends_orphaned_commands_only(world, machine, tmp_path
         os.kill(int(pid.read_text()), signal.SIGKILL)
 
 
+@pytest.mark.linux_only("/proc")
 def test_process_that_ends_during_the_search_is_ignored(tmp_path):
     lab = f"t{secrets.token_hex(6)}"
     # The process ends, and is gone, after its run has been read and before its command is.

@@ -52,7 +52,7 @@ def test_nested_command_is_not_broken():
 
 def test_line_that_begins_a_here_document_is_broken_and_its_text_is_not():
     text = "a line that is much wider than the terminal, with a \\ and `quotes`"
-    command = f"cat --number --squeeze-blank - <<'PATCH'\n{text}\nPATCH"
+    command = f"grep -n -e terminal -e quotes - <<'PATCH'\n{text}\nPATCH"
     broken = break_lines(command, 40, 18)
     head, _ = broken.split(f"\n{text}\n")
     assert all(len(row) < 40 for row in (" " * 18 + head).split("\n"))

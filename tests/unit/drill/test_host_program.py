@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import sys
 from dataclasses import replace
 
 import pytest
@@ -18,7 +17,7 @@ from pghalab.lab.host import environment, paths
 from pghalab.lab.host.process import started
 from pghalab.lab.types import LabError
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="programs run on the host only on Linux")
+pytestmark = pytest.mark.linux_only("programs that a drill runs on the host")
 TARGET = Target(("127.0.0.1",), 5432, "shop", "app", "Xk29fjq81LmZ")
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import os
 import shutil
-import sys
 
 import pytest
 
@@ -45,7 +44,7 @@ async def test_request_succeeds_with_a_complete_answer_below_400(server, monkeyp
     assert await send(f"{server}/{status}", 1 if status == 201 else 30) == error
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="programs run on the host only on Linux")
+@pytest.mark.linux_only("programs that a drill runs on the host")
 @pytest.mark.parametrize(
     ("command", "timeout", "error"),
     [

@@ -3,9 +3,12 @@
 import os
 import subprocess
 
+import pytest
+
 from pghalab.lab.image.sources import IMAGE_FOLDER
 from tests.substitution import substitute
 
+pytestmark = pytest.mark.linux_only("the scripts of the nodes")
 PROGRAM = IMAGE_FOLDER / "rootfs/usr/local/bin/alerts"
 
 

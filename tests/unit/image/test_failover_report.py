@@ -430,9 +430,14 @@ def test_progress_of_a_compressed_file_is_shown_in_a_terminal(cases):
     subprocess.run(
         [sys.executable, PROGRAM, cases / "rotated-gz"], stdout=subprocess.DEVNULL, stderr=terminal, check=True
     )
+    # On macOS, closing the terminal discards its unread output. Without any output, the read would block.
+    os.write(terminal, b"end")
+    shown = b""
+    while not shown.endswith(b"end"):
+        shown += os.read(screen, 4096)
     os.close(terminal)
-    assert b"patroni.log.1.gz': 0 MB" in os.read(screen, 4096)
     os.close(screen)
+    assert b"patroni.log.1.gz': 0 MB" in shown
 
 
 def test_only_the_minutes_around_an_outage_are_parsed(tmp_path, monkeypatch):

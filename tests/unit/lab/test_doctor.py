@@ -266,12 +266,15 @@ def test_doctor_creates_no_folder(state):
 
 
 @pytest.mark.parametrize(
-    ("kind", "command"), [("no-engine", "docker"), ("no-permission", "usermod"), ("engine-settings", "")]
+    ("kind", "command"), [("no-engine", "start"), ("no-permission", "usermod"), ("engine-settings", "")]
 )
 def test_engine_advice_depends_on_the_error(kind, command, monkeypatch):
     monkeypatch.delenv("DOCKER_HOST", raising=False)
+    # The real advice depends on this machine's system and engine.
+    monkeypatch.setattr(install, "suggest_for_this_system", lambda: install.Advice("Start it.", "start"))
+    monkeypatch.setattr(install, "suggest_socket_access", lambda socket: install.Advice("Join its group.", "usermod"))
     fact = doctor.explain_missing_engine(LabError("It cannot be used.", todo="Mend the settings.", kind=kind))
-    assert command in fact.command and bool(command) is bool(fact.command)
+    assert fact.command == command
     assert (fact.todo == "Mend the settings.") is (kind == "engine-settings")
 
 

@@ -67,12 +67,8 @@ def lock_as(docker):
 
 def ended_process():
     child = subprocess.Popen([sys.executable, "-c", ""])
-    # Not collected yet, so that its ID is still in use.
-    os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOWAIT)
-    ended = ProcessIdentity(child.pid, "", 1.0, "has it open", "1", process.machine(), "")
-    assert not ended.is_alive
     child.wait()
-    return ended
+    return ProcessIdentity(child.pid, "", 1.0, "has it open", "1", process.machine(), "")
 
 
 def remote_process():
@@ -85,6 +81,13 @@ def test_ended_process_is_not_alive_even_if_its_id_is_reused():
     assert not ProcessIdentity(here.pid, "", 1.0, started="another", machine=here.machine).is_alive
     assert not ended_process().is_alive
     assert remote_process().is_alive and "far" in str(remote_process())
+
+
+@pytest.mark.linux_only("/proc")
+def test_zombie_is_not_alive():
+    with subprocess.Popen([sys.executable, "-c", ""]) as child:
+        os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOWAIT)
+        assert not ProcessIdentity(child.pid, "", 1.0, machine=process.machine()).is_alive
 
 
 # The file lock

@@ -81,6 +81,7 @@ async def browser():
         yield made
 
 
+@pytest.mark.linux_only("the address 127.0.0.2")
 async def test_first_machine_sends_participants_to_the_emptiest(plan, browser):
     first, second = plan
     base = f"http://{OWN}:{first.port}"
@@ -109,6 +110,7 @@ async def test_first_machine_sends_participants_to_the_emptiest(plan, browser):
         await until(lambda: next(row for row in own.build_board().rows if row.name == "Ada").paused)
 
 
+@pytest.mark.linux_only("the address 127.0.0.2")
 async def test_machine_without_connection_stays_on_the_board(plan):
     first, second = plan
     async with serving(first, SwarmService) as own:
@@ -126,6 +128,7 @@ async def test_machine_without_connection_stays_on_the_board(plan):
             await own.run_command(Command("pause", (2,)))
 
 
+@pytest.mark.linux_only("the address 127.0.0.2")
 async def test_machine_pages_need_their_own_code(plan, browser):
     _, second = plan
     async with serving(second, ClassService):

@@ -196,6 +196,7 @@ class Whole(Bash):
         return replace(files, stdout=self._listing() + files.stdout) if command.startswith("ps ") else files
 
 
+@pytest.mark.linux_only("the scripts of the nodes")
 async def test_each_node_is_inspected_with_one_command(tmp_path):
     nodes = [Whole(f"pgha{number}", f"192.168.50.{9 + number}") for number in range(1, 6)]
     nodes[0].processes["writer"] = "postgres"
@@ -207,6 +208,7 @@ async def test_each_node_is_inspected_with_one_command(tmp_path):
     assert not [one for one in later if one.startswith(("ps ", "pgrep ", "ls -d ")) or path_of(one) in module._FILES]
 
 
+@pytest.mark.linux_only("the scripts of the nodes")
 async def test_inspect_reads_files_with_any_content(tmp_path):
     texts = {
         "one": "a\n",

@@ -123,6 +123,7 @@ def test_file_is_closed_once_if_no_new_one_can_be_created(tmp_path, monkeypatch)
     os.close(closed[0])
 
 
+@pytest.mark.linux_only("/dev/full")
 def test_log_ends_on_a_full_disk(tmp_path):
     log = storage.create_log(tmp_path, "flood", 1_000_000, Secrets())
     log.write("kept\n")

@@ -1,6 +1,5 @@
 import re
 import subprocess
-import sys
 from dataclasses import replace
 
 import pytest
@@ -39,7 +38,7 @@ def test_change_must_be_possible_with_an_editor(tmp_path, kind, command, check, 
     assert [words in message for message in messages] == ([True] if words else [])
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="needs GNU sed, as on the nodes")
+@pytest.mark.linux_only("the scripts of the nodes", gnu=True)
 @pytest.mark.parametrize("step", filter(edits_file, shipped_course().steps), ids=lambda step: step.id)
 def test_sed_makes_the_shown_change(tmp_path, step):
     values = collect_values(shipped_course(), lambda keeping: find_values(keeping, keeping.expect))

@@ -109,12 +109,7 @@ class Node:
         return {str(file.relative_to(self.root)): file.read_text() for file in self.root.rglob("*") if file.is_file()}
 
 
-def has_gnu_find():
-    done = subprocess.run(["find", "--version"], capture_output=True, text=True, check=False)
-    return "GNU" in done.stdout
-
-
-@pytest.mark.skipif(not has_gnu_find(), reason="the scripts are for the image, which has GNU's programs")
+@pytest.mark.linux_only("the scripts of the nodes", gnu=True)
 def test_scripts_move_changed_files_to_the_next_container(tmp_path):
     kept = {"etc/pgbackrest.conf": "a", "var/lib/pgbackrest/backup/a b\nc": "b", "root/notes": "c", "home/me/d": "d"}
     old = Node(tmp_path, "old")
@@ -140,7 +135,7 @@ def test_scripts_move_changed_files_to_the_next_container(tmp_path):
     assert third.read() == {}
 
 
-@pytest.mark.skipif(not has_gnu_find(), reason="the scripts are for the image, which has GNU's programs")
+@pytest.mark.linux_only("the scripts of the nodes", gnu=True)
 def test_files_that_still_wait_are_not_lost(tmp_path):
     old = Node(tmp_path, "old")
     old.write("root/notes", "a")

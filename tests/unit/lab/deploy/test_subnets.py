@@ -161,9 +161,9 @@ default            192.168.1.1        UGScg                 en0
     )
 
 
+@pytest.mark.linux_only("/proc")
 def test_host_routes_match_proc():
-    told = Path("/proc/net/route")
-    kernel = set(parse_proc_route(told.read_text())) if told.exists() else set()
+    kernel = set(parse_proc_route(Path("/proc/net/route").read_text()))
     if not kernel:
         pytest.skip("this machine has no routes in /proc")
     assert kernel <= set(read_host_routes())

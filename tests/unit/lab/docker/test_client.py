@@ -62,11 +62,11 @@ def test_missing_engine(host, monkeypatch):
 
 
 @pytest.fixture
-def silent(tmp_path, monkeypatch):
+def silent(socket_folder, monkeypatch):
     monkeypatch.setattr("pghalab.lab.docker.client.CONNECT_TIMEOUT_SECONDS", 0.2)
-    monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/s")
+    monkeypatch.setenv("DOCKER_HOST", f"unix://{socket_folder}/s")
     with socket.socket(socket.AF_UNIX) as listening:
-        listening.bind(f"{tmp_path}/s")
+        listening.bind(f"{socket_folder}/s")
         listening.listen()
         yield
 

@@ -212,8 +212,8 @@ def test_printed_command_runs_in_any_folder(no_window, installed, tmp_path, monk
 
 
 @pytest.mark.skipif(shutil.which("tmux") is None, reason="needs tmux")
-def test_window_opens_in_tmux(no_window, tmp_path, monkeypatch):
-    monkeypatch.setenv("TMUX_TMPDIR", str(tmp_path))
+def test_window_opens_in_tmux(no_window, tmp_path, socket_folder, monkeypatch):
+    monkeypatch.setenv("TMUX_TMPDIR", str(socket_folder))
     # tmux would use the user's settings and login shell, which is nologin for many accounts that run tests.
     monkeypatch.setenv("SHELL", "/bin/sh")
     start = ["tmux", "-f", "/dev/null", "new-session", "-d", "-s", "talk", "-n", "presentation", "cat"]

@@ -100,14 +100,14 @@ class Refusing(socketserver.BaseRequestHandler):
         self.request.sendall(b"E" + struct.pack("!i", len(fields) + 4) + fields)
 
 
-def test_postgresql_connection_ignores_the_environment(tmp_path):
+def test_postgresql_connection_ignores_the_environment(socket_folder):
     code = (
         "import asyncio, pathlib, sys; from pghalab.cluster import postgres\n"
         "socket = pathlib.Path(sys.argv[1])\n"
         "try: asyncio.run(postgres._open_connection(socket, 'postgres', 'postgres', 'secret', 5))\n"
         "except Exception as error: print(error)"
     )
-    socket = str(tmp_path / ".s.PGSQL.1")
+    socket = str(socket_folder / ".s.PGSQL.1")
     with socketserver.ThreadingUnixStreamServer(socket, Refusing) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         printed = python(SETTLED + code, socket)
@@ -145,13 +145,13 @@ class Engine(BaseHTTPRequestHandler):
 
 
 @pytest.fixture
-def engine(tmp_path):
+def engine(socket_folder):
     class Server(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
         daemon_threads = True
 
-    with Server(str(tmp_path / "engine"), Engine) as server:
+    with Server(str(socket_folder / "engine"), Engine) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        yield f"unix://{tmp_path / 'engine'}"
+        yield f"unix://{socket_folder / 'engine'}"
         server.shutdown()
 
 

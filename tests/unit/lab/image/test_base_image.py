@@ -170,10 +170,7 @@ def test_debootstrap_runs_with_sbin_in_its_path(monkeypatch):
     assert "/usr/sbin" in lines[0].split(":")
 
 
-on_linux = pytest.mark.skipif(not Path("/proc/self/mounts").exists(), reason="debootstrap runs on Linux only")
-
-
-@on_linux
+@pytest.mark.linux_only("/proc")
 def test_leftovers_of_killed_builds_are_removed(monkeypatch, tmp_path):
     monkeypatch.setattr(base_image, "SCRATCH", tmp_path)
     ended = subprocess.Popen(["true"])
@@ -184,7 +181,7 @@ def test_leftovers_of_killed_builds_are_removed(monkeypatch, tmp_path):
     assert {path.name for path in tmp_path.iterdir()} == {f"pghalab-base.{os.getpid()}.x", "pghalab-base.notes"}
 
 
-@on_linux
+@pytest.mark.linux_only("/proc")
 def test_bootstrap_removes_its_private_folder(monkeypatch, tmp_path):
     made = []
 
@@ -204,6 +201,7 @@ def test_bootstrap_removes_its_private_folder(monkeypatch, tmp_path):
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.linux_only("/proc")
 @pytest.mark.skipif(shutil.which("setpriv") is None, reason="the death signal is set by setpriv")
 def test_debootstrap_ends_with_its_killed_parent():
     code = (

@@ -11,9 +11,7 @@ import pytest
 
 from pghalab.lab.snapshots import rewrite
 from pghalab.lab.snapshots.rewrite import AddressChange, Problem
-from tests.unit.lab.snapshots.test_scripts import has_gnu
 
-needs_gnu = pytest.mark.skipif(not has_gnu(), reason="the script runs in the image, which has GNU programs")
 CHANGE = AddressChange("192.168.50", "10.7.7")
 
 
@@ -115,7 +113,7 @@ def test_password_is_read_from_saved_files(tmp_path):
     assert rewrite.read_password(tmp_path) == r"a:b\c"
 
 
-@needs_gnu
+@pytest.mark.linux_only("the scripts of the nodes", gnu=True)
 def test_snapshot_without_services_is_copied(tmp_path):
     source = tmp_path / "from"
     target = tmp_path / "to"
@@ -134,7 +132,7 @@ def test_snapshot_without_services_is_copied(tmp_path):
     assert [path.name for path in (target / "a1--keys").iterdir()] == [".snapshot.pgha1"]
 
 
-@needs_gnu
+@pytest.mark.linux_only("the scripts of the nodes", gnu=True)
 def test_problem_is_printed_as_json(tmp_path):
     (tmp_path / "from/strange").mkdir(parents=True)
     (tmp_path / "to").mkdir()

@@ -9,15 +9,7 @@ import pytest
 from pghalab.lab.snapshots import scripts
 from tests.substitution import substitute
 
-
-def has_gnu():
-    if not shutil.which("timeout"):
-        return False
-    printed = subprocess.run(["find", "--version"], capture_output=True, text=True, check=False).stdout
-    return "GNU" in printed
-
-
-pytestmark = pytest.mark.skipif(not has_gnu(), reason="the scripts are the image's, which has GNU's programs")
+pytestmark = pytest.mark.linux_only("the scripts of the nodes", gnu=True)
 
 
 class Disk:
