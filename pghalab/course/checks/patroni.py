@@ -96,7 +96,8 @@ async def cluster(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     replicas = [name for name, status in answering.items() if status.get("replication_state") == "streaming"]
     timelines = {answering[name].get("timeline") for name in (*leaders, *replicas)}
     all_checked = is_conclusive(*answers.values())
-    fault = _name_fault(len(answering), len(leaders), len(replicas), streaming)
+    idle = [name for name in answers if name not in (*leaders, *replicas)]
+    fault = _name_fault(len(answering), len(leaders), len(replicas), streaming, idle)
     if all_checked and fault:
         finding = f"{fault}; {finding}"
     if len(timelines) > 1:
@@ -123,8 +124,11 @@ def _describe_timelines(statuses: Mapping[str, Mapping[str, Any]]) -> str:
     return ", ".join(f"{timeline} on {join_words(members)}" for timeline, members in names.items())
 
 
-def _name_fault(members: int, leaders: int, streaming: int, expected: int) -> str:
-    """Return the fault in these numbers. It stands first, because a short message shows only the first finding."""
+def _name_fault(members: int, leaders: int, streaming: int, expected: int, idle: Sequence[str]) -> str:
+    """Return the fault in these numbers. It stands first, because a short message shows only the first finding.
+
+    `idle` are the servers that neither lead nor stream.
+    """
     if leaders != 1:
         return f"{leaders} members are leaders" if leaders else "the cluster has no leader"
     if streaming == expected:
@@ -133,6 +137,8 @@ def _name_fault(members: int, leaders: int, streaming: int, expected: int) -> st
         return "the replicas are missing"
     if streaming == 0:
         return "no replica is streaming"
+    if streaming < expected and len(idle) == 1:
+        return f"{idle[0]} is not streaming"
     if streaming == 1:
         return "1 replica is streaming"
     return f"{streaming} replicas are streaming"

@@ -102,7 +102,7 @@ async def test_step_that_fails_in_a_preparation_does_not_advise_one(runner, lab)
 
 async def test_missing_replicas_are_named_first(runner, lab):
     del lab.nodes["pgha3"].processes["patroni"]
-    assert (await runner.find_missing("replicas")).startswith("1 replica is streaming; ")
+    assert (await runner.find_missing("replicas")).startswith("pgha3 is not streaming; ")
     del lab.nodes["pgha2"].processes["patroni"]
     assert (await runner.find_missing("replicas")).startswith("the replicas are missing; pgha1 is leader")
 
