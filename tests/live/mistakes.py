@@ -323,5 +323,7 @@ ON_LEADER = frozenset({"read-only-default", "standby-missing", "hba-no-clients",
 """Mistakes that stop all writes. `test_no_writes.py` makes them."""
 WITHOUT_SERVICES = frozenset({"out-of-memory"})
 """Mistakes that are made on a node where nothing else runs."""
+AFTER_EARLY_FAILOVER = frozenset({"rewind-refused"})
+"""Mistakes that `test_early_failover.py` causes."""
 IN_TROUBLES = frozenset({"etcd-forced", "replica-ring", "server-error"})
 """Mistakes that `troubles.py` makes."""

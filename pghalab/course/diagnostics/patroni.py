@@ -41,6 +41,7 @@ from pghalab.course.diagnostics.hba import describe_rule_change
 from pghalab.course.diagnostics.patroni_yaml import START_PATRONI
 from pghalab.course.diagnostics.postgres import describe_changed_rows, writes_beside_leader
 from pghalab.course.diagnostics.programs import exited_with, has_changed_since_exit, is_working
+from pghalab.course.diagnostics.rewind import FORKED, LOGGED_IN, REWIND_FAILED, find_refusing_host
 from pghalab.course.diagnostics.server_state import (
     PATRONI_LOG,
     SERVER_STARTED,
@@ -76,10 +77,7 @@ Without it, errors about refused clients would match too: a copied data director
 """
 _NO_RULE = f"{_AT}no pg_hba.conf entry for replication connection"
 _HOST = re.compile(r'connection to server at "(?!localhost|127\.)([^"]*)')
-_DIVERGED = (
-    "forked off current database system timeline|is behind recovery timeline|is not in this server's history"
-    "|is not a child of this server's history"
-)
+_DIVERGED = f"{FORKED}|is behind recovery timeline"
 """Errors of a replica whose timeline has diverged from its leader's."""
 _KEYS_OF_CLUSTER = {"config", "status", "history"}
 """Keys in etcd of which at least one exists after a cluster was created."""
@@ -113,6 +111,9 @@ async def diverged(probe: ClusterProbe, node: Node) -> str | None:
     """Detect that the replica has changes that its leader does not have, unless Patroni is about to rewind it."""
     if await _has_logged(probe, node, _DIVERGED) is None or await _may_rewind(probe, node):
         return None
+    # Such a server needs a pg_hba rule, not a new copy.
+    if await find_refusing_host(probe, node):
+        return None
     return await describe_changed_rows(probe, node)
 
 
@@ -123,7 +124,8 @@ async def _may_rewind(probe: ClusterProbe, node: Node) -> bool:
     if not await find_process_user(probe, node, "patroni"):
         return False
     attempts = (await read_logs(probe, node, PATRONI_LOG)).rpartition(PATRONI_STARTED)[2]
-    if re.search("ERROR: Failed to rewind|no pg_hba.conf entry|authentication failed", attempts):
+    is_refused = re.search("no pg_hba.conf entry|authentication failed", attempts.rpartition(LOGGED_IN)[2])
+    if is_refused or REWIND_FAILED in attempts:
         return False
     log = (await read_logs(probe, node, SERVER_LOGS, lines=200)).rpartition(SERVER_STARTED)[2]
     # Patroni stops the server before it starts pg_rewind.
@@ -132,7 +134,7 @@ async def _may_rewind(probe: ClusterProbe, node: Node) -> bool:
     errors = _find_times(log, _DIVERGED)
     if not errors or not await is_server_running(probe, node):
         return False
-    waiting_since = max([errors[0], *_find_times(attempts, "INFO: PAUSE:")])
+    waiting_since = max([errors[0], *_find_times(attempts, f"INFO: PAUSE:|{LOGGED_IN}")])
     return errors[-1] - waiting_since < MAX_REWIND_DELAY_SECONDS
 
 

@@ -24,6 +24,7 @@ from pghalab.course.diagnostics.base import (
 from pghalab.course.diagnostics.fixes import RESTART_PATRONI, RESUME, SAVE_ROWS, format_commands
 from pghalab.course.diagnostics.origins import describe_setting_origin
 from pghalab.course.diagnostics.patroni_yaml import describe_other_cluster
+from pghalab.course.diagnostics.programs import is_working
 from pghalab.course.diagnostics.server_state import find_data_work, is_new, read_server_log
 from pghalab.lab.types import LabError, Node
 from pghalab.redact import Secrets
@@ -125,8 +126,9 @@ async def _hangs(probe: ClusterProbe, node: Node) -> str | None:
     try:
         await probe.query(node, "select 1")
     except LabError as error:
-        # A starved server is late too.
-        return "" if error.kind == "no-answer" and not await probe.lab.speed.is_slow() else None
+        # A starved server is late too. Patroni queries its server for each answer, so a working one does not hang.
+        if error.kind == "no-answer" and not await probe.lab.speed.is_slow():
+            return None if await is_working(probe, node, "patroni") else ""
     return None
 
 

@@ -21,7 +21,7 @@ from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandOutput, LabError
 from tests.fake_lab.files import put_file, put_logs
 from tests.fake_lab.sources import cluster_of_three
-from tests.live.mistakes import BEFORE, IN_TROUBLES, ON_CLUSTER, ON_LEADER, WITHOUT_SERVICES
+from tests.live.mistakes import AFTER_EARLY_FAILOVER, BEFORE, IN_TROUBLES, ON_CLUSTER, ON_LEADER, WITHOUT_SERVICES
 from tests.shipped import shipped_course
 
 NO_CONNECTION = (
@@ -366,7 +366,7 @@ async def test_file_content_is_not_formatted(lab, sources):
 
 
 def test_every_mistake_has_a_live_test():
-    assert set(MISTAKES) == ON_CLUSTER | ON_LEADER | BEFORE | WITHOUT_SERVICES | IN_TROUBLES
+    assert set(MISTAKES) == ON_CLUSTER | ON_LEADER | BEFORE | WITHOUT_SERVICES | IN_TROUBLES | AFTER_EARLY_FAILOVER
 
 
 def test_step_nodes_come_from_checks(lab, sources):

@@ -351,6 +351,7 @@ async def list_problems(lab, sources):
 @pytest.mark.parametrize(("state", "reason"), [("Ss", ""), ("Ts", ", because a signal has paused it")])
 async def test_hanging_server_is_a_finding(lab, sources, monkeypatch, state, reason):
     fail_on_pgha2(sources, monkeypatch, "query", LabError("no answer within 3 s", kind="no-answer"))
+    sources.patronis["pgha2"] = {"state": "unknown", "role": "replica"}
     node = lab.nodes["pgha2"]
     run = lab.nodes["pgha2"].run
 
