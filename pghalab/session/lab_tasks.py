@@ -11,7 +11,7 @@ from pathlib import Path
 from pghalab.course.events import SUCCESSFUL, StepEnded, cut_expectation
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import credit_own_steps, list_lasting_steps, restore_progress
-from pghalab.course.running.preparation import Preparation, find_goal, is_passive
+from pghalab.course.running.preparation import Preparation, find_goal, is_passive, rejoin_after_failover
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy.export import plan_export, to_compose_file, to_shell_script, write_file
@@ -177,9 +177,15 @@ async def _end_lesson(runner: Runner, lesson: Lesson, report: Report) -> None:
 
 
 async def start_services(runner: Runner, report: Report) -> None:
-    """Start what has data but no process; raises LabError."""
-    if not await runner.start_services(lambda line: report(f"{line}\n")):
-        report("Nothing has stopped. The doctor looks for other problems.\n")
+    """Start what has data but no process, and let an old leader rejoin; raises LabError."""
+
+    def write(line: str) -> None:
+        report(f"{line}\n")
+
+    has_started = await runner.start_services(write)
+    has_rejoined = await rejoin_after_failover(runner, write, has_started=has_started)
+    if not (has_started or has_rejoined):
+        write("Nothing has stopped. The doctor looks for other problems.")
 
 
 async def replace_lab(

@@ -13,6 +13,7 @@ from pghalab.course.models import ClusterCondition, Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import can_continue, list_needed_steps
 from pghalab.course.running.cluster_identity import CHECKING_IDENTITY
 from pghalab.course.running.intended_changes import checks_file
+from pghalab.course.running.rejoin import rejoin_servers
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.service_start import ServiceError, remove_incomplete_cluster, undo_start
 from pghalab.course.running.slow_machine import watch_speed
@@ -91,6 +92,13 @@ def find_built_condition(runner: Runner) -> ClusterCondition | None:
         if steps and is_built(runner, steps):
             return condition
     return None
+
+
+async def rejoin_after_failover(runner: Runner, report: ReportText, *, has_started: bool) -> bool:
+    """Call `rejoin_servers`, unless the lessons have added the rule for pg_rewind. Then it would only cost time."""
+    if find_built_condition(runner) == "cluster":
+        return False
+    return await rejoin_servers(runner.evaluator, report, has_started=has_started)
 
 
 def _find_steps_for(course: Course, condition: ClusterCondition) -> list[Step]:
@@ -195,6 +203,7 @@ class Preparation:
             started = False
             if needs_lab(self._lesson):
                 started = await runner.start_services(self._report, self._without)
+                await rejoin_after_failover(runner, self._report, has_started=started)
             if is_intact and unknown is not None:
                 is_intact = not any([await self._is_effect_gone(step) for step in needed])
             if not is_intact and not await self._restart_lesson():

@@ -13,6 +13,7 @@ from pghalab.course.diagnostics.base import Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.events import cut_expectation
 from pghalab.course.models import ClusterCondition
+from pghalab.course.running.rejoin import rejoin_servers
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.slow_machine import SLOW_ADVICE, describe_time_limit
 from pghalab.course.running.unstarted_services import describe_unstarted
@@ -50,11 +51,12 @@ _STAGES: Final = (
     "patroni-ended",
     "patroni-no-majority",
     "nobody-writes",
+    "rewind-refused",
     "server-error",
     "etcd-error",
     "patroni-error",
 )
-"""The mistakes that a normal start or build passes through."""
+"""The mistakes that a normal start or build passes through, or that a preparation removes by itself."""
 STOPS_LEADER: Final = frozenset(
     {"leader", "leader-read-only", "leader-silent", "patroni-ended", "quorum", "etcd-alarm"}
 )
@@ -139,7 +141,8 @@ async def wait_for_condition(
 ) -> UnmetCondition | None:
     """Return what the cluster lacks after at most `patience` seconds, or as soon as its cause is known.
 
-    The limit is longer on a slow machine. A service that nothing has started ends the wait, too.
+    The limit is longer on a slow machine. A service that nothing has started ends the wait, too. A server that would
+    wait for ever for its rewind is let in; raises LabError if it does not rejoin.
     """
     deadline = Deadline(patience, runner.lab.speed)
     stages: set[str] = set()
@@ -161,7 +164,10 @@ async def wait_for_condition(
         if not reported or (is_due and summary != reported):
             report(f"Waiting for the cluster: {summary}")
             reported = summary
-        if is_due:
+        if is_due and condition in _WITH_PATRONI and await rejoin_servers(runner.evaluator, report):
+            deadline = Deadline(patience, runner.lab.speed)
+            diagnosed = time.monotonic()
+        elif is_due:
             causes = select_lasting(await runner.diagnose_lab(), condition, servers)
             # A process that was just started may not be listed yet, so only a second sight counts.
             seen = {(cause.name, cause.nodes) for cause in earlier}

@@ -1,0 +1,177 @@
+"""Let an old leader rejoin after a failover that came before the rule for pg_rewind.
+
+The leader loads a rule for that one login, and Patroni rewinds the server as after any failover. The rule is never
+left in pg_hba.conf: lesson 12 needs that file unchanged, and pg_rewind copies it to the other server.
+"""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections.abc import Awaitable, Callable
+from contextlib import aclosing
+from dataclasses import dataclass
+from functools import partial
+from typing import Final
+
+from pghalab.advice import complete_commands
+from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
+from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.diagnostics.base import UNKNOWN, ask, ask_nodes, find_process_user
+from pghalab.course.diagnostics.origins import HBA_FILE
+from pghalab.course.diagnostics.programs import is_working
+from pghalab.course.diagnostics.rewind import REWIND_FAILED, is_locked_out, lacks_rule, read_rewind_attempts
+from pghalab.course.running.evaluator import StepEvaluator
+from pghalab.course.running.wait_notice import report_wait
+from pghalab.lab.polling import rest_after
+from pghalab.lab.speed import MAX_LIMIT_FACTOR, Deadline
+from pghalab.lab.types import LabError, Node, ReportText
+from pghalab.text import join_words
+
+_log = logging.getLogger(__name__)
+
+MAX_START_SECONDS: Final = 45.0
+"""Until a Patroni that was just started has recovered from a crash, and has tried to follow the leader."""
+MAX_REJOIN_SECONDS: Final = 90.0
+"""For Patroni's next loop, the rewind, and the start of the server."""
+RETRY_EVERY: Final = 1.0
+_MAX_COMMAND_SECONDS: Final = 10.0 * MAX_LIMIT_FACTOR
+_RELOAD: Final = "psql -XAtc 'select pg_reload_conf()'"
+_MARK: Final = "# for one rewind"
+# A new session inherits the time of the postmaster's last reload, which has read pg_hba.conf by then.
+_LOAD_RULES: Final = f"""set -e
+loaded() {{{{ psql -XAtc 'select pg_conf_load_time()'; }}}}
+before=$(loaded)
+trap "sed -i '/ {_MARK}$/d' {HBA_FILE}" EXIT
+for rule in {{rules}}; do sed -i "\\$a $rule {_MARK}" {HBA_FILE}; done
+{_RELOAD}
+while [ "$(loaded)" = "$before" ]; do sleep 0.1; done"""
+
+
+@dataclass(frozen=True, slots=True)
+class Lockout:
+    """The servers that wait for a rewind, and the leader that refuses their login."""
+
+    leader: Node
+    servers: tuple[Node, ...]
+
+    @property
+    def names(self) -> str:
+        """The names of the servers, for a sentence."""
+        return join_words([server.name for server in self.servers])
+
+
+async def find_lockout(evaluator: StepEvaluator) -> Lockout | None:
+    """Return the servers that are locked out of their rewind; None if there are none, or that is unknown."""
+    async with aclosing(evaluator.new_probe()) as probe:
+        try:
+            if not await _has_had_promotion(probe):
+                return None
+            answers = await ask_nodes(probe.data_nodes(), partial(_needs_rule, probe))
+            servers = tuple(node for node, answer in answers.items() if answer is True)
+            return Lockout(await probe.leader(), servers) if servers else None
+        except LabError:
+            return None
+
+
+async def _needs_rule(probe: ClusterProbe, node: Node) -> bool:
+    return await is_locked_out(probe, node) and await lacks_rule(probe, node)
+
+
+async def _has_had_promotion(probe: ClusterProbe) -> bool:
+    return "history" in await probe.dcs()
+
+
+async def rejoin_servers(evaluator: StepEvaluator, report: ReportText, *, has_started: bool = False) -> bool:
+    """Let the servers rejoin that are locked out, and return whether there were any; raises LabError if one does not.
+
+    `has_started`: services were just started, so Patroni may not have tried that login yet.
+    """
+    if has_started:
+        with report_wait(report, "Waiting for the servers to follow the leader"):
+            await _wait_until(evaluator, _have_tried_to_follow, MAX_START_SECONDS)
+    lockout = await find_lockout(evaluator)
+    if lockout is None:
+        return False
+    leader = lockout.leader
+    names = lockout.names
+    report(
+        f"{leader.name} is the leader after a failover. Patroni must rewind {names}, but no pg_hba rule allows that."
+    )
+    report(f"Allowing that login on {leader.name} for a moment. The rewind drops changes that {leader.name} never got.")
+    try:
+        await _admit(lockout, evaluator.lab.auth_method)
+        with report_wait(report, f"Waiting for the rewind of {names}"):
+            await _wait_for_rewinds(evaluator, lockout)
+    finally:
+        await _reload_rules(leader)
+    report(f"Rewound {names}, now streaming from {leader.name}. The pg_hba rules are as before.")
+    return True
+
+
+async def _have_tried_to_follow(probe: ClusterProbe) -> bool:
+    """Return whether each member is working or locked out. Without a promotion, none can have diverged."""
+
+    async def has_tried(node: Node) -> bool:
+        if not await find_process_user(probe, node, "patroni") or await probe.file(node, PATRONI_MARKER_PATH) is None:
+            return True
+        return await is_working(probe, node, "patroni") or await is_locked_out(probe, node)
+
+    if await ask(_has_had_promotion(probe)) is not True:
+        return True
+    answers = await ask_nodes(probe.data_nodes(), has_tried)
+    return all(answer is True or node.link != "up" for node, answer in answers.items())
+
+
+async def _admit(lockout: Lockout, auth_method: str) -> None:
+    """Let the leader accept postgres from the servers until its next reload; raises LabError."""
+    rules = " ".join(f"'host postgres postgres {server.address}/32 {auth_method}'" for server in lockout.servers)
+    result = await lockout.leader.run(_LOAD_RULES.format(rules=rules), user="postgres", timeout=_MAX_COMMAND_SECONDS)
+    if result.exit_status:
+        reason = result.stderr.strip().partition("\n")[0]
+        raise LabError(
+            f"{lockout.leader.name} could not load the rule for the rewind of {lockout.names}: {reason}",
+            todo=complete_commands("To find the cause: pghalab doctor --lab"),
+        )
+
+
+async def _wait_for_rewinds(evaluator: StepEvaluator, lockout: Lockout) -> None:
+    """Wait until the servers are streaming; raises LabError. A new copy would delete data, so the user decides."""
+
+    async def are_streaming(probe: ClusterProbe) -> bool:
+        for server in lockout.servers:
+            attempts = await ask(read_rewind_attempts(probe, server))
+            if attempts is not UNKNOWN and REWIND_FAILED in attempts:
+                raise _describe_failure(f"pg_rewind has failed on {server.name}.")
+        return set(lockout.servers) <= set(await probe.streaming())
+
+    if not await _wait_until(evaluator, are_streaming, MAX_REJOIN_SECONDS):
+        raise _describe_failure(f"Patroni has not brought {lockout.names} back as a replica of {lockout.leader.name}.")
+
+
+def _describe_failure(problem: str) -> LabError:
+    todo = "`journalctl -u patroni` there shows why. For the next step, run: pghalab doctor --lab"
+    return LabError(problem, todo=complete_commands(todo))
+
+
+async def _reload_rules(leader: Node) -> None:
+    """Let the leader load its own rules again. If it is down, its next start does that."""
+    try:
+        await leader.run(_RELOAD, user="postgres", timeout=_MAX_COMMAND_SECONDS)
+    except LabError as error:
+        _log.warning("the rules of %s were not reloaded: %s", leader.name, error)
+
+
+async def _wait_until(
+    evaluator: StepEvaluator, condition: Callable[[ClusterProbe], Awaitable[bool]], seconds: float
+) -> bool:
+    """Return whether a condition is met within a time limit, which is longer on a slow machine."""
+    deadline = Deadline(seconds, evaluator.lab.speed)
+    while True:
+        began = time.monotonic()
+        async with aclosing(evaluator.new_probe()) as probe:
+            if await condition(probe):
+                return True
+        if await deadline.is_over():
+            return False
+        await rest_after(began, RETRY_EVERY)

@@ -1,0 +1,116 @@
+"""A preparation lets an old leader log in for its rewind, and leaves the rules and the data directory alone."""
+
+import asyncio
+
+import pytest
+
+from pghalab.course.running import preparation, waiting
+from pghalab.course.running.preparation import find_building_steps
+from pghalab.course.running.waiting import select_obstacle, wait_for_condition
+from pghalab.lab.types import CommandOutput
+from pghalab.session.lab_tasks import start_services
+from tests.fake_lab.backend import runner_on
+from tests.fake_lab.early_failover import ATTEMPTS, fail_over_early, rewind
+from tests.shipped import shipped_course
+from tests.unit.course.running.test_preparation import prepare
+from tests.waiting import until
+
+COURSE = shipped_course()
+RULE = "'host postgres postgres 192.168.50.10/32 scram-sha-256'"
+RELOAD = "psql -XAtc 'select pg_reload_conf()'"
+
+
+@pytest.fixture
+def runner(tmp_path, lab, sources, monkeypatch):
+    """The lab after lesson 11 and a failover."""
+    monkeypatch.setattr(preparation, "RECOVERY_SECONDS", 0.0)
+    monkeypatch.setattr(waiting, "RETRY_EVERY", 0.0)
+    monkeypatch.setattr(waiting, "DIAGNOSE_EVERY", 0.0)
+    fail_over_early(lab, sources)
+    runner = runner_on(lab, sources, tmp_path / "state", COURSE)
+    for step in find_building_steps(COURSE, COURSE.lesson_of("hba-edit")):
+        runner.tracker.mark_done(step.id)
+    return runner
+
+
+def on_rule(lab, effect):
+    """Call `effect` when the leader loads the rule."""
+    leader = lab.nodes["pgha3"]
+    run = leader.run
+
+    async def load(command, **options):
+        if RULE in command:
+            effect()
+        return await run(command, **options)
+
+    leader.run = load
+
+
+def list_changes(lab):
+    """Return the commands that have loaded rules, as `rule` or `reload`."""
+    commands = [command for node in lab.nodes.values() for command in node.ran]
+    assert not any("reinit" in command or "edit-config" in command for command in commands)
+    return ["rule" if RULE in command else "reload" for command in commands if RELOAD in command]
+
+
+async def test_preparation_lets_the_old_leader_rejoin(runner, lab, sources):
+    on_rule(lab, lambda: rewind(lab, sources))
+    ready, ran, lines = await prepare(runner, "pg-hba")
+    assert (ready, ran, list_changes(lab)) == (True, [], ["rule", "reload"])
+    assert lines[0].startswith("pgha3 is the leader after a failover. Patroni must rewind pgha1")
+    assert "drops changes" in lines[1] and "rules are as before" in lines[-1]
+
+
+async def test_key_that_repairs_lets_the_old_leader_rejoin(runner, lab, sources):
+    on_rule(lab, lambda: rewind(lab, sources))
+    lines = []
+    await start_services(runner, lines.append)
+    assert list_changes(lab) == ["rule", "reload"] and "Nothing has stopped" not in "".join(lines)
+
+
+async def test_wait_names_the_old_leader_and_lets_it_rejoin(runner, lab, sources):
+    on_rule(lab, lambda: rewind(lab, sources))
+    lines = []
+    assert await wait_for_condition(runner, "replicas", 5.0, lines.append) is None
+    assert lines[0] == "Waiting for the cluster: pgha1 is not streaming"
+
+
+async def test_preparation_does_not_advise_a_preparation(runner):
+    lab = await runner.diagnose_lab()
+    assert "rewind-refused" in [diagnosis.name for diagnosis in lab.diagnoses]
+    assert select_obstacle(lab) is None
+
+
+async def test_failed_rewind_ends_the_preparation_without_a_new_copy(runner, lab):
+    def fail():
+        lab.nodes["pgha1"].answers[ATTEMPTS] += "ERROR: Failed to rewind\n"
+
+    on_rule(lab, fail)
+    ready, _, lines = await prepare(runner, "pg-hba")
+    assert (ready, list_changes(lab)) == (False, ["rule", "reload"])
+    assert "pg_rewind has failed on pgha1." in lines[-1] and "doctor --lab" in lines[-1]
+
+
+async def test_rule_that_cannot_be_loaded_is_reported(runner, lab):
+    lab.nodes["pgha3"].answers[RULE] = CommandOutput(2, "", "psql: error: no such socket\n", 0.0)
+    ready, _, lines = await prepare(runner, "pg-hba")
+    assert not ready and "pgha3 could not load the rule for the rewind of pgha1: psql: error" in lines[-1]
+
+
+async def test_stopped_preparation_withdraws_the_rule(runner, lab):
+    task = asyncio.create_task(prepare(runner, "pg-hba"))
+    await until(lambda: list_changes(lab) == ["rule"])
+    task.cancel()
+    await asyncio.wait([task])
+    assert list_changes(lab) == ["rule", "reload"]
+
+
+async def test_rule_that_the_user_has_just_added_is_enough(runner, lab, sources):
+    sources.logins["pgha1", "pgha3"] = (True, "")
+    await start_services(runner, print)
+    assert list_changes(lab) == []
+
+
+async def test_old_leader_that_is_streaming_needs_no_rule(runner, lab, sources):
+    rewind(lab, sources)
+    assert (await prepare(runner, "pg-hba"))[0] and list_changes(lab) == []
