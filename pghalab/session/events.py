@@ -64,7 +64,7 @@ class StatesChanged(SessionEvent):
 
 
 class ObstacleChanged(SessionEvent):
-    """The reason why the open lesson cannot begin has changed."""
+    """The reason why the open lesson cannot begin has changed, or a message about an unplanned failover."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -23,9 +23,10 @@ class Repair:
     """The lab's most severe problem, and what helps."""
 
     problem: str
-    by: Literal["prepare", "continue", "start", "doctor", "lesson"]
+    by: Literal["prepare", "continue", "start", "rejoin", "doctor", "lesson"]
     """`prepare`: prepare the open lesson; `continue`: bring back what the unfinished lesson needs; `start`: start what
-    has stopped; `doctor`: look for the cause; `lesson`: the open lesson has caused it, and continues with it."""
+    has stopped; `rejoin`: let an old leader log in for its rewind; `doctor`: look for the cause; `lesson`: the open
+    lesson has caused it, and continues with it."""
 
 
 def find_repair(state: SessionState) -> Repair | None:
@@ -40,6 +41,8 @@ def find_repair(state: SessionState) -> Repair | None:
         return Repair("The lab is stopped", "start")
     if state.in_exercise:
         return None
+    if state.lockout:
+        return Repair(state.lockout, "rejoin")
     if obstacle := find_obstacle(state):
         return Repair(obstacle, "prepare")
     problems = state.critical_problems()

@@ -30,6 +30,7 @@ from pghalab.session.backend import Backend, Connect
 from pghalab.session.cluster_watcher import ClusterWatcher
 from pghalab.session.connection import connect as connect_lab
 from pghalab.session.events import ControlChanged, CourseRead, LabErrorChanged, LabOpened
+from pghalab.session.failover_watcher import FailoverWatcher
 from pghalab.session.lab_tasks import prepare_lab, replace_lab, restart_lesson, retake_exercise, start_services
 from pghalab.session.repair import find_step_to_continue
 from pghalab.session.shells.command_tracker import CommandTracker
@@ -74,6 +75,7 @@ class Session:
         self.step_watcher = StepWatcher(
             self.state, self.task_runner, self._is_user_active, self.auto_snapshots.save_early
         )
+        self._failover_watcher = FailoverWatcher(self.state, self.task_runner)
         self.command_tracker = CommandTracker(
             self.state, self.task_runner, self.step_watcher, self._background, self.cluster_watcher
         )
@@ -163,6 +165,7 @@ class Session:
         self._background.spawn(self.cluster_watcher.run(backend), "watch")
         self._background.spawn(self._keep_open(backend), "open")
         self._background.spawn(self.step_watcher.run(backend), "checking the open step")
+        self._background.spawn(self._failover_watcher.run(backend), "watching for a failover")
         self._background.spawn(self.watch_course(), "watching the lessons")
         if backend.read_only_reason:
             self._background.spawn(self._wait_for_other_console(backend), "waiting for the controlling console")

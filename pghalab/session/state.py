@@ -48,6 +48,10 @@ class SessionState:
         """The latest status of each step; the runner's, once the lab is open."""
         self.obstacle = ""
         """Why the open lesson cannot begin yet; empty if it can, or if it has begun."""
+        self.leader_change = ""
+        """The message about a failover that no lesson has caused, until the user turns the page."""
+        self.lockout = ""
+        """Which server cannot log in for its rewind, because the rule of lesson 12 is still to come; else empty."""
         self.preparation_failures: dict[str, str] = {}
         """Why the preparation of a lesson has failed, by its id, until the lesson can begin or another task starts."""
         self.lacks_image = False

@@ -30,6 +30,7 @@ def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bo
         "prepare": "Press {app.repair} to prepare this lesson.",
         "continue": "Press {app.repair} to continue your lesson.",
         "start": "Press {app.repair} to start what has stopped.",
+        "rejoin": "Press {app.repair} to rewind it, which drops changes that only it has.",
         "doctor": "Press {app.doctor} for details.",
     }
     key = link_keys(node, keys[repair.by])
@@ -38,8 +39,8 @@ def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bo
     # Names of nodes and programs keep their case.
     if text.startswith("the "):
         text = f"T{text[1:]}"
-    # A lesson that cannot begin yet is no fault of the lab.
-    if repair.by == "prepare":
+    # A lesson that cannot begin yet is no fault of the lab, and a missing replica is no outage.
+    if repair.by in ("prepare", "rejoin"):
         return (plain(f"! {text}. ") + key).stylize(f"bold {WARN}")
     return (plain(f"✗ {text}. ") + key).stylize(f"bold {BAD}")
 

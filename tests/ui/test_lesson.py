@@ -34,7 +34,7 @@ from tests.fake_lab.files import edit_patroni_yaml, put_recorded_logs
 from tests.fake_lab.sources import cluster_of_three
 from tests.substitution import substitute
 from tests.ui import views
-from tests.ui.console import COURSE, Console, at_step, notified, offered, opened, shown, until
+from tests.ui.console import COURSE, Console, at_step, notified, offered, opened, painted, shown, until
 from tests.ui.test_home import CONFIGURED
 
 THIRD = """\
@@ -607,3 +607,16 @@ async def test_enter_prepares_a_lesson_that_cannot_begin_yet(folder):
         await pilot.press("enter")
         await until(pilot, lambda: console.app.session.task_runner.lab_command == "Prepare the lesson")
         assert "switchover-replicas" not in [run.step for run in console.runner.ran]
+
+
+async def test_page_names_the_new_leader_after_an_unplanned_failover(folder):
+    console = Console(folder, lessons=LESSONS_FOLDER)
+    cluster_of_three(console.lab, console.sources)
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await opened(console, pilot)
+        console.feed(views.patroni(leader="pgha1"))
+        await at_step(console, pilot, "replication-refused")
+        await until(pilot, lambda: "Now send a change to pgha2." in painted(pilot))
+        console.feed(views.patroni(leader="pgha2"))
+        await until(pilot, lambda: "Now send a change to pgha1." in painted(pilot))
+        assert "pgha2 has taken over from pgha1." in painted(pilot)

@@ -73,7 +73,10 @@ class AlertController(LessonController):
         # The key that repairs does not work during another task, which may be that very repair.
         if problem and not self._session.task_runner.busy:
             return problem
-        return line_content(join_cells(list_warnings(state.cluster)))
+        warnings = line_content(join_cells(list_warnings(state.cluster)))
+        if state.leader_change and not warnings:
+            return plain(f"! {state.leader_change}", WARN)
+        return warnings
 
     def _describe_work(self) -> Content:
         """Return the running task that the page does not show, or else the stage work on the way to the page."""

@@ -15,6 +15,7 @@ from textual.widgets import OptionList
 from pghalab.cluster.models import ClusterState
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.steps import ReadStep, is_page
+from pghalab.course.templating import MEMBER_PLACEHOLDERS
 from pghalab.screens.base import SessionMessage, on_session_event
 from pghalab.screens.lesson.details import DetailController
 from pghalab.screens.lesson.display import DisplayController
@@ -108,6 +109,7 @@ class LessonScreen(PaneScreen):
         self._detail_controller = DetailController(self)
         self._is_composed = False
         self._names = ""
+        self._prose = ""
         """The names and kept values with which the current step was rendered."""
         self._rows_seen = 0.0
         """How many rows of the page, from its top, have been on the screen."""
@@ -183,6 +185,7 @@ class LessonScreen(PaneScreen):
         if self.is_active and not again and session.state.find_way_back(step.id) is None:
             offer_own_cluster(self.console, step)
         self._names = self._render_names()
+        self._prose = session.state.text(step.prose)
         self.query_one(PaneColumn).put_first(step.watch)
         self.query_one(TaskView).show_first_rows()
         await self.step_view.show(self.lesson, step, session.state.text)
@@ -329,8 +332,12 @@ class LessonScreen(PaneScreen):
 
     @on_session_event(ClusterSeen)
     def _roles_seen(self) -> None:
-        """Name the current leader and replicas in the command."""
+        """Name the current leader and replicas in the command, and after an unplanned failover in the text too."""
         self._show_command()
+        state = self.console.session.state
+        has_new_roles = bool(state.leader_change) and state.members.keys() == set(MEMBER_PLACEHOLDERS)
+        if has_new_roles and not state.is_done(self.step.id) and state.text(self.step.prose) != self._prose:
+            self._show_step(again=True)
 
     @on_session_event(CourseRead)
     def _course_reloaded(self, _: SessionMessage[SessionEvent]) -> None:
