@@ -50,6 +50,7 @@ LONGEST = (
     "test_lessons",
     "test_released_commands",
     "test_exercises",
+    "test_early_failover",
     "test_past_rescue",
     "test_drill_workloads",
     "test_first_start",  # Short, but in the core, xdist queues the proof in this place behind the long drill.
