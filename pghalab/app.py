@@ -29,7 +29,7 @@ from pghalab.screens.home import HomeScreen
 from pghalab.screens.next_app import NextApp, OpenCourse, OpenNight, OpenPlayground, OpenRecording
 from pghalab.session.backend import Connect, RecordingInfo
 from pghalab.session.events import ConfirmationAsked, LabCommandFinished, Noticed, NoticesChanged, RunFinished
-from pghalab.session.repair import find_early_build, find_obstacle
+from pghalab.session.repair import find_early_build, find_obstacle, find_repair
 from pghalab.theme import DARK, LIGHT, PRESENTATION_THEMES
 from pghalab.widgets.keys import bindings, format_keys, key
 
@@ -217,10 +217,16 @@ class PghalabApp(PresentingApp):
         self.open_tool(DoctorScreen())
 
     def action_repair(self) -> None:
-        """Start what has stopped, prepare the open lesson, or build the image. Ask first if that ends a lesson."""
+        """Start what has stopped, prepare the open lesson, or build the image. Ask first if that loses anything."""
         state = self.session.state
+        repair = find_repair(state)
         if (build := find_early_build(state)) is not None:
             self.session.task_runner.run_step(build.id)
+        elif repair is not None and repair.by == "rejoin":
+            question = (
+                f"{repair.problem}. A rewind drops the changes that the new leader never got, even committed ones."
+            )
+            self.confirm(question, "Rewind it", self.session.rewind_old_leader)
         elif find_obstacle(state):
             self.prepare_lesson(state.course.lesson_of(state.shown))
         else:

@@ -12,6 +12,7 @@ from pghalab.course.events import SUCCESSFUL, StepEnded, cut_expectation
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import credit_own_steps, list_lasting_steps, restore_progress
 from pghalab.course.running.preparation import Preparation, find_goal, is_passive, rejoin_after_failover
+from pghalab.course.running.rejoin import rejoin_servers
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy.export import plan_export, to_compose_file, to_shell_script, write_file
@@ -186,6 +187,12 @@ async def start_services(runner: Runner, report: Report) -> None:
     has_rejoined = await rejoin_after_failover(runner, write, has_started=has_started)
     if not (has_started or has_rejoined):
         write("Nothing has stopped. The doctor looks for other problems.")
+
+
+async def rewind_old_leader(runner: Runner, report: Report) -> None:
+    """Let an old leader rejoin, after the user has agreed to lose its unreplicated changes; raises LabError."""
+    if not await rejoin_servers(runner.evaluator, lambda line: report(f"{line}\n"), may_drop_commits=True):
+        report("No server was found waiting for a rewind. The doctor looks for other problems.\n")
 
 
 async def replace_lab(

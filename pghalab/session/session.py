@@ -31,7 +31,14 @@ from pghalab.session.cluster_watcher import ClusterWatcher
 from pghalab.session.connection import connect as connect_lab
 from pghalab.session.events import ControlChanged, CourseRead, LabErrorChanged, LabOpened
 from pghalab.session.failover_watcher import FailoverWatcher
-from pghalab.session.lab_tasks import prepare_lab, replace_lab, restart_lesson, retake_exercise, start_services
+from pghalab.session.lab_tasks import (
+    prepare_lab,
+    replace_lab,
+    restart_lesson,
+    retake_exercise,
+    rewind_old_leader,
+    start_services,
+)
 from pghalab.session.repair import find_step_to_continue
 from pghalab.session.shells.command_tracker import CommandTracker
 from pghalab.session.shells.ipc_server import IpcServer
@@ -374,6 +381,12 @@ class Session:
             return self.run_prerequisites(step.id, "Continue the lesson")
         return self.task_runner.run_lab_command(
             "Start the services", lambda backend, report: start_services(backend.runner, report)
+        )
+
+    def rewind_old_leader(self) -> bool:
+        """Let an old leader rejoin, even if that drops commits; return False, with a notice, if it cannot start now."""
+        return self.task_runner.run_lab_command(
+            "Rewind the old leader", lambda backend, report: rewind_old_leader(backend.runner, report)
         )
 
     # Queries of the screens

@@ -30,7 +30,7 @@ def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bo
         "prepare": "Press {app.repair} to prepare this lesson.",
         "continue": "Press {app.repair} to continue your lesson.",
         "start": "Press {app.repair} to start what has stopped.",
-        "rejoin": "Press {app.repair} to rewind it, which drops changes that only it has.",
+        "rejoin": "Press {app.repair} to rewind it.",
         "doctor": "Press {app.doctor} for details.",
     }
     key = link_keys(node, keys[repair.by])

@@ -12,6 +12,7 @@ from tests.paths import ROOT
 
 RECORDING = ROOT / "tests/recordings/early-failover"
 ATTEMPTS = "grep -aoE"
+WAL_COUNTS = "pg_waldump"
 SERVER_LOG = "ls -1tr /pgdata"
 PATRONI_LOG = "ls -1tr /var/log/patroni/patroni.log"
 NO_RULE = 'FATAL:  no pg_hba.conf entry for host "192.168.50.10", user "postgres", database "postgres", no encryption'
@@ -38,6 +39,7 @@ def fail_over_early(lab: FakeLab, sources: FakeSources, *, has_restarted: bool =
     lab.nodes["pgha3"].answers[SERVER_LOG] = read_recording("leader")
     old = lab.nodes["pgha1"]
     old.answers[ATTEMPTS] = read_recording("attempts")
+    old.answers[WAL_COUNTS] = "1 0\n"
     old.answers[PATRONI_LOG] = read_recording("patroni")
     old.answers[SERVER_LOG] = read_recording("server-restarted" if has_restarted else "server-running")
     if has_restarted:

@@ -4,10 +4,13 @@ import asyncio
 import time
 from contextlib import aclosing
 
+import pytest
+
 from pghalab.course.diagnostics.origins import HBA_FILE
 from pghalab.course.diagnostics.server_state import PATRONI_LOG
 from pghalab.lab.polling import rest_after
 from pghalab.lab.settings import save_settings
+from pghalab.session.lab_tasks import rewind_old_leader
 from tests.live.cluster import wait_on_node
 from tests.live.course_lab import CourseLab
 from tests.live.mistakes import AFTER_EARLY_FAILOVER
@@ -31,13 +34,13 @@ async def read_on_servers(lab, command):
         return [(await server.run(command, user="postgres")).stdout for server in servers]
 
 
-async def crash_leader(lab):
+async def crash_leader(lab, last_command="true"):
     """Kill Patroni and PostgreSQL on the leader, and return its name when another server has taken over."""
     async with lab.open_runner() as runner:
         async with aclosing(runner.evaluator.new_probe()) as probe:
             servers = probe.data_nodes()
             leader = await probe.leader()
-        await leader.run("killall -9 patroni postgres", user="postgres")
+        await leader.run(f"{last_command}; killall -9 patroni postgres", user="postgres")
         others = " || ".join(f"curl -sf -m 5 {server.name}:8008/primary" for server in servers if server is not leader)
         await wait_on_node(leader, others, MAX_WAIT_SECONDS)
         return leader.name
@@ -58,7 +61,7 @@ async def wait_for_lockout(lab, old_leader):
             await rest_after(began, 1.0)
 
 
-async def test_tutorial_is_finished_after_three_failovers(make_settings, engine):
+async def test_tutorial_is_finished_after_unplanned_failovers(make_settings, engine):
     settings = await make_settings(5)
     save_settings(settings)
     lab = CourseLab(settings, engine)
@@ -75,6 +78,14 @@ async def test_tutorial_is_finished_after_three_failovers(make_settings, engine)
     assert await read_on_servers(lab, f"cat {HBA_FILE}") == rules
     logins = await read_on_servers(lab, f"for n in 1 2 3; do psql -h {settings.prefix}$n -c '' 2>&1; done")
     assert [output.count("no pg_hba.conf entry") for output in logins] == [3, 3, 3]
+
+    # The same, but the old leader has a table that its replicas never got.
+    old_leader = await crash_leader(lab, "pkill -STOP -f '^postgres: .*walsender'; psql -c 'create table mine ()'")
+    with pytest.raises(AssertionError, match=f"{old_leader} has 1 committed transaction that"):
+        await run_command(lab, "goto", "pg-hba")
+    async with lab.open_runner() as runner:
+        await rewind_old_leader(runner, print)
+    assert await read_on_servers(lab, "psql -Atc \"select to_regclass('mine') is null\"") == ["t\n"] * 3
 
     # In lesson 12, before its rules. Patroni is still stopped on the old leader.
     await run_command(lab, "run", "--lesson", "pg-hba", "--to", "hba-refused")

@@ -620,3 +620,17 @@ async def test_page_names_the_new_leader_after_an_unplanned_failover(folder):
         console.feed(views.patroni(leader="pgha2"))
         await until(pilot, lambda: "Now send a change to pgha1." in painted(pilot))
         assert "pgha2 has taken over from pgha1." in painted(pilot)
+
+
+async def test_key_asks_before_it_rewinds_an_old_leader(folder):
+    console = Console(folder, lessons=LESSONS_FOLDER)
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        await opened(console, pilot)
+        await at_step(console, pilot, "hba-rules-before")
+        session = console.app.session
+        session.state.lockout = "pgha1 cannot rejoin after the failover to pgha3"
+        await pilot.press("B")
+        await until(pilot, lambda: "A rewind drops" in painted(pilot))
+        assert not session.task_runner.lab_command
+        await pilot.press("y")
+        await until(pilot, lambda: session.task_runner.lab_command == "Rewind the old leader")

@@ -49,8 +49,8 @@ _READ_ATTEMPTS: Final = f"grep -aoE {shlex.quote(_EVENTS)} {PATRONI_LOG} | uniq 
 _SERVER: Final = re.compile(r'server at "([^"]*)"')
 _HAS_WORKED: Final = re.compile("started streaming WAL from primary|is ready to accept connections")
 _REJOIN: Final = (
-    "Lesson 12 adds that rule. Until then, press `B` in the console, or run `pghalab goto` with the number of your "
-    "lesson. That allows this one login, and Patroni then drops the changes that only the old leader has."
+    "Lesson 12 adds that rule. Until then, press `B` in the console, which allows this one login. Patroni then drops "
+    "the changes that only the old leader has. If it has no committed ones, `pghalab goto` does the same."
 )
 
 

@@ -2,6 +2,8 @@
 
 The leader loads a rule for that one login, and Patroni rewinds the server as after any failover. The rule is never
 left in pg_hba.conf: lesson 12 needs that file unchanged, and pg_rewind copies it to the other server.
+
+A rewind that would drop a committed transaction needs the user's consent.
 """
 
 from __future__ import annotations
@@ -22,9 +24,10 @@ from pghalab.course.diagnostics.origins import HBA_FILE
 from pghalab.course.diagnostics.programs import is_working
 from pghalab.course.diagnostics.rewind import REWIND_FAILED, is_locked_out, lacks_rule, read_rewind_attempts
 from pghalab.course.running.evaluator import StepEvaluator
+from pghalab.course.running.unreplicated_commits import count_unreplicated_commits
 from pghalab.course.running.wait_notice import report_wait
 from pghalab.lab.polling import rest_after
-from pghalab.lab.speed import MAX_LIMIT_FACTOR, Deadline
+from pghalab.lab.speed import Deadline
 from pghalab.lab.types import LabError, Node, ReportText
 from pghalab.text import join_words
 
@@ -35,7 +38,7 @@ MAX_START_SECONDS: Final = 45.0
 MAX_REJOIN_SECONDS: Final = 90.0
 """For Patroni's next loop, the rewind, and the start of the server."""
 RETRY_EVERY: Final = 1.0
-_MAX_COMMAND_SECONDS: Final = 10.0 * MAX_LIMIT_FACTOR
+_MAX_COMMAND_SECONDS: Final = 20.0
 _RELOAD: Final = "psql -XAtc 'select pg_reload_conf()'"
 _MARK: Final = "# for one rewind"
 # A new session inherits the time of the postmaster's last reload, which has read pg_hba.conf by then.
@@ -82,7 +85,9 @@ async def _has_had_promotion(probe: ClusterProbe) -> bool:
     return "history" in await probe.dcs()
 
 
-async def rejoin_servers(evaluator: StepEvaluator, report: ReportText, *, has_started: bool = False) -> bool:
+async def rejoin_servers(
+    evaluator: StepEvaluator, report: ReportText, *, has_started: bool = False, may_drop_commits: bool = False
+) -> bool:
     """Let the servers rejoin that are locked out, and return whether there were any; raises LabError if one does not.
 
     `has_started`: services were just started, so Patroni may not have tried that login yet.
@@ -98,7 +103,12 @@ async def rejoin_servers(evaluator: StepEvaluator, report: ReportText, *, has_st
     report(
         f"{leader.name} is the leader after a failover. Patroni must rewind {names}, but no pg_hba rule allows that."
     )
-    report(f"Allowing that login on {leader.name} for a moment. The rewind drops changes that {leader.name} never got.")
+    if may_drop_commits:
+        effect = f"The rewind drops changes that {leader.name} never got."
+    else:
+        await evaluator.wait_for_answer(partial(_require_no_commits, evaluator, lockout))
+        effect = "The rewind drops no committed transaction."
+    report(f"Allowing that login on {leader.name} for a moment. {effect}")
     try:
         await _admit(lockout, evaluator.lab.auth_method)
         with report_wait(report, f"Waiting for the rewind of {names}"):
@@ -107,6 +117,23 @@ async def rejoin_servers(evaluator: StepEvaluator, report: ReportText, *, has_st
         await _reload_rules(leader)
     report(f"Rewound {names}, now streaming from {leader.name}. The pg_hba rules are as before.")
     return True
+
+
+async def _require_no_commits(evaluator: StepEvaluator, lockout: Lockout) -> None:
+    """Raise LabError unless the WAL of each server shows that the leader has all of its transactions."""
+    async with aclosing(evaluator.new_probe()) as probe:
+        for server in lockout.servers:
+            commits = await count_unreplicated_commits(probe, server)
+            if commits == 0:
+                continue
+            if commits is None:
+                loss = f"{server.name} may have committed transactions"
+            else:
+                loss = f"{server.name} has {commits} committed {'transaction' if commits == 1 else 'transactions'}"
+            raise LabError(
+                f"{loss} that {lockout.leader.name} never got, which a rewind would drop. Nothing was changed.",
+                todo="To keep a copy, run `pghalab snapshot`. To rewind it, press `B` in the console.",
+            )
 
 
 async def _have_tried_to_follow(probe: ClusterProbe) -> bool:

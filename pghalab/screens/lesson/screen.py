@@ -109,8 +109,9 @@ class LessonScreen(PaneScreen):
         self._detail_controller = DetailController(self)
         self._is_composed = False
         self._names = ""
-        self._prose = ""
         """The names and kept values with which the current step was rendered."""
+        self._prose = ""
+        """Its text, with the leader and the replicas of that moment."""
         self._rows_seen = 0.0
         """How many rows of the page, from its top, have been on the screen."""
         self._revealed = ""

@@ -8,9 +8,9 @@ from pghalab.course.running import preparation, waiting
 from pghalab.course.running.preparation import find_building_steps
 from pghalab.course.running.waiting import select_obstacle, wait_for_condition
 from pghalab.lab.types import CommandOutput
-from pghalab.session.lab_tasks import start_services
+from pghalab.session.lab_tasks import rewind_old_leader, start_services
 from tests.fake_lab.backend import runner_on
-from tests.fake_lab.early_failover import ATTEMPTS, fail_over_early, rewind
+from tests.fake_lab.early_failover import ATTEMPTS, WAL_COUNTS, fail_over_early, rewind
 from tests.shipped import shipped_course
 from tests.unit.course.running.test_preparation import prepare
 from tests.waiting import until
@@ -58,7 +58,21 @@ async def test_preparation_lets_the_old_leader_rejoin(runner, lab, sources):
     ready, ran, lines = await prepare(runner, "pg-hba")
     assert (ready, ran, list_changes(lab)) == (True, [], ["rule", "reload"])
     assert lines[0].startswith("pgha3 is the leader after a failover. Patroni must rewind pgha1")
-    assert "drops changes" in lines[1] and "rules are as before" in lines[-1]
+    assert "drops no committed transaction" in lines[1] and "rules are as before" in lines[-1]
+
+
+@pytest.mark.parametrize(
+    ("counts", "loss"), [("9 2\n", "has 2 committed transactions"), ("0 0\n", "may have"), ("", "may have")]
+)
+async def test_rewind_that_may_drop_commits_needs_consent(runner, lab, sources, counts, loss):
+    lab.nodes["pgha1"].answers[WAL_COUNTS] = counts
+    on_rule(lab, lambda: rewind(lab, sources))
+    ready, _, lines = await prepare(runner, "pg-hba")
+    assert (ready, list_changes(lab)) == (False, [])
+    assert f"pgha1 {loss}" in lines[-1] and "press `B`" in lines[-1]
+    assert any("--timeline=1 --start=0/5000060;" in command for command in lab.nodes["pgha1"].ran)
+    await rewind_old_leader(runner, print)
+    assert list_changes(lab) == ["rule", "reload"]
 
 
 async def test_key_that_repairs_lets_the_old_leader_rejoin(runner, lab, sources):
