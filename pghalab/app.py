@@ -224,7 +224,7 @@ class PghalabApp(PresentingApp):
             self.session.task_runner.run_step(build.id)
         elif repair is not None and repair.by == "rejoin":
             question = (
-                f"{repair.problem}. A rewind drops the changes that the new leader never got, even committed ones."
+                f"{repair.problem}. A rewind drops all changes that only it has, even committed ones."
             )
             self.confirm(question, "Rewind it", self.session.rewind_old_leader)
         elif find_obstacle(state):

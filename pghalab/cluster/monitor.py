@@ -718,8 +718,8 @@ class Monitor:
         has_changed = (last.value, last.error) != (reading.value, reading.error)
         if is_recent and not has_changed:
             return
-        # etcd's Raft index also grows in an idle cluster. Its other changes cause events.
-        if has_changed and source != "etcd":
+        # The other sources have counters and WAL positions that grow all the time. Their real changes cause events.
+        if has_changed and source == "nodes":
             self._backoff.reset()
         self._published_at[source] = now
         changed: dict[str, Any] = {source: reading}

@@ -58,7 +58,7 @@ class PaneScreen(ConsoleScreen):
     def _show_story(self, cluster: ClusterState) -> None:
         """Show the story below the map, while there is one."""
         has_story = not cluster.hides_story and self.has_story(cluster)
-        for story in self.query(StoryView):
+        for story in self.walk_children(StoryView):
             story.set_class(has_story, "-some")
             if has_story:
                 story.show(cluster)

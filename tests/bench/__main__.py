@@ -69,7 +69,7 @@ def measure_open_steps(lab):
     for step_id in open_step.STEPS:
         load = open_step.measure_open_step(lab, step_id)
         unit = f"% of a core; the console itself takes {load.console * 100:.2g} %"
-        yield compare(f"shell at {step_id} / idle lab", load.cost * 100, load.idle_lab * 100, unit, limit=2)
+        yield compare(f"shell at {step_id} / idle lab", load.cost * 100, load.idle_lab * 100, unit, limit=0.8)
 
 
 def compare_idle(name, core_share, baselines, *, limit):

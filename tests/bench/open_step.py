@@ -10,7 +10,7 @@ from pghalab.lab.docker.resources import list_containers
 from tests.terminal import Terminal
 
 STEPS = ("hba-edit", "week-setting")
-"""The console repeats the checks of the second one. Those of the first one log in, so they wait for a command."""
+"""At the first one, only the monitor polls. At the second one, the checks are repeated, and the shop is running."""
 SETTLE_SECONDS = 30
 """The console polls less often after `IDLE_AFTER_SECONDS`, and the lab has finished its last step."""
 MEASURED_SECONDS = 60
@@ -58,7 +58,7 @@ def measure_open_step(lab, step_id):
         time.sleep(SETTLE_SECONDS)
         _, idle_lab = clock.measure(time.sleep)
         with Terminal([sys.executable, "-m", "pghalab", "--lab", lab.name]) as terminal:
-            terminal.wait_for("accepts writes")
+            terminal.wait_for("5 of 5 nodes up")
             terminal.press("\r")
             terminal.wait_for("edit-config")
             terminal.press("s")

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from itertools import groupby
+from operator import attrgetter
 from typing import Final
 
 from pghalab.cluster.tables import Cell, Line, Tone, format_cell
@@ -85,5 +85,5 @@ class Canvas:
         cells = [self._cells.get((x, y), _BLANK) for x in range(self._width)]
         while cells and cells[-1].text == " ":
             cells.pop()
-        runs = groupby(cells, key=lambda cell: replace(cell, text=""))
-        return tuple(replace(style, text="".join(cell.text for cell in run)) for style, run in runs)
+        runs = groupby(cells, key=attrgetter("tone", "mark", "bold"))
+        return tuple(Cell("".join(cell.text for cell in run), *style) for style, run in runs)

@@ -183,7 +183,9 @@ class Progress:
 
     def record(self, step: str) -> Record:
         """Return the saved state of a step, which the caller can change."""
-        return self._records.setdefault(step, Record())
+        if step not in self._records:
+            self._records[step] = Record()
+        return self._records[step]
 
     def put_back(self, step: str, record: Record) -> None:
         """Undo the reset of a step, given the state that it had before."""

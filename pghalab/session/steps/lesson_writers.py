@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from dataclasses import replace
+from functools import cache
 
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.write_status import DEFAULT_WRITER
@@ -33,4 +34,9 @@ def hide_other_writers(cluster: ClusterState, course: Course, progress: Progress
 
 def _find_names(steps: Iterable[Step]) -> set[str]:
     """Return the names of the writers that some steps start."""
-    return {match["name"] or DEFAULT_WRITER for step in steps for match in _START.finditer(step.kind.target.command)}
+    return {name for step in steps for name in _parse_names(step.kind.target.command)}
+
+
+@cache  # A running writer causes a search of the whole course each second.
+def _parse_names(command: str) -> tuple[str, ...]:
+    return tuple(match["name"] or DEFAULT_WRITER for match in _START.finditer(command))
