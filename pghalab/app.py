@@ -223,9 +223,7 @@ class PghalabApp(PresentingApp):
         if (build := find_early_build(state)) is not None:
             self.session.task_runner.run_step(build.id)
         elif repair is not None and repair.by == "rejoin":
-            question = (
-                f"{repair.problem}. A rewind drops all changes that only it has, even committed ones."
-            )
+            question = f"{repair.problem}. A rewind drops all changes that only it has, even committed ones."
             self.confirm(question, "Rewind it", self.session.rewind_old_leader)
         elif find_obstacle(state):
             self.prepare_lesson(state.course.lesson_of(state.shown))
