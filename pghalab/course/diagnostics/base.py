@@ -55,7 +55,12 @@ async def ask(question: Awaitable[T]) -> T | Unknown:
 
 async def ask_nodes(nodes: Sequence[Node], question: Callable[[Node], Awaitable[T]]) -> dict[Node, T | Unknown]:
     """Ask several nodes in parallel."""
-    answers = await asyncio.gather(*(ask(question(node)) for node in nodes))
+
+    # A task that is cancelled before it begins would never await a coroutine that was created here.
+    async def ask_node(node: Node) -> T | Unknown:
+        return await ask(question(node))
+
+    answers = await asyncio.gather(*map(ask_node, nodes))
     return dict(zip(nodes, answers, strict=True))
 
 
