@@ -180,6 +180,7 @@ class Engine:
 
     async def query(self, doing: str, function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Run a blocking SDK call that only reads; `doing` begins the message of the LabError that it raises."""
+        # The timeout of a socket cannot be extended later, so the load is measured first.
         await self.speed.is_slow()
         self.api.timeout = self.speed.stretch_timeout(CALL_TIMEOUT_SECONDS)
         try:
