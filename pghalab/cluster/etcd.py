@@ -22,7 +22,6 @@ from pghalab.cluster.http import NoAnswer, ServiceNotRunning
 from pghalab.cluster.models import Etcd, EtcdEndpoint, EtcdMember, Reading, build_etcd_view, select_own_cluster
 from pghalab.cluster.polling import ServiceTracker
 from pghalab.lab.host import environment
-from pghalab.lab.speed import Deadline
 from pghalab.lab.types import LabError, Node
 
 T = TypeVar("T")
@@ -78,7 +77,7 @@ async def fetch_endpoint(node: Node) -> EtcdEndpoint:
     Raises NodeUnreachable, ServiceNotRunning or NoAnswer.
     """
     rpc = _import_etcd3()
-    async with _connect(node) as channel, _limit_time(node):
+    async with _connect(node) as channel, http.limit_time(node, _SERVICE, TIMEOUT_SECONDS):
         status = await rpc.MaintenanceStub(channel).Status(rpc.StatusRequest())
     newer = _read_newer_fields(status)
     errors = "; ".join(error.decode() for error in newer.get(_STATUS_ERRORS, ()))
@@ -152,7 +151,7 @@ async def fetch_lease_ttl(node: Node, key: str) -> int | None:
     Needs a majority; raises as `fetch_endpoint` does.
     """
     rpc = _import_etcd3()
-    async with _connect(node) as channel, _limit_time(node):
+    async with _connect(node) as channel, http.limit_time(node, _SERVICE, TIMEOUT_SECONDS):
         answer = await rpc.KVStub(channel).Range(rpc.RangeRequest(key=key.encode()))
         if not answer.kvs or not answer.kvs[0].lease:
             return None
@@ -192,7 +191,7 @@ async def _ask_both_ports(client_port: Coroutine[Any, Any, T], ask_peer_port: Ca
 
 async def _list_members(node: Node) -> tuple[EtcdMember, ...]:
     rpc = _import_etcd3()
-    async with _connect(node) as channel, _limit_time(node):
+    async with _connect(node) as channel, http.limit_time(node, _SERVICE, TIMEOUT_SECONDS):
         listed = await rpc.ClusterStub(channel).MemberList(rpc.MemberListRequest())
     return _sort_members(
         EtcdMember(
@@ -242,7 +241,7 @@ async def get_prefix(node: Node, prefix: str, *, serializable: bool = False) -> 
     rpc = _import_etcd3()
     key, range_end = _prefix_range(prefix)
     request = rpc.RangeRequest(key=key, range_end=range_end, serializable=serializable)
-    async with _connect(node) as channel, _limit_time(node):
+    async with _connect(node) as channel, http.limit_time(node, _SERVICE, TIMEOUT_SECONDS):
         answer = await rpc.KVStub(channel).Range(request)
     return dict(map(_decode_item, answer.kvs))
 
@@ -255,7 +254,7 @@ async def follow_prefix(node: Node, prefix: str) -> AsyncGenerator[dict[str, str
     rpc = _import_etcd3()
     key, range_end = _prefix_range(prefix)
     async with _connect(node) as channel:
-        async with _limit_time(node):
+        async with http.limit_time(node, _SERVICE, TIMEOUT_SECONDS):
             answer = await rpc.KVStub(channel).Range(rpc.RangeRequest(key=key, range_end=range_end))
         values = dict(map(_decode_item, answer.kvs))
         # Without `hasleader`, a member without a leader keeps the watch open but sends no changes.
@@ -369,18 +368,6 @@ async def _connect(node: Node) -> AsyncGenerator[Any, None]:
         if error.code() is grpc.StatusCode.UNAVAILABLE and not reason.startswith("etcdserver:"):
             raise http.explain_failure(node, _SERVICE, tunnel.failure or OSError(0, "the connection ended")) from error
         raise _explain_refusal(node, reason) from error
-
-
-@asynccontextmanager
-async def _limit_time(node: Node) -> AsyncGenerator[None, None]:
-    """Raise NoAnswer at the timeout of a request. gRPC's own deadline could not be extended on a slow machine."""
-    deadline = Deadline(TIMEOUT_SECONDS, node.speed)
-    try:
-        async with deadline.enforce():
-            yield
-    except TimeoutError:
-        http.require_link(node)
-        raise NoAnswer(f"etcd does not answer {deadline.describe()}", node=node.name) from None
 
 
 def _read_newer_fields(message: Any) -> dict[int, list[Any]]:

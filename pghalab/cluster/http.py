@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import json
 import logging
-from collections.abc import Mapping
+from collections.abc import AsyncIterator, Mapping
+from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from typing import Any, Final
 from weakref import WeakKeyDictionary
@@ -77,6 +78,21 @@ async def open_tunnel(node: Node, port: int, host: str = "localhost", *, tls: bo
         raise NodeUnreachable(error.what, node=node.name, todo=error.todo, kind=error.kind) from error
 
 
+@asynccontextmanager
+async def limit_time(node: Node, service: str, timeout: float, *, server: str = "") -> AsyncIterator[None]:
+    """Cancel a request at its timeout, which is longer on a slow machine; raises TimedOut or NodeUnreachable.
+
+    `server` is the node with the service, if the connection leads from `node` to another one.
+    """
+    deadline = Deadline(timeout, node.speed)
+    try:
+        async with deadline.enforce():
+            yield
+    except TimeoutError:
+        require_link(node)
+        raise TimedOut(f"{service} does not answer {deadline.describe()}", node=server or node.name) from None
+
+
 async def get(
     node: Node, port: int, path: str, *, service: str, host: str = "localhost", timeout: float = 2.0
 ) -> HttpReply:
@@ -90,9 +106,8 @@ async def get(
     tunnel = await open_tunnel(node, port, host)
     use_tls = _use_tls.setdefault(node, {})
     tls = use_tls.get((host, port), False)
-    deadline = Deadline(timeout, node.speed)
     try:
-        async with deadline.enforce():
+        async with limit_time(node, service, timeout):
             try:
                 return await _get(node, port, host, path, tls=tls)
             except aiohttp.ClientConnectionError:
@@ -102,9 +117,6 @@ async def get(
                 reply = await _get(node, port, host, path, tls=not tls)
                 use_tls[host, port] = not tls
                 return reply
-    except TimeoutError:
-        require_link(node)
-        raise TimedOut(f"{service} does not answer {deadline.describe()}", node=node.name) from None
     except (aiohttp.ClientError, OSError) as error:
         log.debug("%s:%s%s: %r", node.name, port, path, error)
         raise explain_failure(node, service, tunnel.failure or error) from error

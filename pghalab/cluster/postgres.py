@@ -5,8 +5,6 @@ from __future__ import annotations
 import asyncio
 import re
 import struct
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
@@ -87,7 +85,7 @@ async def fetch_role(
     existing = _connections.get(lab_node)
     if existing is not None:
         try:
-            async with _limit_time(lab_node, timeout):
+            async with http.limit_time(lab_node, _SERVICE, timeout):
                 answer = await _read_role(existing)
             # A session keeps the default that it got at its login, also after that was reset.
             if not answer.read_only_default:
@@ -100,7 +98,7 @@ async def fetch_role(
     await close_connection(lab_node)
     connection = await _connect(lab_node, tunnel, "postgres", "postgres", lab.password, timeout, options=_UNLOGGED)
     try:
-        async with _limit_time(lab_node, timeout):
+        async with http.limit_time(lab_node, _SERVICE, timeout):
             answer = await _read_role(connection)
     except BaseException as error:
         await connection.close()
@@ -123,18 +121,6 @@ async def _read_role(connection: psycopg.AsyncConnection[tuple[Any, ...]]) -> Se
     row = await cursor.fetchone()
     assert row is not None
     return parse_role(row)
-
-
-@asynccontextmanager
-async def _limit_time(node: Node, timeout: float, *, server: str = "") -> AsyncIterator[None]:
-    """Raise NoAnswer or NodeUnreachable at a timeout. `server` is the node of PostgreSQL, if it is another one."""
-    deadline = Deadline(timeout, node.speed)
-    try:
-        async with deadline.enforce():
-            yield
-    except TimeoutError:
-        http.require_link(node)
-        raise http.NoAnswer(f"PostgreSQL does not answer {deadline.describe()}", node=server or node.name) from None
 
 
 async def query(
@@ -237,7 +223,7 @@ async def probe(node: Node, *, timeout: float = PROBE_TIMEOUT_SECONDS, listener:
     """
     tunnel = await http.open_tunnel(node, listener.port, listener.local_host)
     try:
-        async with _limit_time(node, timeout):
+        async with http.limit_time(node, _SERVICE, timeout):
             reader, writer = await asyncio.open_unix_connection(tunnel.socket)
             try:
                 writer.write(_GSS_REQUEST)
@@ -278,7 +264,7 @@ async def _connect(
     """
     psycopg = _import_psycopg()
     try:
-        async with _limit_time(node, max(timeout, MIN_CONNECT_TIMEOUT_SECONDS), server=server):
+        async with http.limit_time(node, _SERVICE, max(timeout, MIN_CONNECT_TIMEOUT_SECONDS), server=server):
             return await _open_connection(tunnel.socket, user, database, password, options)
     except psycopg.OperationalError as error:
         raise _explain_connection_error(node, server or node.name, tunnel, error) from error
