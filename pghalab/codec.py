@@ -16,6 +16,8 @@ KIND = "event"
 """The JSON key that holds the wire name of a value's class."""
 TRANSIENT = "transient"
 """The key in the metadata of a field that is left out of the JSON."""
+STORED_NAME = "stored_name"
+"""The key in the metadata of a field whose JSON key is not its name. It keeps the format when a field is renamed."""
 MAX_FLOAT = 1e12
 """Upper limit for floats, which are times in seconds; it also excludes infinity."""
 
@@ -27,7 +29,7 @@ def to_json(value: object) -> Any:
     if value is None or isinstance(value, (str, int, float)):
         return value
     if is_dataclass(value) and not isinstance(value, type):
-        return {name: to_json(getattr(value, name)) for name in _list_stored_fields(type(value))}
+        return {key: to_json(getattr(value, name)) for name, key in get_json_keys(type(value)).items()}
     if isinstance(value, Mapping):
         return {str(key): to_json(item) for key, item in value.items()}
     if isinstance(value, (tuple, list, frozenset, set)):
@@ -100,8 +102,10 @@ def tagged(value: object) -> dict[str, Any]:
 
 
 @cache
-def _list_stored_fields(kind: type) -> tuple[str, ...]:
-    return tuple(field.name for field in fields(kind) if not field.metadata.get(TRANSIENT))
+def get_json_keys(kind: type) -> Mapping[str, str]:
+    """Return the JSON key of each serialized field of a dataclass, by the field's name."""
+    serialized = (field for field in fields(kind) if not field.metadata.get(TRANSIENT))
+    return {field.name: field.metadata.get(STORED_NAME, field.name) for field in serialized}
 
 
 @cache
@@ -114,7 +118,7 @@ def _dataclass(kind: type, data: Any, max_length: int | None) -> Any:
         raise ValueError(f"{data!r:.80} is not a mapping")
     hints = _hints(kind)
     values = {
-        name: from_json(hints[name], data[name], max_length) for name in _list_stored_fields(kind) if name in data
+        name: from_json(hints[name], data[key], max_length) for name, key in get_json_keys(kind).items() if key in data
     }
     try:
         return kind(**values)

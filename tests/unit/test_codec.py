@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal, get_args
 
@@ -91,6 +91,15 @@ def test_length_of_texts_and_lists_is_limited():
 
 def test_unknown_keys_are_ignored():
     assert codec.from_json(Outer, {"word": "a", "new": 1}) == Outer("a")
+
+
+def test_renamed_field_keeps_its_stored_name():
+    @dataclass
+    class Renamed:
+        actual: str = field(metadata={codec.STORED_NAME: "saw"})
+
+    assert codec.to_json(Renamed("stopped")) == {"saw": "stopped"}
+    assert codec.from_json(Renamed, {"saw": "stopped", "actual": "other"}) == Renamed("stopped")
 
 
 def test_unsupported_type_is_an_error():
