@@ -16,7 +16,7 @@ from pathlib import Path
 from pghalab import __version__, advice, out
 from pghalab.command_table import COMMAND_GROUPS, COMMANDS, Command
 from pghalab.commands.parser import CommandParser
-from pghalab.course.reading.selection import use_course
+from pghalab.course.parsing.selection import use_course
 from pghalab.lab.host import environment, files, paths
 from pghalab.lab.host.internal_error import report_internal_error
 from pghalab.lab.host.log_file import setup_logging

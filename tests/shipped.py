@@ -2,9 +2,9 @@
 
 from functools import cache
 
-from pghalab.course.reading import course_folder
-from pghalab.course.reading.loader import load_course
-from pghalab.course.reading.selection import LESSONS_FOLDER, NIGHTS_FOLDER
+from pghalab.course.parsing import course_folder
+from pghalab.course.parsing.loader import load_course
+from pghalab.course.parsing.selection import LESSONS_FOLDER, NIGHTS_FOLDER
 from pghalab.course.recording import SHIPPED, read_recording
 
 

@@ -19,7 +19,7 @@ from pghalab.codec import from_json, to_json
 from pghalab.course import node_files
 from pghalab.course.audience_answers import AudienceAnswers
 from pghalab.course.definition import BUILTIN
-from pghalab.course.reading import answer_file
+from pghalab.course.parsing import answer_file
 from pghalab.lab.host.files import UnusableFile, read_json, rename_damaged, unusable_file, write_atomic
 from pghalab.lab.host.paths import state_root
 from pghalab.lab.types import LabError

@@ -16,8 +16,8 @@ from pghalab.commands.parser import CommandParser
 from pghalab.course.answers.pages import Part, format_page, split_page
 from pghalab.course.definition import to_local_id
 from pghalab.course.models import Answer, Course, Lesson
+from pghalab.course.parsing.course_folder import parse_course
 from pghalab.course.places import find_practice_lesson
-from pghalab.course.reading.course_folder import parse_course
 from pghalab.course.search import MAX_TEXT_CHARACTERS, CourseSearch, Results, quote_line
 from pghalab.lab.host.files import decode_text
 from pghalab.lab.types import LabError

@@ -42,9 +42,9 @@ from pghalab.commands.console import console, forget_exported_size
 from pghalab.commands.course_access import open_course
 from pghalab.commands.parser import CommandParser
 from pghalab.course.definition import BUILTIN
+from pghalab.course.parsing.loader import load_course
+from pghalab.course.parsing.selection import find_chosen_course, use_course
 from pghalab.course.places import find_lesson
-from pghalab.course.reading.loader import load_course
-from pghalab.course.reading.selection import find_chosen_course, use_course
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.types import LabError
 from pghalab.out import (

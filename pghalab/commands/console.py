@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pghalab import advice, out
-from pghalab.course.reading.selection import find_chosen_course, use_course
+from pghalab.course.parsing.selection import find_chosen_course, use_course
 from pghalab.lab.lab_lock import refuse_during_night
 from pghalab.lab.types import LabError
 from pghalab.screens.next_app import OpenCourse, OpenNight, OpenPlayground, OpenRecording

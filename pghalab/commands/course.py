@@ -18,12 +18,11 @@ from pghalab.course.authoring.proof_printer import ProofPrinter
 from pghalab.course.authoring.self_test import prove_course
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Course, Lesson
-from pghalab.course.places import find_lesson
-from pghalab.course.reading.course_folder import parse_draft
-from pghalab.course.reading.lint import lint
-from pghalab.course.reading.lint_warnings import find_warnings
-from pghalab.course.reading.loader import load_course
-from pghalab.course.reading.selection import (
+from pghalab.course.parsing.course_folder import parse_draft
+from pghalab.course.parsing.lint import lint
+from pghalab.course.parsing.lint_warnings import find_warnings
+from pghalab.course.parsing.loader import load_course
+from pghalab.course.parsing.selection import (
     LESSONS_FOLDER,
     find_authored_course,
     find_chosen_course,
@@ -31,15 +30,16 @@ from pghalab.course.reading.selection import (
     read_title,
     use_course,
 )
+from pghalab.course.places import find_lesson
 from pghalab.course.running.junit import collect_reports
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.litter import is_litter
 from pghalab.lab.host.paths import lab_folder, state_dir
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.types import LabError
-from pghalab.night.lab import return_to_evening
-from pghalab.night.night import list_nights
-from pghalab.night.proof import list_proven_steps, prove_night
+from pghalab.oncall.lab import return_to_evening
+from pghalab.oncall.night import list_nights
+from pghalab.oncall.proof import list_proven_steps, prove_night
 from pghalab.out import say, say_error, table
 from pghalab.session.lab_owner import LabOwner
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pghalab.commands.course_problems import report_problems
 from pghalab.course.models import Course
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.loader import load_course
 
 
 def open_course() -> Course:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pghalab.course.models import Course
-from pghalab.course.reading.answer_file import FOLDER as ANSWERS_FOLDER
+from pghalab.course.parsing.answer_file import FOLDER as ANSWERS_FOLDER
 from pghalab.lab.types import LabError
 from pghalab.out import say_error
 

@@ -8,12 +8,12 @@ from pathlib import Path
 
 from pghalab.commands.lab_access import open_lab
 from pghalab.commands.parser import CommandParser, report_ignored_lab
-from pghalab.lab.deploy.export import plan_export, to_compose_file, to_shell_script, write_file
-from pghalab.lab.deploy.own_machines.earlier import EarlierExport, read_earlier_export
-from pghalab.lab.deploy.own_machines.files import make_files
-from pghalab.lab.deploy.own_machines.folder import write_folder
-from pghalab.lab.deploy.own_machines.machines import describe_widened_networks, find_remark, parse_networks
-from pghalab.lab.deploy.own_machines.passwords import read_passwords
+from pghalab.lab.deploy.config_export.earlier import EarlierExport, read_earlier_export
+from pghalab.lab.deploy.config_export.files import make_files
+from pghalab.lab.deploy.config_export.folder import write_folder
+from pghalab.lab.deploy.config_export.machines import describe_widened_networks, find_remark, parse_networks
+from pghalab.lab.deploy.config_export.passwords import read_passwords
+from pghalab.lab.deploy.lab_export import plan_export, to_compose_file, to_shell_script, write_file
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError
 from pghalab.out import say, say_error

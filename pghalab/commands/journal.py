@@ -18,7 +18,7 @@ from pghalab.course.journal.recordings import to_asciicast, to_recording
 from pghalab.course.journal.runbook import to_markdown
 from pghalab.course.journal.sheet import to_sheet
 from pghalab.course.journal.storage import MAX_AGE_SECONDS, MAX_TOTAL_LOG_BYTES
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.templating import LabNames
 from pghalab.lab.host import files
 from pghalab.lab.host.paths import lab_folder

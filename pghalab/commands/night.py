@@ -19,14 +19,14 @@ from pghalab.course.running.runner import Runner
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.internal_error import INTERNAL_ERROR_STATUS
 from pghalab.lab.local_lab import LocalLab
-from pghalab.night.attempt import Attempt
-from pghalab.night.debrief import build_timeline, describe_result, describe_verdict, format_report
-from pghalab.night.lab import FIRST_START, has_evening, return_to_evening
-from pghalab.night.night import Night, list_nights
-from pghalab.night.phases import play
-from pghalab.night.player import run_standard_input
-from pghalab.night.proof import list_proven_steps, prove_night
-from pghalab.night.results import describe_best, read_results, save_if_best
+from pghalab.oncall.attempt import Attempt
+from pghalab.oncall.debrief import build_timeline, describe_result, describe_verdict, format_report
+from pghalab.oncall.lab import FIRST_START, has_evening, return_to_evening
+from pghalab.oncall.night import Night, list_nights
+from pghalab.oncall.phases import play
+from pghalab.oncall.player import run_standard_input
+from pghalab.oncall.proof import list_proven_steps, prove_night
+from pghalab.oncall.results import describe_best, read_results, save_if_best
 from pghalab.out import is_terminal, say, say_error, say_json, say_markdown, say_table
 from pghalab.presenter.playlist import Playlist
 

@@ -11,17 +11,17 @@ from pghalab.advice import NIGHT_LAB, use_lab
 from pghalab.commands.course_access import open_course
 from pghalab.commands.lab_access import open_lab_for_course, stop_afterwards
 from pghalab.course.models import Course
-from pghalab.course.reading.selection import NIGHTS_FOLDER, find_chosen_course, use_course
+from pghalab.course.parsing.selection import NIGHTS_FOLDER, find_chosen_course, use_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.lab_lock import NIGHT
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
-from pghalab.night.lab import NIGHT_OWNER
-from pghalab.night.night import Night, draw_night, list_nights
+from pghalab.oncall.lab import NIGHT_OWNER
+from pghalab.oncall.night import Night, draw_night, list_nights
 
 if TYPE_CHECKING:
-    from pghalab.screens.night.app import NightApp
+    from pghalab.screens.oncall.app import NightApp
 
 
 @contextmanager
@@ -54,7 +54,7 @@ async def open_night_lab(course: Course, *, keep_running: bool = False) -> Async
 
 def run_night_screen(course: Course, night: Night) -> NightApp:
     """Play a night on its screen, and return the app when it is closed and the nodes have stopped."""
-    from pghalab.screens.night.app import NightApp
+    from pghalab.screens.oncall.app import NightApp
 
     with use_lab(NIGHT_LAB):
         app = NightApp(night, partial(open_night_lab, course))

@@ -122,7 +122,7 @@ class Step:
     asides: tuple[str, ...] = ()
     """The first words of the paragraphs that a presentation shows in the notes instead of on the projector."""
     pause: int | None = None
-    """Seconds that a presentation pauses after the step; by default, `course/reading/timing.py` computes it."""
+    """Seconds that a presentation pauses after the step; by default, `course/parsing/timing.py` computes it."""
     correction: str = ""
     """Corrects an error in the tutorial."""
     errata: tuple[str, ...] = ()

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from pghalab.course.models import Step
+from pghalab.course.parsing.timing import MIN_PAUSE_SECONDS, pause_time, reading_time, talk_time
 from pghalab.course.predictions import list_tested_questions
-from pghalab.course.reading.timing import MIN_PAUSE_SECONDS, pause_time, reading_time, talk_time
 from pghalab.course.steps import QuestionStep, ReadStep
 from pghalab.presenter.pages import get_caption
 from pghalab.presenter.playlist import Playlist

@@ -20,7 +20,7 @@ from textual.screen import ModalScreen, Screen
 from pghalab.advice import NIGHT_LAB, PLAY_LAB
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Lesson
-from pghalab.course.reading.selection import read_setting
+from pghalab.course.parsing.selection import read_setting
 from pghalab.keymap import Keymap, is_foreign_letter, load
 from pghalab.lab.host import desktop
 from pghalab.lab.host.paths import lab_folder, layout_file

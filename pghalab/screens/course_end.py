@@ -20,8 +20,8 @@ from pghalab.course.progress.answered_questions import list_answered_questions
 from pghalab.course.progress.course_progress import Summary, count_done, list_lessons, next_step, summary
 from pghalab.course.progress.exercises import LABELS, count_solved, list_solved
 from pghalab.course.progress.progress import Progress
-from pghalab.night.listing import list_playable_nights
-from pghalab.night.results import SavedResult, read_results
+from pghalab.oncall.listing import list_playable_nights
+from pghalab.oncall.results import SavedResult, read_results
 from pghalab.screens.base import ConsoleScreen, on_session_event
 from pghalab.session.events import RunFinished, StatesChanged, TaskStarted
 from pghalab.session.home.home_menu import ListedNight

@@ -16,11 +16,11 @@ from textual.widgets import OptionList, Static
 
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Course, Step
+from pghalab.course.parsing.selection import list_other_courses
+from pghalab.course.parsing.titles import read_titles
 from pghalab.course.progress.course_progress import has_begun, next_step
-from pghalab.course.reading.selection import list_other_courses
-from pghalab.course.reading.titles import read_titles
 from pghalab.lab.host.paths import lab_folder
-from pghalab.night.listing import list_playable_nights
+from pghalab.oncall.listing import list_playable_nights
 from pghalab.screens.base import FREQUENT, ActivityLine, ConsoleScreen, SessionMessage, on_session_event
 from pghalab.screens.own_cluster import offer_own_cluster
 from pghalab.screens.routes import ask_for_route, follow_route

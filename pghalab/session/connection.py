@@ -8,7 +8,7 @@ from functools import partial
 
 from pghalab.cluster.monitor import Monitor
 from pghalab.course.models import Course
-from pghalab.course.reading.lab_settings import fit_settings
+from pghalab.course.parsing.lab_settings import fit_settings
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host import environment
 from pghalab.lab.host.log_file import setup_logging

@@ -15,7 +15,7 @@ from pghalab.course.running.preparation import Preparation, find_goal, is_passiv
 from pghalab.course.running.rejoin import rejoin_servers
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
-from pghalab.lab.deploy.export import plan_export, to_compose_file, to_shell_script, write_file
+from pghalab.lab.deploy.lab_export import plan_export, to_compose_file, to_shell_script, write_file
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError, ProgressLine, Report, report_nothing
 from pghalab.session.backend import Backend

@@ -15,10 +15,10 @@ from pghalab.cluster.alerts import find_alerts
 from pghalab.course.definition import BUILTIN
 from pghalab.course.diagnostics.lab_diagnosis import to_findings
 from pghalab.course.models import Lesson, Step
+from pghalab.course.parsing.file_watch import INTERVAL, FileWatch
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.lesson_progress import has_ended
 from pghalab.course.progress.step_status import StepStatuses
-from pghalab.course.reading.file_watch import INTERVAL, FileWatch
-from pghalab.course.reading.loader import load_course
 from pghalab.course.running.failure_causes import find_causes
 from pghalab.course.running.preparation import find_goal
 from pghalab.course.steps import CommandTarget

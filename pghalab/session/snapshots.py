@@ -15,10 +15,10 @@ from pghalab.course.definition import CourseDefinition
 from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import record_lab_command
 from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.parsing.loader import load_course
+from pghalab.course.parsing.selection import read_chosen_definition
 from pghalab.course.progress.lesson_progress import restore_progress as restore_saved_progress
 from pghalab.course.progress.progress import Progress
-from pghalab.course.reading.loader import load_course
-from pghalab.course.reading.selection import read_chosen_definition
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 from pghalab.lab.types import LabError, Report, report_nothing

@@ -15,7 +15,7 @@ from pghalab.app import PghalabApp
 from pghalab.cluster import etcd
 from pghalab.cluster.health import judge_health
 from pghalab.cluster.patroni import PREFIX
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.host.paths import state_dir
 from pghalab.widgets.cluster_map import MapView

@@ -5,8 +5,8 @@ import zlib
 
 from pghalab.course.events import CommandEnded, CommandStarted, StepEnded, StepStarted
 from pghalab.course.journal import Journal
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.progress import Progress
-from pghalab.course.reading.loader import load_course
 from pghalab.course.recording import SHIPPED, read_recording
 from pghalab.lab.types import CommandResult
 

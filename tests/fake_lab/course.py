@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from pghalab.course.models import Course
-from pghalab.course.reading.course_folder import parse_course
+from pghalab.course.parsing.course_folder import parse_course
 
 LESSON = """---
 id: {id}

@@ -7,7 +7,7 @@ import json
 
 from pghalab.course.authoring.output_recorder import read_outputs
 from pghalab.course.journal import Journal
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.settings import load_settings

@@ -19,8 +19,8 @@ from pghalab.cluster.etcd_ids import TOKEN, compute_member_id
 from pghalab.cluster.models import EtcdEndpoint, EtcdMember
 from pghalab.course.checks.sources import ProbeSources
 from pghalab.course.journal import Journal
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.progress import Progress
-from pghalab.course.reading.loader import load_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import load_settings

@@ -10,8 +10,8 @@ from dataclasses import dataclass, replace
 from docker.errors import ImageNotFound
 
 from pghalab.course.journal import Journal
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.progress import Progress
-from pghalab.course.reading.loader import load_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host.paths import log_file, state_dir

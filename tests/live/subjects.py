@@ -2,9 +2,9 @@
 
 import yaml
 
-from pghalab.course.reading.loader import load_course
-from pghalab.course.reading.selection import LESSONS_FOLDER, NIGHTS_FOLDER
-from pghalab.night.night import list_nights
+from pghalab.course.parsing.loader import load_course
+from pghalab.course.parsing.selection import LESSONS_FOLDER, NIGHTS_FOLDER
+from pghalab.oncall.night import list_nights
 from tests.paths import ROOT
 
 COURSE = load_course(LESSONS_FOLDER)

@@ -3,7 +3,7 @@
 from datetime import UTC, datetime
 
 from pghalab.course.answers.pages import split_page
-from pghalab.course.reading.builtin_answer_lint import RESUME, list_inline_commands
+from pghalab.course.parsing.builtin_answer_lint import RESUME, list_inline_commands
 from tests.live.answers.building import build_cluster
 from tests.live.answers.cluster import SERVERS
 from tests.live.answers.instructions import read_instructions

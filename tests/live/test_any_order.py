@@ -17,7 +17,7 @@ from textual.screen import ModalScreen
 from pghalab.app import PghalabApp
 from pghalab.classroom.status.reporter import StatusReporter
 from pghalab.course.events import SUCCESSFUL, StepEnded
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.running.reporting import SilentReporter
 from pghalab.course.running.reporting import prepare as prepare_lab
 from pghalab.course.running.run_options import RunOptions

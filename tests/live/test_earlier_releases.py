@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.loader import load_course
 from tests.live.course_lab import course_lab
 
 ROOT = Path(__file__).parents[2]

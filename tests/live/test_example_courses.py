@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.loader import load_course
 from pghalab.lab.settings import save_settings
 from tests.live.course_lab import CourseLab
 from tests.live.subjects import EXAMPLES

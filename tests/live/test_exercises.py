@@ -7,8 +7,8 @@ import shlex
 
 import pytest
 
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.exercises import get_solved
-from pghalab.course.reading.loader import load_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from tests.live.cluster import start_cluster

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from pghalab.lab.deploy import export
+from pghalab.lab.deploy import lab_export
 from pghalab.lab.deploy.planning import plan_deployment
 from pghalab.lab.deploy.recorded_settings import fingerprint
 from pghalab.lab.host.paths import state_dir
@@ -83,8 +83,8 @@ async def test_script_deploys_a_lab_that_pghalab_opens(make_settings, engine, tm
     settings = replace(await make_settings(), password="simple" if release else "p$w'\"`#{x}")
     save_settings(settings)
     file = tmp_path / "lab.sh"
-    text = released_script(settings) if release else export.to_shell_script(plan(settings))
-    export.write_file(file, text, force=False, executable=True)
+    text = released_script(settings) if release else lab_export.to_shell_script(plan(settings))
+    lab_export.write_file(file, text, force=False, executable=True)
     for command in ("create", "create", "start"):
         await succeed(file, command)
     await check_opens(engine, settings)
@@ -99,7 +99,7 @@ async def test_script_leaves_a_foreign_container_alone(make_settings, engine, tm
     foreign = engine.api.create_container(image, name=name)["Id"]
     try:
         file = tmp_path / "lab.sh"
-        export.write_file(file, export.to_shell_script(plan(settings)), force=False, executable=True)
+        lab_export.write_file(file, lab_export.to_shell_script(plan(settings)), force=False, executable=True)
         refused = await run(file, "create")
         assert refused.returncode == 1 and name in refused.stderr
         assert await objects(engine, settings.name) == set()
@@ -114,7 +114,7 @@ async def test_compose_file_deploys_a_lab_that_pghalab_opens(make_settings, engi
     settings = replace(await make_settings(), password="p$w'\"`#{x}")
     save_settings(settings)
     file = tmp_path / "lab.yaml"
-    export.write_file(file, export.to_compose_file(plan(settings)), force=False)
+    lab_export.write_file(file, lab_export.to_compose_file(plan(settings)), force=False)
     compose = (*COMPOSE, "-p", settings.name, "-f", file)
     await succeed(*compose, "up", "-d")
     await check_opens(engine, settings)

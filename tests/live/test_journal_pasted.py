@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.steps import AS_POSTGRES
 from pghalab.course.templating import names_member
 from pghalab.lab.local_lab import LocalLab

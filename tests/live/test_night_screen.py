@@ -4,10 +4,10 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from pghalab.course.reading.selection import NIGHTS_FOLDER, use_course
+from pghalab.course.parsing.selection import NIGHTS_FOLDER, use_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
-from pghalab.screens.night.app import NightApp
+from pghalab.screens.oncall.app import NightApp
 from tests.live.subjects import NIGHT_COURSE, NIGHTS
 from tests.ui.night import begin_night, see
 from tests.waiting import until

@@ -10,15 +10,15 @@ from itertools import pairwise
 import pytest
 
 from pghalab.advice import NIGHT_LAB
-from pghalab.course.reading.loader import load_course
-from pghalab.course.reading.selection import NIGHTS_FOLDER, use_course
+from pghalab.course.parsing.loader import load_course
+from pghalab.course.parsing.selection import NIGHTS_FOLDER, use_course
 from pghalab.lab.deploy import planning
-from pghalab.night.attempt import Attempt
-from pghalab.night.debrief import format_report
-from pghalab.night.lab import return_to_evening
-from pghalab.night.night import list_nights
-from pghalab.night.phases import play, run_night_step
-from pghalab.night.proof import prove_night
+from pghalab.oncall.attempt import Attempt
+from pghalab.oncall.debrief import format_report
+from pghalab.oncall.lab import return_to_evening
+from pghalab.oncall.night import list_nights
+from pghalab.oncall.phases import play, run_night_step
+from pghalab.oncall.proof import prove_night
 from tests.live.course_lab import PGHALAB
 from tests.live.night_plans import SOLUTION, TRICKS, VALID, WRECKS
 from tests.live.subjects import NIGHT_COURSE, NIGHTS

@@ -13,8 +13,8 @@ import pytest
 import yaml
 
 from pghalab import cli
-from pghalab.lab.deploy.own_machines.files import make_files
-from pghalab.lab.deploy.own_machines.machines import parse_machines
+from pghalab.lab.deploy.config_export.files import make_files
+from pghalab.lab.deploy.config_export.machines import parse_machines
 from tests.live.cluster import START_ETCD, START_PATRONI, wait_on_node
 from tests.live.debian_machines import Machines
 from tests.live.exported_past import OVERRIDDEN, RULE, ExportedPast

@@ -15,7 +15,7 @@ import pytest
 import yaml
 
 from pghalab.course.answers.pages import TESTED_ON, split_page
-from pghalab.course.reading.builtin_answer_lint import CHANGE, ONLY_IF, RESULT, RESUME, SAVE_FIRST
+from pghalab.course.parsing.builtin_answer_lint import CHANGE, ONLY_IF, RESULT, RESUME, SAVE_FIRST
 from tests.live.answers.building import build_cluster
 from tests.live.answers.cluster import (
     BACKUP_MACHINE,

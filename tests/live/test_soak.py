@@ -18,7 +18,7 @@ import pytest
 
 from pghalab.course.events import Printed, StepEnded
 from pghalab.course.journal import Journal
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy import lifecycle

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from tests.live.cluster import start_cluster, wait_on_node

@@ -3,7 +3,7 @@
 import pytest
 
 from pghalab.course.journal import Journal
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.steps import EVERY_NODE
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import state_dir

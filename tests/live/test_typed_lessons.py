@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from pghalab.course.events import explain
-from pghalab.course.reading.lint import LAST_BUILDING_LESSON
+from pghalab.course.parsing.lint import LAST_BUILDING_LESSON
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from tests.live.shown_diagnoses import assert_no_mistake_was_shown

@@ -7,7 +7,7 @@ import pytest
 
 from pghalab.course.command_lines import split_commands
 from pghalab.course.journal import Journal
-from pghalab.course.reading.lint import LAST_BUILDING_LESSON
+from pghalab.course.parsing.lint import LAST_BUILDING_LESSON
 from pghalab.course.running.runner import Runner
 from pghalab.course.steps import ActionStep, QuestionStep
 from pghalab.lab.host.paths import state_dir

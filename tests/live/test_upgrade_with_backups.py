@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.running.runner import Runner
 from tests.live.cluster import start_etcd, wait_on_node
 from tests.live.prose import find_command, read_lesson

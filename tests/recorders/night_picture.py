@@ -7,7 +7,7 @@ from pghalab.commands.lab_access import open_lab_for_course
 from pghalab.commands.night_access import find_night, use_nights
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
-from pghalab.screens.night.app import NightApp
+from pghalab.screens.oncall.app import NightApp
 from tests.recorders.drawing import to_png
 from tests.recorders.labs import Labs
 from tests.recorders.screens import MAX_WAIT_SECONDS, enter_command, settle

@@ -10,11 +10,11 @@ from functools import partial
 from pghalab.commands import night_access
 from pghalab.course import figures
 from pghalab.course.checks import probe
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.loader import load_course
 from pghalab.lab.types import CommandResult, Output, ProgressLine
-from pghalab.night import session
-from pghalab.night.night import list_nights
-from pghalab.screens.night.app import NightApp
+from pghalab.oncall import session
+from pghalab.oncall.night import list_nights
+from pghalab.screens.oncall.app import NightApp
 from tests import waiting
 from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.shell import EchoTerminal

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from pghalab.course.diagrams import MAX_COLUMNS, MAX_ROWS, find_diagrams
-from pghalab.course.reading.selection import LESSONS_FOLDER
+from pghalab.course.parsing.selection import LESSONS_FOLDER
 from pghalab.course.templating import LabNames
 from pghalab.presenter.history import PresentationHistory
 from pghalab.presenter.moment import capture_moment

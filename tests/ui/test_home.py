@@ -13,8 +13,8 @@ from textual.widgets import Button, OptionList
 from pghalab.classroom.screens.participant import ParticipantApp
 from pghalab.cluster.models import NodeHealth, Reading
 from pghalab.course.models import FIRST_FAILURE
+from pghalab.course.parsing.selection import LESSONS_FOLDER
 from pghalab.course.progress.lesson_progress import find_building_lessons
-from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.lab.doctor import Finding
 from pghalab.lab.types import LabError
 from pghalab.screens.dialogs import Choose, Confirm

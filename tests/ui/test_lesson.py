@@ -10,7 +10,7 @@ import pytest
 from textual.widgets import Button, Collapsible, OptionList
 
 from pghalab.course.diagnostics import Diagnosis
-from pghalab.course.reading.selection import LESSONS_FOLDER
+from pghalab.course.parsing.selection import LESSONS_FOLDER
 from pghalab.course.steps.types import EDIT
 from pghalab.lab.host.paths import layout_file
 from pghalab.lab.types import CommandResult, LabError, Output
@@ -582,7 +582,7 @@ async def test_fast_steps_leave_no_parts_behind(folder):
 
 async def test_saved_lesson_is_shown_at_the_same_step(folder, tmp_path, monkeypatch):
     """A mistake keeps the old lesson, and a step may get another id."""
-    monkeypatch.setattr("pghalab.course.reading.file_watch.INTERVAL", 0.01)
+    monkeypatch.setattr("pghalab.course.parsing.file_watch.INTERVAL", 0.01)
     lessons = tmp_path / "lessons"
     shutil.copytree(COURSE, lessons)
     (lessons / "course.yaml").write_text("id: acme\ntitle: Ours\nwidgets: [quorum-table, failover]\n")

@@ -12,13 +12,13 @@ import pytest
 from pghalab.app import PghalabApp
 from pghalab.classroom.screens.participant import ParticipantApp
 from pghalab.cluster.models import WriterStatus
-from pghalab.course.reading.selection import LESSONS_FOLDER
+from pghalab.course.parsing.selection import LESSONS_FOLDER
 from pghalab.lab.types import CauseLine, LabError
-from pghalab.night import session
-from pghalab.night.results import Result, read_results, save_results
+from pghalab.oncall import session
+from pghalab.oncall.results import Result, read_results, save_results
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.next_app import OpenNight
-from pghalab.screens.night import desk
+from pghalab.screens.oncall import desk
 from pghalab.session.shells.screen_programs import LIST_PROCESSES
 from pghalab.terminal.engine import NoEngineError
 from pghalab.widgets.shell import terminal

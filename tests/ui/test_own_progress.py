@@ -2,9 +2,9 @@
 
 import pytest
 
+from pghalab.course.parsing.selection import LESSONS_FOLDER
 from pghalab.course.progress.course_progress import lesson_state
 from pghalab.course.progress.progress import Progress
-from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.course.running.preparation import find_building_steps
 from pghalab.lab.snapshots.store import CoursePosition
 from pghalab.screens.dialogs import Choose, Confirm

@@ -9,7 +9,7 @@ import pytest
 from pghalab.advice import NIGHT_LAB
 from pghalab.app import PghalabApp
 from pghalab.classroom.screens.participant import ParticipantApp
-from pghalab.course.reading.selection import LESSONS_FOLDER
+from pghalab.course.parsing.selection import LESSONS_FOLDER
 from pghalab.presenter import play_process
 from pghalab.presenter.presentation import AWAY
 from pghalab.screens.next_app import OpenPlayground

@@ -7,8 +7,8 @@ import pytest
 
 from pghalab.course.by_heart import list_practised
 from pghalab.course.events import CheckResult
+from pghalab.course.parsing.selection import LESSONS_FOLDER
 from pghalab.course.progress.step_status import StepStatus
-from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from pghalab.session.steps.step_watcher import StepWatcher
 from pghalab.widgets.lesson.task import TaskView

@@ -17,11 +17,11 @@ from pghalab.course import patterns
 from pghalab.course.checks.output import search_text
 from pghalab.course.events import StepStarted
 from pghalab.course.journal import Journal, storage
+from pghalab.course.parsing.lesson_file import MAX_LESSONS
+from pghalab.course.parsing.loader import load_course
+from pghalab.course.parsing.selection import LESSONS_FOLDER
 from pghalab.course.patterns import PatternError
 from pghalab.course.progress.progress import Progress
-from pghalab.course.reading.lesson_file import MAX_LESSONS
-from pghalab.course.reading.loader import load_course
-from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.lab.host import files, log_file, paths
 from pghalab.lab.settings import load_settings
 from pghalab.lab.ssh.keys import KEY_NAME, PinnedHostKeys, ensure_console_key

@@ -20,12 +20,12 @@ from pghalab.course.recording import RecordingHeader
 from pghalab.course.run import Run
 from pghalab.drill.models import SettingsResult
 from pghalab.drill.process_tree import ProcessTree
-from pghalab.lab.deploy.own_machines.options import ExportOptions
+from pghalab.lab.deploy.config_export.options import ExportOptions
 from pghalab.lab.host.process import ProcessIdentity
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.snapshots.store import SnapshotInfo
 from pghalab.lab.types import Finding
-from pghalab.night.results import Result
+from pghalab.oncall.results import Result
 from pghalab.play.shop import Measurement
 from pghalab.presenter.audience.address import Address
 from pghalab.presenter.audience.entries import PageEntry

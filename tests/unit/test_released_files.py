@@ -13,9 +13,9 @@ from pghalab.course import events
 from pghalab.course.journal import Journal
 from pghalab.course.journal.cluster_history import ClusterTimeline
 from pghalab.course.journal.reader import read_journal
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.course_progress import lesson_state
 from pghalab.course.progress.progress import Progress
-from pghalab.course.reading.loader import load_course
 from pghalab.course.recording import read_recording, use_current_ids
 from pghalab.lab.settings import load_settings
 from pghalab.lab.snapshots.store import SnapshotInfo

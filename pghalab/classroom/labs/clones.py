@@ -18,6 +18,9 @@ from pghalab.course.definition import CourseDefinition
 from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import record_lab_command
 from pghalab.course.models import Course
+from pghalab.course.parsing.lab_settings import fit_settings
+from pghalab.course.parsing.loader import load_course
+from pghalab.course.parsing.selection import read_chosen_definition
 from pghalab.course.progress.lesson_progress import (
     credit_own_steps,
     forget_cluster,
@@ -25,9 +28,6 @@ from pghalab.course.progress.lesson_progress import (
     restore_progress,
 )
 from pghalab.course.progress.progress import Progress
-from pghalab.course.reading.lab_settings import fit_settings
-from pghalab.course.reading.loader import load_course
-from pghalab.course.reading.selection import read_chosen_definition
 from pghalab.course.templating import LabNames, use_lesson_names
 from pghalab.lab.deploy import lifecycle, planning, subnets
 from pghalab.lab.deploy.planning import EngineSurvey

@@ -13,7 +13,7 @@ from pghalab.classroom.labs.clones import MAX_ATTEMPTS, create_labs, open_lab, r
 from pghalab.classroom.labs.disk_guard import pause_large_labs
 from pghalab.classroom.labs.lesson_snapshots import prepare_lesson
 from pghalab.classroom.models import FIRST_GROUP, Classroom, find_group
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.deploy.planning import survey_engine

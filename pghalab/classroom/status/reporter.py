@@ -14,8 +14,8 @@ from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.health import Health, judge_health
 from pghalab.codec import from_json, to_json
 from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.parsing.timing import plan_times
 from pghalab.course.progress.lesson_progress import list_required_commands
-from pghalab.course.reading.timing import plan_times
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.lab.host.json_lines import JsonLines
 from pghalab.lab.types import LabError

@@ -22,8 +22,8 @@ from pghalab.classroom.swarm import global_service
 from pghalab.classroom.swarm.image import COURSE_FOLDER, build_class_image
 from pghalab.classroom.swarm.machine_client import MachineClient
 from pghalab.course.definition import BUILTIN
-from pghalab.course.reading.loader import load_course
-from pghalab.course.reading.selection import use_course
+from pghalab.course.parsing.loader import load_course
+from pghalab.course.parsing.selection import use_course
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.types import LabError, ReportLine
 from pghalab.out import ProgressBar, say, say_error

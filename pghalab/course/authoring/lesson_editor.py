@@ -5,8 +5,8 @@ from __future__ import annotations
 from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE
 from pathlib import Path
 
-from pghalab.course.reading.lesson_file import read_lines, read_step_block
-from pghalab.course.reading.lesson_sections import split_sections
+from pghalab.course.parsing.lesson_file import read_lines, read_step_block
+from pghalab.course.parsing.lesson_sections import split_sections
 from pghalab.course.yaml_lines import LocatedMapping
 from pghalab.lab.types import LabError
 

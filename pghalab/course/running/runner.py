@@ -27,6 +27,7 @@ from pghalab.course.journal.journal import record_versions
 from pghalab.course.journal.reader import RECENT_LINES, History, read_history
 from pghalab.course.models import ClusterCondition, Course, Lesson, Step
 from pghalab.course.node_files import NodeFiles
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.lesson_progress import (
     find_exercise,
     find_unfinished_lesson,
@@ -35,7 +36,6 @@ from pghalab.course.progress.lesson_progress import (
 from pghalab.course.progress.progress import Progress
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.progress.tracker import ProgressTracker
-from pghalab.course.reading.loader import load_course
 from pghalab.course.run import Run
 from pghalab.course.running.cluster_identity import CHECKING_IDENTITY, ClusterIdentity
 from pghalab.course.running.conditions import CONDITIONS

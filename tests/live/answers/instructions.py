@@ -9,7 +9,7 @@ import re
 from dataclasses import dataclass, replace
 
 from pghalab.course.answers.pages import split_page
-from pghalab.course.reading.builtin_answer_lint import ONLY_IF, split_sections
+from pghalab.course.parsing.builtin_answer_lint import ONLY_IF, split_sections
 
 PLACE = re.compile(
     r"\bon (`[A-Z_]+`(?: and `[A-Z_]+`)?|the (?:old )?leader|the replica|each replica|(?:any|that|each) server"

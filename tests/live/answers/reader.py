@@ -13,7 +13,7 @@ from pathlib import Path
 
 from pghalab import cli
 from pghalab.course.answers.pages import to_pattern
-from pghalab.course.reading.builtin_answer_lint import AFTERWARDS
+from pghalab.course.parsing.builtin_answer_lint import AFTERWARDS
 from tests.live.answers import cluster as exported
 from tests.live.answers.instructions import REPLICAS, SHARED_PAGE, is_as_expected, read_instructions, read_shared_checks
 from tests.live.subjects import COURSE

@@ -14,12 +14,12 @@ from pghalab.cluster.models import ClusterState
 from pghalab.commands import console, night_access
 from pghalab.commands import course as course_command
 from pghalab.commands import night as night_command
-from pghalab.course.reading.selection import NIGHTS_FOLDER
+from pghalab.course.parsing.selection import NIGHTS_FOLDER
 from pghalab.course.templating import LabNames
 from pghalab.lab.lab_lock import NIGHT, LabLock
 from pghalab.lab.types import CommandResult, LabError, Output
-from pghalab.night import proof
-from pghalab.night.attempt import Attempt
+from pghalab.oncall import proof
+from pghalab.oncall.attempt import Attempt
 from pghalab.screens.next_app import OpenNight
 from tests.fake_lab.lab import FakeLab
 

@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from pghalab.commands import try_lesson as module
-from pghalab.course.reading.course_folder import parse_course
+from pghalab.course.parsing.course_folder import parse_course
 from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.session.lab_owner import LabOwner
 from tests.fake_lab.backend import runner_on

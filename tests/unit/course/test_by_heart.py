@@ -4,8 +4,8 @@ import pytest
 
 from pghalab.course.by_heart import find_listed, list_named
 from pghalab.course.kept_values import find_values
-from pghalab.course.reading.lint import lint
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.lint import lint
+from pghalab.course.parsing.loader import load_course
 from tests.fake_lab.course import write_course
 from tests.shipped import shipped_course
 

@@ -13,11 +13,11 @@ from pghalab.course.definition import CourseDefinition, read_definition
 from pghalab.course.diagnostics import diagnose
 from pghalab.course.diagnostics.from_course import create_mistakes
 from pghalab.course.node_files import NodeFiles, list_node_files, list_programs, pack_files
+from pghalab.course.parsing.course_folder import parse_course
+from pghalab.course.parsing.lab_settings import fit_settings
+from pghalab.course.parsing.lint import lint
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.progress import Progress
-from pghalab.course.reading.course_folder import parse_course
-from pghalab.course.reading.lab_settings import fit_settings
-from pghalab.course.reading.lint import lint
-from pghalab.course.reading.loader import load_course
 from pghalab.course.templating import LabNames
 from pghalab.course.yaml_lines import YamlError, parse_yaml
 from pghalab.lab.image.build import add_packages

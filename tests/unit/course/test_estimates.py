@@ -14,9 +14,9 @@ from pghalab.course.estimates import (
     read_estimate,
 )
 from pghalab.course.journal.reader import GivenEstimate, read_journal
+from pghalab.course.parsing.lint import lint
+from pghalab.course.parsing.timing import THINKING_SECONDS, talk_time
 from pghalab.course.progress.progress import Progress
-from pghalab.course.reading.lint import lint
-from pghalab.course.reading.timing import THINKING_SECONDS, talk_time
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.lab.types import CommandResult, Output
 from pghalab.session.events import EstimatesReceived, QuestionHidden, QuestionShown

@@ -6,8 +6,8 @@ import pytest
 
 from pghalab.course.figures import READ, Figures, fetch_figures
 from pghalab.course.journal.reader import read_journal
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.progress import Progress
-from pghalab.course.reading.loader import load_course
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import CommandResult, Output

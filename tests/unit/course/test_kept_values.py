@@ -6,10 +6,10 @@ from pghalab.course.journal.export import select_entries
 from pghalab.course.journal.handout import to_handout
 from pghalab.course.journal.runbook import to_markdown
 from pghalab.course.kept_values import fill_params, find_values
+from pghalab.course.parsing.course_folder import parse_course
+from pghalab.course.parsing.lint import lint
 from pghalab.course.progress.course_progress import lesson_state
 from pghalab.course.progress.progress import Progress
-from pghalab.course.reading.course_folder import parse_course
-from pghalab.course.reading.lint import lint
 from pghalab.course.running.reporting import SilentReporter, run_step, run_steps
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.sources import FakeSources

@@ -7,7 +7,7 @@ from itertools import takewhile
 import pytest
 
 from pghalab.course.answers.pages import TESTED_ON, format_page, list_commands
-from pghalab.course.reading.builtin_answer_lint import ONLY_IF, RESULT
+from pghalab.course.parsing.builtin_answer_lint import ONLY_IF, RESULT
 from tests import answer_reference
 from tests.live import test_procedures
 from tests.live.answers.instructions import (

@@ -5,10 +5,10 @@ import tomllib
 import pytest
 
 from pghalab.course.node_files import list_node_files
-from pghalab.course.reading.course_folder import parse_course
-from pghalab.course.reading.lint import lint
-from pghalab.course.reading.loader import load_course
-from pghalab.course.reading.selection import GROUP
+from pghalab.course.parsing.course_folder import parse_course
+from pghalab.course.parsing.lint import lint
+from pghalab.course.parsing.loader import load_course
+from pghalab.course.parsing.selection import GROUP
 from tests.paths import ROOT
 
 EXAMPLES = ROOT / "examples"

@@ -6,7 +6,7 @@ import yaml
 from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.output import output
 from pghalab.course.kept_values import find_values
-from pghalab.course.reading.selection import LESSONS_FOLDER
+from pghalab.course.parsing.selection import LESSONS_FOLDER
 from pghalab.course.running.preparation import find_building_steps
 from pghalab.course.steps import EditStep, QuestionStep, ReadStep, WaitStep
 from pghalab.presenter.pages import MAX_TEXT_ROWS, USUAL_COLUMNS

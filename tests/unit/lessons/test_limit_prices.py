@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.course.reading.loader import load_course
-from pghalab.course.reading.selection import NIGHTS_FOLDER
+from pghalab.course.parsing.loader import load_course
+from pghalab.course.parsing.selection import NIGHTS_FOLDER
 from tests.shipped import shipped_course
 
 # Each limit, and the words of its price.

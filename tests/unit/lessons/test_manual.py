@@ -6,9 +6,9 @@ import textwrap
 import pytest
 
 from pghalab.course.checks import CHECKS
-from pghalab.course.reading.lint import lint
-from pghalab.course.reading.loader import load_course
-from pghalab.night.night import list_nights
+from pghalab.course.parsing.lint import lint
+from pghalab.course.parsing.loader import load_course
+from pghalab.oncall.night import list_nights
 from tests import diagnosis_reference
 from tests.manual_examples import EXAMPLES, PAGE, write_night_course
 

@@ -2,8 +2,8 @@ import hashlib
 
 import pytest
 
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.progress import Progress
-from pghalab.course.reading.loader import load_course
 from pghalab.course.running.preparation import find_goal
 from pghalab.course.running.reporting import select_steps
 from pghalab.course.steps import QuestionStep

@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.cluster.models import Reading, WriterStatus
 from pghalab.cluster.tables import format_cell, measure_line
-from pghalab.course.reading.selection import LESSONS_FOLDER
+from pghalab.course.parsing.selection import LESSONS_FOLDER
 from pghalab.play.experiment import Experiment
 from pghalab.play.moves import LESSON_TITLES, MOVES, find_obstacle
 from pghalab.play.notebook import Notebook, find_answered_question

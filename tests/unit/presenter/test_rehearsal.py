@@ -15,8 +15,8 @@ from pghalab import cli
 from pghalab.cluster.tables import format_duration
 from pghalab.commands.rehearse import summary
 from pghalab.course.journal import Journal
-from pghalab.course.reading import timing
-from pghalab.course.reading.course_folder import parse_course
+from pghalab.course.parsing import timing
+from pghalab.course.parsing.course_folder import parse_course
 from pghalab.course.running.reporting import SilentReporter, run_steps, select_steps
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.types import CommandResult, LabError, Output

@@ -24,7 +24,7 @@ from pghalab.lab.settings import DEFAULT_IMAGE, default_settings, load_settings,
 from pghalab.lab.snapshots import scripts
 from pghalab.lab.snapshots.store import ABOUT_LABEL, RESTORE_LABEL, CoursePosition, about_volume, restore_volume
 from pghalab.lab.types import LabError
-from pghalab.night.lab import NIGHT_OWNER
+from pghalab.oncall.lab import NIGHT_OWNER
 from pghalab.session.scratch_lab import PLAY
 from tests.fake_lab.engine import FakeDocker
 

@@ -7,15 +7,15 @@ import pytest
 
 from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
-from pghalab.course.reading.loader import load_course
-from pghalab.course.reading.selection import NIGHTS_FOLDER
+from pghalab.course.parsing.loader import load_course
+from pghalab.course.parsing.selection import NIGHTS_FOLDER
 from pghalab.course.running import cause_watch
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.snapshots.store import require_name
 from pghalab.lab.types import CauseLine, CommandResult, LabError, ProgressLine
-from pghalab.night import lab as night_lab
-from pghalab.night.night import list_nights
+from pghalab.oncall import lab as night_lab
+from pghalab.oncall.night import list_nights
 from pghalab.session import lesson_start
 from pghalab.session.lesson_start import LessonStart, return_to_start
 from pghalab.session.overall_progress import OverallProgress

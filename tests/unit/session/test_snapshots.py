@@ -13,8 +13,8 @@ import pytest
 
 from pghalab.commands import reset, restore
 from pghalab.course.journal import Journal
+from pghalab.course.parsing.selection import use_course
 from pghalab.course.progress.progress import Progress
-from pghalab.course.reading.selection import use_course
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 from pghalab.lab.types import CommandResult, LabError, ProgressLine

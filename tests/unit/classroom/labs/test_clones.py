@@ -13,8 +13,8 @@ import pytest
 from pghalab.classroom.labs import clones, disk_guard
 from pghalab.classroom.labs.capacity import NODE_LIMITS, Capacity, Resource
 from pghalab.classroom.labs.engine_labs import EngineLabs
+from pghalab.course.parsing.selection import use_course
 from pghalab.course.progress.progress import Progress
-from pghalab.course.reading.selection import use_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy import planning
 from pghalab.lab.docker.client import Engine

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from pghalab.course.answers.read_only import is_read_only
-from pghalab.course.reading.answer_lint import check_answers
+from pghalab.course.parsing.answer_lint import check_answers
 from tests.shipped import shipped_course
 
 

@@ -3,8 +3,8 @@
 import pytest
 
 from pghalab.course.answers.commands import UnknownCommand, find_command, read_former_commands
-from pghalab.course.reading.lint import lint
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.lint import lint
+from pghalab.course.parsing.loader import load_course
 from tests.shipped import shipped_course
 
 LESSON = """---

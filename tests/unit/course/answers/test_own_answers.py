@@ -6,9 +6,9 @@ import pytest
 
 from pghalab.course.answers.pages import format_page, list_commands
 from pghalab.course.journal.sheet import format_sheet
-from pghalab.course.reading.file_watch import FileWatch
-from pghalab.course.reading.lint import lint
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.file_watch import FileWatch
+from pghalab.course.parsing.lint import lint
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.search import CourseSearch
 
 DEFINITION = "id: acme\ntitle: Acme\ncredit: Acme\nnode_prefix: db\nanswer_names: {/srv/acme: DATA_DIR}\n"

@@ -3,7 +3,7 @@
 import pytest
 
 from pghalab.course.authoring.lesson_editor import write_expected_output
-from pghalab.course.reading.lesson_file import load_lesson
+from pghalab.course.parsing.lesson_file import load_lesson
 
 LESSON = """---
 id: kernel

@@ -5,9 +5,9 @@ from pghalab.cluster.etcd_ids import compute_member_id
 from pghalab.course.authoring import output_recorder
 from pghalab.course.events import CommandStarted, StepEnded
 from pghalab.course.journal import Journal
-from pghalab.course.reading.course_folder import parse_course
-from pghalab.course.reading.lint import lint
-from pghalab.course.reading.loader import load_course
+from pghalab.course.parsing.course_folder import parse_course
+from pghalab.course.parsing.lint import lint
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.settings import default_settings, save_settings

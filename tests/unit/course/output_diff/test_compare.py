@@ -16,7 +16,7 @@ from pghalab.course.output_diff.compare import (
 )
 from pghalab.course.output_diff.models import summarize
 from pghalab.course.output_diff.rules import MAX_RULES, NONE, TYPES, RuleError, Rules, mask_values, read_rules
-from pghalab.course.reading.lint import find_unused_rules
+from pghalab.course.parsing.lint import find_unused_rules
 from pghalab.course.templating import LabNames
 from tests.paths import RECORDINGS
 from tests.shipped import shipped_course

@@ -6,8 +6,8 @@ import pytest
 
 from pghalab.cluster.models import ClusterEvent
 from pghalab.course.models import StepState
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.course_progress import describe_place, lesson_state, next_step, summary
-from pghalab.course.reading.loader import load_course
 from tests.shipped import shipped_course
 from tests.ui.console import COURSE
 

@@ -4,16 +4,16 @@ from dataclasses import replace
 
 import pytest
 
+from pghalab.course.parsing.loader import load_course
+from pghalab.course.parsing.titles import read_titles
 from pghalab.course.progress.course_progress import list_lessons, next_step
 from pghalab.course.progress.lesson_progress import find_building_lessons
 from pghalab.course.progress.step_status import StepStatus, StepStatuses
-from pghalab.course.reading.loader import load_course
-from pghalab.course.reading.titles import read_titles
 from pghalab.course.running.preparation import find_condition
 from pghalab.session.home.first_failure import has_ready_made_cluster
 from pghalab.session.state import SessionState
 from tests.shipped import shipped_course
-from tests.unit.course.reading.test_selection import DEFINITION, write_folder
+from tests.unit.course.parsing.test_selection import DEFINITION, write_folder
 
 COURSE = shipped_course()
 ROUTE = "evening"

@@ -9,7 +9,7 @@ from pghalab.course.checks.patroni_start_order import (
 )
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.events import StepEnded
-from pghalab.course.reading.lint import lint
+from pghalab.course.parsing.lint import lint
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.steps import CommandStep
 from pghalab.lab.types import CommandResult

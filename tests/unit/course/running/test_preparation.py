@@ -6,9 +6,9 @@ from unittest.mock import AsyncMock
 import pytest
 
 from pghalab import cli
+from pghalab.course.parsing.course_folder import parse_course
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.lesson_progress import find_unfinished_lesson, has_begun
-from pghalab.course.reading.course_folder import parse_course
-from pghalab.course.reading.loader import load_course
 from pghalab.course.running import preparation, wait_notice, waiting
 from pghalab.course.running.preparation import Preparation, find_building_steps, find_condition
 from pghalab.course.running.reporting import SilentReporter, run_step

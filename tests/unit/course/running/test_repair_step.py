@@ -2,9 +2,9 @@
 
 import pytest
 
+from pghalab.course.parsing.lint import lint
 from pghalab.course.progress.exercises import get_solved
 from pghalab.course.progress.step_status import StepStatus, StepStatuses
-from pghalab.course.reading.lint import lint
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import CommandResult
 from pghalab.session.state import SessionState

@@ -6,7 +6,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from pghalab.course.reading.course_folder import parse_course
+from pghalab.course.parsing.course_folder import parse_course
 from pghalab.course.running.junit import to_junit
 from pghalab.course.running.reporting import JsonReporter, TextReporter, run_steps, select_steps
 from pghalab.lab.types import CommandResult, Output

@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.course.events import CommandStarted, Printed, StepEnded
 from pghalab.course.journal import Journal
-from pghalab.course.reading.lint import lint
+from pghalab.course.parsing.lint import lint
 from pghalab.lab.parallel import MAX_BUFFERED_CHUNKS, run_on_all
 from pghalab.lab.types import CommandResult, LabError, Output
 from tests.fake_lab.backend import runner_on

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from pghalab.lab.deploy import export
+from pghalab.lab.deploy import lab_export
 from pghalab.lab.deploy.planning import plan_deployment
 from pghalab.lab.settings import NodeLimits, default_settings
 from pghalab.lab.types import LabError
@@ -32,7 +32,7 @@ def plan(password="simple", nodes=3):
 @pytest.mark.parametrize("password", PASSWORDS)
 def test_compose_file_matches_the_deployment(password):
     made = plan(password)
-    document = yaml.safe_load(export.to_compose_file(made))
+    document = yaml.safe_load(lab_export.to_compose_file(made))
     assert list(document["services"]) == ["pgha1", "pgha2", "pgha3"]
     service = document["services"]["pgha3"]
     node = made.nodes[2]
@@ -66,7 +66,7 @@ def test_script_quotes_all_arguments(tmp_path, password):
     file = tmp_path / "lab.sh"
     fake = tmp_path / "docker"
     record = tmp_path / "record"
-    export.write_file(file, export.to_shell_script(made), force=False, executable=True)
+    lab_export.write_file(file, lab_export.to_shell_script(made), force=False, executable=True)
     fake.write_text(FAKE)
     fake.chmod(0o755)
     environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}", "RECORD": str(record)}
@@ -111,7 +111,7 @@ def test_script_commands(tmp_path, words, calls):
     file = tmp_path / "lab.sh"
     fake = tmp_path / "docker"
     record = tmp_path / "record"
-    export.write_file(file, export.to_shell_script(made), force=False, executable=True)
+    lab_export.write_file(file, lab_export.to_shell_script(made), force=False, executable=True)
     # Everything is there, and belongs to the lab.
     fake.write_text(FAKE.replace("exit 1", "echo pgha; exit 0"))
     fake.chmod(0o755)
@@ -131,7 +131,7 @@ def test_script_commands(tmp_path, words, calls):
 @pytest.mark.parametrize(("words", "status"), [(["down", "-x"], 2), (["-h"], 0)])
 def test_script_usage(tmp_path, words, status):
     file = tmp_path / "lab.sh"
-    export.write_file(file, export.to_shell_script(plan()), force=False, executable=True)
+    lab_export.write_file(file, lab_export.to_shell_script(plan()), force=False, executable=True)
     done = subprocess.run([str(file), *words], capture_output=True, text=True, timeout=60)
     assert done.returncode == status
     assert "usage:" in (done.stdout if status == 0 else done.stderr)
@@ -139,37 +139,37 @@ def test_script_usage(tmp_path, words, status):
 
 def test_exports_are_private_and_not_overwritten(tmp_path):
     file = tmp_path / "lab.yaml"
-    export.write_file(file, "one", force=False)
+    lab_export.write_file(file, "one", force=False)
     assert file.stat().st_mode & 0o777 == 0o600
     with pytest.raises(LabError, match="exists") as caught:
-        export.write_file(file, "two", force=False)
+        lab_export.write_file(file, "two", force=False)
     assert caught.value.todo == "Move the file, or add --force to overwrite it."
     assert file.read_text() == "one"
     file.chmod(0o644)
-    export.write_file(file, "two", force=True)
+    lab_export.write_file(file, "two", force=True)
     assert (file.read_text(), file.stat().st_mode & 0o777) == ("two", 0o600)
 
 
 def test_unwritable_export_is_an_error(tmp_path):
     (tmp_path / "file").write_text("")
     with pytest.raises(LabError, match="Cannot write"):
-        export.write_file(tmp_path / "file" / "below", "text", force=False)
+        lab_export.write_file(tmp_path / "file" / "below", "text", force=False)
 
 
 def test_printed_export_creates_no_key(tmp_path, monkeypatch):
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path / "state"))
-    plan = export.plan_export(default_settings("pgha"), read_only=True)
+    plan = lab_export.plan_export(default_settings("pgha"), read_only=True)
     assert not (tmp_path / "state").exists()
-    assert ': "${PGHALAB_AUTHORIZED_KEY:?set it' in export.to_shell_script(plan)
-    assert "-e PGHALAB_AUTHORIZED_KEY \\\n" in export.to_shell_script(plan)
-    services = yaml.safe_load(export.to_compose_file(plan))["services"]
+    assert ': "${PGHALAB_AUTHORIZED_KEY:?set it' in lab_export.to_shell_script(plan)
+    assert "-e PGHALAB_AUTHORIZED_KEY \\\n" in lab_export.to_shell_script(plan)
+    services = yaml.safe_load(lab_export.to_compose_file(plan))["services"]
     assert services["pgha1"]["environment"]["PGHALAB_AUTHORIZED_KEY"].startswith("${PGHALAB_AUTHORIZED_KEY:?")
 
 
 def test_docker_run_of_the_lesson_has_the_options_of_a_real_node():
     shown = re.search(r"docker run -d (.*?)\n\n", shipped_course().step("deploy-up").prose, re.DOTALL)[1]
     *options, image = shown.replace("\\", "").split()
-    script = export.to_shell_script(plan(nodes=5))
+    script = lab_export.to_shell_script(plan(nodes=5))
     first_node = script.partition("docker create")[2].partition("docker create")[0]
     assert len(options) == 16
     for name, value in zip(options[::2], options[1::2], strict=True):

@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from pghalab import cli
-from pghalab.lab.deploy.own_machines.passwords import read_passwords
+from pghalab.lab.deploy.config_export.passwords import read_passwords
 from pghalab.lab.host import files
 from tests.unit.lab.deploy.test_own_machines import HOSTS, export, read_all
 

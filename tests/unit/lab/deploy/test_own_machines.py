@@ -10,10 +10,10 @@ import pytest
 import yaml
 
 from pghalab import cli
-from pghalab.lab.deploy.own_machines.files import make_files
-from pghalab.lab.deploy.own_machines.folder import write_folder
-from pghalab.lab.deploy.own_machines.machines import find_remark, parse_machines, parse_networks
-from pghalab.lab.deploy.own_machines.passwords import read_passwords as stored_passwords
+from pghalab.lab.deploy.config_export.files import make_files
+from pghalab.lab.deploy.config_export.folder import write_folder
+from pghalab.lab.deploy.config_export.machines import find_remark, parse_machines, parse_networks
+from pghalab.lab.deploy.config_export.passwords import read_passwords as stored_passwords
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.image.sources import IMAGE_FOLDER
 from pghalab.lab.types import LabError

@@ -6,7 +6,7 @@ import pytest
 
 from pghalab import cli
 from pghalab.course.authoring import new_course
-from pghalab.course.reading.file_watch import FileWatch
+from pghalab.course.parsing.file_watch import FileWatch
 from pghalab.lab.image import sources
 from pghalab.lab.image.build import image_files
 

@@ -96,7 +96,7 @@ async def test_audience_board_and_exports_get_no_decision(bench):
 
 def test_nights_have_no_view_of_the_story():
     package = Path(pghalab.__file__).parent
-    for path in [*package.glob("night/*.py"), *package.glob("screens/night/*.py")]:
+    for path in [*package.glob("oncall/*.py"), *package.glob("screens/oncall/*.py")]:
         for name in (".story", "live_pane", "cluster_watcher", "record_cluster"):
             assert name not in path.read_text(), path
 

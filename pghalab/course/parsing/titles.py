@@ -1,0 +1,40 @@
+"""Read a course's lessons without their steps, for the first screen."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+from pghalab.course.definition import FILE_NAME, find_definition, read_definition
+from pghalab.course.models import Course
+from pghalab.course.parsing.lesson_file import MAX_LESSONS, list_lesson_files, load_title
+from pghalab.course.parsing.selection import LESSONS_FOLDER, find_chosen_course
+from pghalab.course.yaml_lines import LessonError
+from pghalab.lab.host.files import UnusableFile
+from pghalab.lab.types import LabError
+
+
+def read_titles(folder: Path | None = None) -> Course:
+    """Return the lessons with only their front matter, which takes a fraction of the time of `load_course`.
+
+    Files with mistakes are left out, because the loader reports them. A course with its own definition has no titles,
+    because it may arrange and renumber the built-in lessons.
+    """
+    try:
+        folder = folder or find_chosen_course() or LESSONS_FOLDER
+        if folder != LESSONS_FOLDER and find_definition(folder) is not None:
+            return Course((), ())
+        paths = list_lesson_files(folder)[:MAX_LESSONS]
+        definition = read_definition(LESSONS_FOLDER / FILE_NAME)
+    except (LessonError, OSError, UnusableFile, LabError):
+        return Course((), ())
+    if folder != LESSONS_FOLDER:
+        definition = replace(definition, routes={})
+    first_part = next(iter(definition.parts), "")
+    lessons = []
+    for path in paths:
+        with suppress(LessonError, OSError, UnusableFile):
+            lesson = load_title(path)
+            lessons.append(replace(lesson, part=lesson.part or first_part))
+    return Course(tuple(lesson for lesson in lessons if lesson.part in definition.parts), (), definition)

@@ -1,0 +1,62 @@
+"""The machines and the networks in a folder's configuration files, to check or suggest its options."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from pathlib import Path
+
+from pghalab.lab.deploy.config_export.folder import Digests, list_current_files, read_versions
+from pghalab.lab.deploy.config_export.machines import Machine
+
+_ADDRESS = r"\d+(?:\.\d+){3}"
+
+
+def find_configured_store(folder: Path, digests: Digests) -> Machine | None:
+    """Return the machine that the servers send their backups to; None if the files name none, or several."""
+    stores = set()
+    for text in _read_all(folder, "pgbackrest.conf", digests):
+        host = re.search(r"(?m)^repo1-host=(\S+)", text)
+        peer = re.search(r"(?m)^tls-server-auth=([\w-]+)=", text)
+        if not host or not peer:
+            continue
+        name = peer[1]
+        store_text = _read_newest(folder, f"{name}/pgbackrest.conf", digests)
+        address = re.search(rf"(?m)^tls-server-address=({_ADDRESS})$", store_text)
+        # The files of pghalab 0.2 connect by name.
+        if not address or host[1] not in (name, address[1]):
+            return None
+        stores.add(Machine(name, address[1], etcd=False, database=False, backups=True))
+    return stores.pop() if len(stores) == 1 else None
+
+
+def find_configured_networks(folder: Path, digests: Digests) -> set[str]:
+    """Return the networks from which all database servers admit applications."""
+    networks_of_servers = []
+    for text in _read_all(folder, "patroni.yaml", digests):
+        clients = re.findall(rf"(?m)^ *- host(?:ssl)? shop shop ({_ADDRESS}/\d+|samenet) ", text)
+        # Each server has such a rule too, for its HAProxy.
+        servers = re.findall(r"(?m)^ *- hostssl replication replicator (\S+) ", text)
+        networks_of_servers.append(set(Counter(clients) - Counter(servers)))
+    return set.intersection(*networks_of_servers) if networks_of_servers else set()
+
+
+def find_configured_etcd_hosts(folder: Path, digests: Digests) -> list[Machine]:
+    """Return the members in any etcd.yaml that are not database servers."""
+    servers = {path.parent.name for path in list_current_files(folder, "patroni.yaml", digests)}
+    addresses: dict[str, str] = {}
+    for text in _read_all(folder, "etcd.yaml", digests):
+        for line in re.findall(r"(?m)^initial-cluster:.*", text):
+            addresses.update(re.findall(rf"([\w-]+)=https?://({_ADDRESS})", line))
+    return [Machine(name, address, database=False) for name, address in addresses.items() if name not in servers]
+
+
+def _read_all(folder: Path, file_name: str, digests: Digests) -> list[str]:
+    """Return the text of this file for each machine."""
+    names = [f"{path.parent.name}/{file_name}" for path in list_current_files(folder, file_name, digests)]
+    return [_read_newest(folder, name, digests) for name in names]
+
+
+def _read_newest(folder: Path, name: str, digests: Digests) -> str:
+    versions = read_versions(folder, name, digests)
+    return versions[0] if versions else ""

@@ -1,0 +1,246 @@
+"""The cluster of an earlier export, and what a new export changes for it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from pghalab.lab.deploy.config_export.configured import (
+    find_configured_etcd_hosts,
+    find_configured_networks,
+    find_configured_store,
+)
+from pghalab.lab.deploy.config_export.folder import MAX_FILE_BYTES, Digests, read_digests, read_versions
+from pghalab.lab.deploy.config_export.machines import Machine, parse_hosts, parse_machines
+from pghalab.lab.deploy.config_export.options import OPTIONS_FILE, ExportOptions, decode_options, format_document
+from pghalab.lab.host.files import UnusableFile, read_json
+from pghalab.lab.types import LabError
+
+_ROW = re.compile(r"(?m)^\| *([\w-]{1,63}) *\| *(\d+(?:\.\d+){3}) *\|(.*)\|")
+_APPLICATIONS = re.compile(r"--applications[\s\\]+(\d[\d./,]*)")
+_MACHINE_FILES = ("etcd.yaml", "patroni.yaml", "pgbackrest.conf", "pgha.nft")
+
+
+@dataclass(frozen=True)
+class EarlierExport:
+    """The export that a folder already has. A new folder has neither options nor a problem."""
+
+    options: ExportOptions | None = None
+    problem: str = ""
+    """The reason why the options are unknown."""
+    interrupted: bool = False
+    configured_store: Machine | None = None
+    configured_networks: Sequence[str] = ()
+    configured_etcd_hosts: Sequence[Machine] = ()
+
+    def complete_options(
+        self, servers: str, etcd_hosts: str | None, backup_host: str, applications: str | None
+    ) -> ExportOptions:
+        """Return the options of the command line, with the earlier value for each that is not given.
+
+        Raises LabError if that value is unknown.
+        """
+        is_etcd_unsure = False
+        if etcd_hosts is None:
+            etcd_hosts, is_etcd_unsure = self._find_etcd_hosts(parse_hosts(servers))
+        hosts = parse_machines(servers, etcd_hosts)
+        problem = self.problem or self._find_contradiction(backup_host, applications)
+        additions = self._list_additions(hosts, backup_host, applications) if problem else []
+        if is_etcd_unsure:
+            additions.append(f"- `--etcd-hosts {etcd_hosts}` keeps the members that etcd.yaml has.")
+        if additions:
+            raise LabError(
+                problem or "etcd.yaml has members that the earlier export does not have.",
+                todo="\n".join(["Nothing was changed. Run the command again with these additions:", *additions]),
+            )
+        if self.options and applications is None:
+            applications = self.options.applications
+        if self.options and self.options.store and not backup_host:
+            backup_host = _find_backup_host(self.options.store, hosts)
+        return ExportOptions(tuple(parse_machines(servers, etcd_hosts, backup_host)), applications or "")
+
+    def _find_etcd_hosts(self, servers: Sequence[Machine]) -> tuple[str, bool]:
+        """Return the earlier `--etcd-hosts` that have not become servers, and whether only etcd.yaml has one."""
+        names = {server.name for server in servers}
+        members = [machine for machine in self.options.machines if machine.etcd] if self.options else []
+        configured = [host.pair for host in self.configured_etcd_hosts if host.name not in names]
+        # After an interruption, the stored options are newer than the files.
+        if set(configured) - {member.pair for member in members} and not (self.options and self.interrupted):
+            return ",".join(configured), True
+        return ",".join(member.pair for member in members if not member.database and member.name not in names), False
+
+    def _find_contradiction(self, backup_host: str, applications: str | None) -> str:
+        """Return how the configuration files contradict an earlier option that is not given again, if they do.
+
+        Neither an editor nor pghalab 0.2 updates the stored options or their digest.
+        """
+        if self.options is None or self.interrupted:
+            return ""
+        store = self.options.store
+        configured = self.configured_store
+        if not backup_host and store and configured and configured.pair != store.pair:
+            return f"The earlier export has the backups on {store.pair}, but pgbackrest.conf has {configured.pair}."
+        if applications is None and self.configured_networks:
+            for network in self.options.list_networks():
+                if network not in self.configured_networks:
+                    return f"The earlier export admits applications from {network}, but patroni.yaml has no such rule."
+        return ""
+
+    def _list_additions(self, hosts: Sequence[Machine], backup_host: str, applications: str | None) -> list[str]:
+        """Return the advice to add the missing options, with the values that the configuration files have."""
+        lines = []
+        if not backup_host:
+            if self.configured_store:
+                pair = _find_backup_host(self.configured_store, hosts)
+                lines.append(f"- `--backup-host {pair}` keeps the backup machine that pgbackrest.conf has.")
+            else:
+                lines.append(f"- Your backup machine. If you never named one, add `--backup-host {hosts[-1].pair}`.")
+        if applications is None:
+            networks = ",".join(network for network in self.configured_networks if network != "samenet")
+            if networks:
+                lines.append(f"- `--applications {networks}` keeps the networks that patroni.yaml has.")
+            else:
+                lines.append("- The networks of your applications. If you never named any, add `--applications ''`.")
+        return lines
+
+    def describe_changes(self, new: ExportOptions) -> Iterator[str]:
+        """Yield each difference that the new files alone do not bring to a running cluster."""
+        store = next(machine for machine in new.machines if machine.backups)
+        networks = ", ".join(new.list_networks())
+        result = f"The new files send the backups to {store.name}, and admit applications from {networks}."
+        if self.problem:
+            yield f"The earlier options are unknown, so changes are not listed. {result}"
+        elif self.interrupted:
+            yield f"The last export was interrupted, so its changes are not listed. {result}"
+        if self.options is None:
+            return
+        yield from _describe_machines(self.options.machines, new.machines)
+        old_store = self.options.store
+        if old_store is None:
+            yield f"The earlier export had no backups. The new files send them to {store.name}."
+        elif old_store.name != store.name:
+            yield (
+                f"The backups move from {old_store.name} to {store.name}, which has none yet. "
+                f"Keep those on {old_store.name}."
+            )
+        old_networks = ", ".join(self.options.list_networks())
+        if old_networks != networks:
+            yield (
+                f"The new files admit applications from {networks} instead of {old_networks}. "
+                "On a running cluster, change `pg_hba` with `patronictl edit-config`."
+            )
+
+
+def _find_backup_host(store: Machine, hosts: Sequence[Machine]) -> str:
+    """Return the `--backup-host` that leaves the backups where they are; empty if their server was removed."""
+    for host in hosts:
+        if host.name == store.name:
+            return host.pair
+    # A machine that only stores backups is in no list of hosts.
+    return "" if store.etcd else store.pair
+
+
+def _describe_machines(old_machines: Sequence[Machine], new_machines: Sequence[Machine]) -> Iterator[str]:
+    before = {machine.name: machine for machine in old_machines}
+    after = {machine.name: machine for machine in new_machines}
+    for name, new in after.items():
+        old = before.get(name)
+        if new.etcd and not (old and old.etcd):
+            yield (
+                f"{name} is a new etcd member, but its etcd.yaml is for a new cluster. "
+                "To join a running one, it must be added first, as in lesson 16."
+            )
+        if old and old.address != new.address:
+            yield f"{name} moves from {old.address} to {new.address}. Its certificate has the old address."
+        if new.database and not (old and old.database):
+            yield (
+                f"{name} is a new database server. A running cluster refuses it until you add its `pg_hba` rules "
+                "from patroni.yaml with `patronictl edit-config`."
+            )
+    for name, old in before.items():
+        now = after.get(name)
+        if old.etcd and not (now and now.etcd):
+            yield f"{name} is no longer an etcd member. Remove it from a running etcd, as in lesson 16."
+        elif old.database and not (now and now.database):
+            yield f"{name} is no longer a database server. The new files have no `pg_hba` rules for it."
+
+
+def read_earlier_export(folder: Path) -> EarlierExport:
+    """Return the export that a folder already has; raises LabError if its digests cannot be read."""
+    digests = read_digests(folder)
+    options = None
+    problem = ""
+    try:
+        options = _read_options_file(folder, digests) or _read_readme(folder, digests)
+    except UnusableFile as error:
+        problem = f"Cannot read the earlier options from {folder / OPTIONS_FILE}: {error}."
+    if options is None and not problem and _has_export(folder, digests):
+        problem = f"Cannot read the earlier options of {folder}: its README.md or other files were changed or deleted."
+    return EarlierExport(
+        options,
+        problem,
+        interrupted=bool(digests.unfinished),
+        configured_store=find_configured_store(folder, digests),
+        configured_networks=sorted(find_configured_networks(folder, digests)),
+        configured_etcd_hosts=find_configured_etcd_hosts(folder, digests),
+    )
+
+
+def _has_export(folder: Path, digests: Digests) -> bool:
+    if digests.finished or (folder / OPTIONS_FILE).exists():
+        return True
+    if any("pghalab export --real . --force" in text for text in read_versions(folder, "README.md", digests)):
+        return True
+    return any(path for name in _MACHINE_FILES for path in folder.glob(f"*/{name}"))
+
+
+def _read_options_file(folder: Path, digests: Digests) -> ExportOptions | None:
+    """Return the stored options; None if they are missing or can be outdated. Raises UnusableFile."""
+    is_listed = bool(digests.find(OPTIONS_FILE))
+    # An export by pghalab 0.3 to 0.5 leaves the file as it is, but drops it from the list.
+    if digests.finished and not is_listed:
+        return None
+    try:
+        document = read_json(folder / OPTIONS_FILE, MAX_FILE_BYTES)
+    except FileNotFoundError:
+        return None
+    except OSError as error:
+        raise UnusableFile(error.strerror) from error
+    options = decode_options(document)
+    if not is_listed:
+        return options if _matches_configuration(options, folder, digests) else None
+    if not digests.is_exported(OPTIONS_FILE, format_document(document)):
+        raise UnusableFile("it was changed after the export")
+    return options
+
+
+def _read_readme(folder: Path, digests: Digests) -> ExportOptions | None:
+    """Return the options in the README, their only place up to pghalab 0.5; None if they can be wrong."""
+    for text in read_versions(folder, "README.md", digests):
+        machines = tuple(
+            Machine(name, address, etcd="etcd" in runs, database="PostgreSQL" in runs, backups="backups" in runs)
+            for name, address, runs in _ROW.findall(text)
+        )
+        applications = _APPLICATIONS.search(text)
+        options = ExportOptions(machines, applications[1] if applications else "")
+        is_unchanged = options.store is not None and digests.is_exported("README.md", text)
+        if is_unchanged or _matches_configuration(options, folder, digests):
+            return options
+    return None
+
+
+def _matches_configuration(options: ExportOptions, folder: Path, digests: Digests) -> bool:
+    """Return whether the configuration files have the etcd members, the backups and the networks of these options."""
+    members = {machine.name for machine in options.machines if machine.etcd}
+    if not members or not members <= {path.parent.name for path in folder.glob("*/etcd.yaml")}:
+        return False
+    store = find_configured_store(folder, digests)
+    configured_pairs = [store.pair] if store else []
+    if [machine.pair for machine in options.machines if machine.backups] != configured_pairs:
+        return False
+    try:
+        return set(options.list_networks()) == find_configured_networks(folder, digests)
+    except (LabError, ValueError):
+        return False

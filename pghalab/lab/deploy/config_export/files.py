@@ -1,0 +1,147 @@
+"""The configuration files of each machine, made from their templates."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from ipaddress import IPv4Network
+
+from pghalab.image.node_programs.paths import PGDATA
+from pghalab.lab.deploy.config_export.machines import Machine, parse_networks
+from pghalab.lab.deploy.config_export.options import OPTIONS_FILE, ExportOptions, encode_options
+from pghalab.lab.deploy.config_export.passwords import make_passwords, quote_passwords
+from pghalab.lab.deploy.config_export.readme import make_readme
+from pghalab.lab.deploy.config_export.templates import fill
+from pghalab.lab.image.sources import IMAGE_FOLDER
+
+_ALL = ("pgha.sh", "pgha.nft")
+_ETCD = ("etcd.yaml", "etcd.service")
+_DATABASE = ("patroni.yaml", "patroni.service", "haproxy.cfg", "pgbouncer.ini", "userlist.txt", "alerts")
+_BACKUPS = ("pgbackrest-backup.service", "pgbackrest-backup.timer")
+_YAML_WORDS = ("y", "n", "yes", "no", "on", "off", "true", "false", "null")
+_TLS = ("ca-file=/pgha/certs/ca.crt", "cert-file=/pgha/certs/node.crt", "key-file=/pgha/certs/node.key")
+
+
+def make_files(
+    machines: Sequence[Machine],
+    applications: Sequence[IPv4Network] = (),
+    passwords: Mapping[str, str] | None = None,
+) -> dict[str, str]:
+    """Return the text of each file by its path. Missing passwords are new ones.
+
+    Without the networks of the applications, those around the database servers are used; raises LabError if these
+    networks are public.
+    """
+    networks = applications or parse_networks("", machines)
+    values = _cluster_values(machines, networks) | quote_passwords(make_passwords() | dict(passwords or {}))
+    patroni = _read_requirements()
+    readme = make_readme(machines, networks, patroni["requirements.txt"], named=bool(applications))
+    options = ExportOptions(tuple(machines), ",".join(map(str, applications)))
+    files = {"README.md": readme, OPTIONS_FILE: encode_options(options)}
+    for machine in machines:
+        machine_values = {
+            **values,
+            "name": machine.name,
+            "name_yaml": _quote_name(machine.name),
+            "address": machine.address,
+        }
+        names: list[str] = list(_ALL)
+        if machine.etcd:
+            names += _ETCD
+        if machine.database:
+            names += _DATABASE
+        if machine.backups:
+            names += _BACKUPS
+        for name in names:
+            files[f"{machine.name}/{name}"] = fill(name, machine_values)
+        if machine.database:
+            files |= {f"{machine.name}/{name}": text for name, text in patroni.items()}
+        if machine.database or machine.backups:
+            files[f"{machine.name}/pgbackrest.conf"] = fill(
+                "pgbackrest.conf", machine_values | _backup_values(machine, machines)
+            )
+    first = next(machine.name for machine in machines if machine.database)
+    files |= {f"{first}/{name}": fill(name, values) for name in ("shop.sql", "takeover.sql")}
+    files["application/pg_service.conf"] = fill("pg_service.conf", values)
+    return files
+
+
+def _quote_name(name: str) -> str:
+    """Return a host name for YAML, in quotes if a parser could take it for a number, a date or a keyword."""
+    return f'"{name}"' if name[0].isdigit() or name.lower() in _YAML_WORDS else name
+
+
+def _read_requirements() -> dict[str, str]:
+    """Return pip's lists for the Patroni of the lab, which is newer than Debian's."""
+    build = (IMAGE_FOLDER / "requirements-build.txt").read_text(encoding="utf-8")
+    runtime = (IMAGE_FOLDER / "requirements.txt").read_text(encoding="utf-8")
+    # Only the lab's containers need this package: they have no systemd.
+    runtime = re.sub(r"(?m)^docker-systemctl-replacement==.*\\\n(    .*\n)+", "", runtime)
+    return {
+        "requirements-build.txt": f"# The package that builds some of those in requirements.txt.\n{build}",
+        "requirements.txt": f"# Patroni and all packages that it needs, for /opt/patroni.\n{runtime}",
+    }
+
+
+def _cluster_values(machines: Sequence[Machine], networks: Sequence[IPv4Network]) -> dict[str, str]:
+    """Return the values that are the same on all machines."""
+    members = [machine for machine in machines if machine.etcd]
+    servers = [machine for machine in machines if machine.database]
+    return {
+        "addresses": ", ".join(machine.address for machine in machines),
+        "networks": ", ".join(str(network) for network in networks),
+        "initial_cluster": ",".join(f"{machine.name}=https://{machine.address}:2380" for machine in members),
+        "etcd_endpoints": ",".join(f"https://{machine.address}:2379" for machine in members),
+        "etcd_hosts": _lines("    - ", (f"{machine.address}:2379" for machine in members)),
+        "members": str(len(members)),
+        "replicas": str(len(servers) - 1),
+        "database_addresses": ",".join(machine.address for machine in servers),
+        "servers": _lines("  server ", (f"{machine.name} {machine.address}:5432" for machine in servers)),
+        "server_rules": _lines(
+            "        - hostssl ",
+            (
+                f"{access} {machine.address}/32 scram-sha-256"
+                for access in ("replication replicator", "all postgres", "shop shop")
+                for machine in servers
+            ),
+        ),
+        "application_rules": _lines(
+            "        - hostssl ", (f"shop shop {network} scram-sha-256" for network in networks)
+        ),
+    }
+
+
+def _backup_values(machine: Machine, machines: Sequence[Machine]) -> dict[str, str]:
+    """Return the values of a machine's pgbackrest.conf.
+
+    The machine with the backups connects to all database servers, and they connect to it. Addresses work without
+    /etc/hosts, which cloud-init writes again at each boot.
+    """
+    store = next(host for host in machines if host.backups)
+    others = [server for server in machines if server.database and server != machine]
+    local = [f"pg1-path={PGDATA}"] if machine.database else []
+    if machine != store:
+        return {
+            "purpose": f"the backups are on {store.name}.",
+            "repository": _lines("repo1-host", (f"={store.address}", "-type=tls", *(f"-{option}" for option in _TLS))),
+            "clients": f"tls-server-auth={store.name}=pgha",
+            "servers": _lines("", local),
+        }
+    servers = list(local)
+    for number, server in enumerate(others, len(local) + 1):
+        servers += [
+            f"pg{number}-path={PGDATA}",
+            f"pg{number}-host={server.address}",
+            f"pg{number}-host-type=tls",
+        ]
+        servers += [f"pg{number}-host-{option}" for option in _TLS]
+    return {
+        "purpose": "it stores the backups of all database servers.",
+        "repository": fill("repository.conf", {}).rstrip(),
+        "clients": _lines("tls-server-auth=", (f"{server.name}=pgha" for server in others)),
+        "servers": _lines("", servers),
+    }
+
+
+def _lines(start: str, items: Iterable[str]) -> str:
+    return "\n".join(start + item for item in items)

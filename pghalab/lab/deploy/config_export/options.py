@@ -1,0 +1,57 @@
+"""The options of an export, and the file that stores them for the next one."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass
+
+from pghalab import __version__
+from pghalab.codec import from_json, to_json
+from pghalab.lab.deploy.config_export.machines import Machine, parse_networks
+from pghalab.lab.host.files import UnusableFile
+
+OPTIONS_FILE = "pghalab-export.json"
+_FORMAT = 1
+
+
+@dataclass(frozen=True)
+class ExportOptions:
+    """The machines of an export and its `--applications`, which is empty for the default."""
+
+    machines: tuple[Machine, ...]
+    applications: str
+
+    @property
+    def store(self) -> Machine | None:
+        """The machine with the backups. A folder of pghalab 0.2 may have none."""
+        return next((machine for machine in self.machines if machine.backups), None)
+
+    def list_networks(self) -> list[str]:
+        """Return the networks from which `pg_hba` admits applications; raises LabError."""
+        if self.store is None:
+            # All exports without backups have this rule.
+            return ["samenet"]
+        return [str(network) for network in parse_networks(self.applications, self.machines)]
+
+
+def encode_options(options: ExportOptions) -> str:
+    """Return the text of the options file."""
+    return format_document({"format": _FORMAT, "pghalab": __version__, **to_json(options)})
+
+
+def format_document(document: object) -> str:
+    """Return JSON in a fixed layout, so that a reformatted file can be compared with its digest."""
+    return json.dumps(document, indent=2, sort_keys=True) + "\n"
+
+
+def decode_options(document: object) -> ExportOptions:
+    """Return the options in the JSON of an options file; raises UnusableFile."""
+    if not isinstance(document, dict) or not isinstance(document.get("format"), int):
+        raise UnusableFile("it does not have the options of an export")
+    if document["format"] > _FORMAT:
+        raise UnusableFile("it needs a newer pghalab")
+    try:
+        options: ExportOptions = from_json(ExportOptions, document)
+    except ValueError as error:
+        raise UnusableFile("an option is missing or invalid") from error
+    return options

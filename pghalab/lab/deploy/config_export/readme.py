@@ -1,0 +1,101 @@
+"""The README of the exported files: each step with its commands and the machines that run them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from ipaddress import IPv4Network
+
+from pghalab.lab.deploy.config_export.machines import Machine
+from pghalab.lab.deploy.config_export.templates import fill
+
+
+def make_readme(machines: Sequence[Machine], networks: Sequence[IPv4Network], requirements: str, *, named: bool) -> str:
+    """Return the README for these machines and the applications' networks, which the user may have named.
+
+    `requirements` is pip's list with the version of Patroni.
+    """
+    servers = [machine for machine in machines if machine.database]
+    members = [machine for machine in machines if machine.etcd]
+    store = next(machine for machine in machines if machine.backups)
+    shared = _SHARED_STORE if store.database else ""
+    return fill(
+        "README.md",
+        {
+            "table": "\n".join(
+                f"| {machine.name} | {machine.address} | {', '.join(_programs(machine))} |" for machine in machines
+            ),
+            "pairs": " ".join(machine.pair for machine in machines),
+            "copies": "\n".join(f"    scp -r {machine.name} root@{machine.address}:" for machine in machines),
+            "all": _names(machines),
+            "etcd": _names(members),
+            "members": str(len(members)),
+            "servers": _names(servers),
+            "backup_machines": _names([machine for machine in machines if machine.database or machine.backups]),
+            "first": servers[0].name,
+            "others": _names(servers[1:]),
+            "second": servers[1].name,
+            "replicas": str(len(servers) - 1),
+            "remaining": str(len(servers) - 2),
+            "store": store.name,
+            "store_address": store.address,
+            "networks": _join([str(network) for network in networks]),
+            "patroni_version": re.findall(r"(?m)^patroni==(\S+)", requirements)[0],
+            "install_patroni": _INSTALL_PATRONI,
+            "other_machines": " " + _OTHERS if len(servers) < len(machines) else "",
+            "command": _command(machines, networks if named else ()),
+            "shared_store": shared.format(name=store.name),
+            "addresses": ",".join(machine.address for machine in servers),
+        },
+    )
+
+
+_SHARED_STORE = """\
+The backups are on {name}, together with a copy of the data. A machine of their own is safer: add
+`--backup-host NAME=ADDRESS` to the command that wrote these files.
+
+"""
+
+# Step 6 and the update have the same commands.
+_INSTALL_PATRONI = """\
+    python3 -m venv /opt/patroni
+    /opt/patroni/bin/pip install --require-hashes -r requirements-build.txt
+    /opt/patroni/bin/pip install --require-hashes --no-deps --no-build-isolation -r requirements.txt
+    ln -sf /opt/patroni/bin/patronictl /usr/local/bin/
+    install -m 644 patroni.service /etc/systemd/system/
+    systemctl daemon-reload"""
+_OTHERS = "On machines\nwithout a database, `apt upgrade` is enough."
+
+
+def _command(machines: Sequence[Machine], applications: Sequence[IPv4Network]) -> str:
+    """Return the command that exports the same cluster again."""
+
+    def pairs(hosts: Iterable[Machine]) -> str:
+        return ",".join(machine.pair for machine in hosts)
+
+    options = {
+        "--hosts": pairs(machine for machine in machines if machine.database),
+        "--etcd-hosts": pairs(machine for machine in machines if machine.etcd and not machine.database),
+        "--backup-host": pairs(machine for machine in machines if machine.backups),
+        "--applications": ",".join(map(str, applications)),
+    }
+    words = " ".join(f"{option} {value}" for option, value in options.items() if value)
+    return f"pghalab export --real . --force {words}"
+
+
+def _programs(machine: Machine) -> Iterable[str]:
+    if machine.etcd:
+        yield "etcd"
+    if machine.database:
+        yield "Patroni, PostgreSQL, HAProxy, PgBouncer"
+    if machine.backups:
+        yield "backups"
+
+
+def _names(machines: Sequence[Machine]) -> str:
+    return _join([machine.name for machine in machines])
+
+
+def _join(words: Sequence[str]) -> str:
+    *names, last = words
+    return f"{', '.join(names)} and {last}" if names else last

@@ -1,1 +1,0 @@
-"""Nights on call: their lab, the play, the debrief and the best results. Their screens are in `screens/night`."""

@@ -1,0 +1,82 @@
+"""The measured part of a night's debrief: the result, what is still broken, and the timeline."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from pghalab.oncall.attempt import Attempt
+from pghalab.oncall.results import Result
+from pghalab.text import one_line
+
+
+@dataclass(frozen=True, slots=True)
+class Entry:
+    """A line of the timeline: a command of the player, or an event."""
+
+    seconds: int
+    """Since the alert."""
+    text: str
+    """The command, or the event as a line of Markdown."""
+    node: str = ""
+    """Where the command ran; empty for an event."""
+    problem: str = ""
+    """How the command failed."""
+    comment: str = ""
+    """What the night says about the command, as a line of Markdown."""
+
+    @property
+    def clock(self) -> str:
+        """Its time as minutes and seconds."""
+        return f"{self.seconds // 60}:{self.seconds % 60:02}"
+
+
+def describe_verdict(attempt: Attempt) -> str:
+    """Return the headline of the debrief."""
+    if not attempt.safe:
+        return "Not counted" if attempt.error else "You lost the night"
+    if attempt.still_broken:
+        return "You got through the night, but something is still broken"
+    return "You got through the night, but not everything was checked" if attempt.unchecked else "You won the night"
+
+
+def describe_result(attempt: Attempt) -> str:
+    """Return the result in one line, with the number of faults that are left and the help that the player had."""
+    return "The night cannot be counted, so it is not won." if attempt.error else str(Result.of(attempt))
+
+
+def format_report(attempt: Attempt) -> list[str]:
+    """Return the result, the other lines of the count, and what is still broken."""
+    report_lines = attempt.report.splitlines()
+    lines = [describe_result(attempt)]
+    if not attempt.error:
+        # The result has the first line already.
+        lines += report_lines[1:]
+    elif report_lines:
+        lines += report_lines
+    else:
+        lines.append(f"Reason: {attempt.error}")
+    for title, texts in (("Still broken:", attempt.still_broken), ("Could not be checked:", attempt.unchecked)):
+        if texts:
+            lines += ["", title, *(f"  {text}" for text in texts)]
+    return lines
+
+
+def build_timeline(attempt: Attempt, adapt: Callable[[str], str]) -> list[Entry]:
+    """Return commands and events in order. A comment follows the first command of its kind that succeeded."""
+    moments = {adapt(pattern): adapt(text) for pattern, text in attempt.night.lesson.moments.items()}
+
+    def since_alert(at: float) -> int:
+        return max(0, int(at - attempt.began))
+
+    entries = [(mark.at, Entry(since_alert(mark.at), mark.text)) for mark in attempt.marks]
+    for command in attempt.commands:
+        pattern = next((pattern for pattern in moments if re.search(pattern, command.command)), None)
+        comment = ""
+        if pattern is not None and command.status == 0:
+            comment = moments.pop(pattern)
+        problem = f"error (status {command.status})" if command.status else ""
+        entry = Entry(since_alert(command.at), one_line(command.command), command.node, problem, comment)
+        entries.append((command.at, entry))
+    return [entry for _, entry in sorted(entries, key=lambda pair: pair[0])]

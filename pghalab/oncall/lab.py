@@ -1,0 +1,39 @@
+"""The lab in which nights are played."""
+
+from __future__ import annotations
+
+from pghalab.course.progress.lesson_progress import has_begun
+from pghalab.course.running.runner import Runner
+from pghalab.lab.local_lab import LocalLab
+from pghalab.lab.types import Report
+from pghalab.oncall.night import Night, list_nights
+from pghalab.session.lab_owner import REMOVE_ADVICE, LabOwner
+from pghalab.session.lesson_start import LessonStart, explain_failed_start, return_to_start
+from pghalab.session.overall_progress import PARTS_AFTER_BUILD, PARTS_AFTER_RESTORE, OverallProgress
+
+NIGHT_OWNER = LabOwner("night", "a night", REMOVE_ADVICE, subnet="192.168.90", earlier_marker="nights.json")
+FIRST_START = "This is the first start of this night, so its lab has to be built. That takes some minutes."
+
+
+def find_evening(runner: Runner, night: Night) -> LessonStart:
+    """Return the state of the lab before the alert."""
+    return LessonStart(NIGHT_OWNER.purpose, runner.course, night.lesson, then=night.prepare)
+
+
+async def has_evening(lab: LocalLab, runner: Runner, night: Night) -> bool:
+    """Return whether the lab has a snapshot of a night's evening; raises LabError."""
+    return find_evening(runner, night).snapshot in [snapshot.name for snapshot in await lab.snapshots()]
+
+
+async def return_to_evening(
+    lab: LocalLab, runner: Runner, night: Night, report: Report = lambda _: None, *, wipe: bool = False
+) -> None:
+    """Restore the snapshot of a night's evening, or prepare the lab and save one; raises LabError.
+
+    The preparation uses the lab's cluster, unless `wipe` is set or a night has changed it. Then its data is deleted.
+    """
+    played = any(has_begun(runner.progress, other.lesson) for other in list_nights(runner.course))
+    has_snapshot = await has_evening(lab, runner, night)
+    progress = OverallProgress(report, PARTS_AFTER_RESTORE if has_snapshot else PARTS_AFTER_BUILD)
+    with explain_failed_start("this night", "Start the night again."):
+        await return_to_start(lab, runner, find_evening(runner, night), progress.report, wipe=wipe or played)

@@ -1,0 +1,149 @@
+"""One attempt at a night for a screen: the lab is prepared, the player works, and the nodes stop."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Callable, Mapping
+from contextlib import AbstractAsyncContextManager
+
+from pghalab.course.running.runner import Runner
+from pghalab.course.templating import MEMBER_PLACEHOLDERS, LabNames, fill_placeholders
+from pghalab.lab.local_lab import LocalLab
+from pghalab.lab.types import CauseLine, LabError, Node, ProgressLine, ReportLine
+from pghalab.oncall.attempt import Attempt
+from pghalab.oncall.lab import has_evening, return_to_evening
+from pghalab.oncall.phases import play
+from pghalab.oncall.results import describe_best, read_results, save_if_best
+from pghalab.oncall.shell import NightShell
+from pghalab.session.interruption import Interruption
+from pghalab.session.steps.step_command import StepCommand
+
+log = logging.getLogger(__name__)
+
+OpenLab = Callable[[], AbstractAsyncContextManager[tuple[LocalLab, Runner]]]
+"""Opens the lab of the nights, and stops its nodes at the exit."""
+
+FILES = ("note", "runbook")
+"""The files in the home of postgres that are shown with the alert, if they exist."""
+MAX_FILE_BYTES = 20_000
+"""Bytes of such a file that are shown."""
+READ_SECONDS = 5.0
+"""The time limit for reading a file, and for asking the cluster for its leader."""
+
+
+class NightSession:
+    """Plays an attempt. A screen shows its attributes meanwhile."""
+
+    def __init__(self, attempt: Attempt, open_lab: OpenLab) -> None:
+        self.attempt = attempt
+        self._open_lab = open_lab
+        self.names = LabNames()
+        self.is_first: bool | None = None
+        """The evening has to be built; None until that is known."""
+        self.progress: ProgressLine | None = None
+        """The current part of the preparation. Its other output could show the cause."""
+        self.obstacle = ""
+        """Why the preparation makes no progress, if that is known."""
+        self.is_waiting = False
+        """The lab is built, and the night waits for the player, who may have left during the build."""
+        self.nodes: Mapping[str, Node] = {}
+        self.shell: NightShell | None = None
+        """None until the player is woken."""
+        self.files: dict[str, str] = {}
+        """The texts of `FILES`, by name."""
+        self.solution = StepCommand()
+        self.is_best = False
+        """The result is better than an earlier one."""
+        self._player_ready = asyncio.Event()
+        self._in_bed = asyncio.Event()
+        self._interruption = Interruption()
+
+    async def run(self) -> None:
+        """Play until the night is over or left, and return when its nodes have stopped; raises LabError."""
+        async with self._open_lab() as (lab, runner):
+            await self._interruption.run(lambda: self._play(lab, runner))
+
+    def leave(self) -> None:
+        """End the attempt without a result, unless it has one."""
+        self._interruption.request()
+
+    def begin(self) -> None:
+        """Let the night begin, if it is waiting for the player."""
+        if self.is_waiting:
+            self.is_waiting = False
+            self._player_ready.set()
+
+    def go_to_bed(self) -> None:
+        """Let the ending begin."""
+        self._in_bed.set()
+
+    async def _play(self, lab: LocalLab, runner: Runner) -> None:
+        night = self.attempt.night
+        self.is_first = not await has_evening(lab, runner, night)
+        # A shell on this lab leaves no trace in the progress.
+        await return_to_evening(lab, runner, night, self._note_progress, wipe=True)
+        self.names = runner.names
+        self.nodes = lab.nodes
+        if self.is_first:
+            self.progress = ProgressLine("", 1, 1, "the lab is ready")
+            self.is_waiting = True
+            await self._player_ready.wait()
+        self.progress = ProgressLine("", 1, 1, "waiting for the alert")
+        await play(runner, self.attempt, lambda _: self._stay_awake(runner))
+        has_earlier = bool(describe_best(read_results(), night.lesson))
+        is_saved = save_if_best(self.attempt)
+        self.is_best = is_saved and has_earlier
+
+    def _note_progress(self, line: ReportLine) -> None:
+        if isinstance(line, ProgressLine) and line.words:
+            self.progress = line
+        elif isinstance(line, CauseLine):
+            self.obstacle = line.text.strip()
+
+    async def _stay_awake(self, runner: Runner) -> None:
+        """Keep the shell open until the player goes to bed."""
+        self._in_bed.clear()
+        async with asyncio.TaskGroup() as group:
+            tasks = []
+            if self.shell is None:
+                node = runner.lab.nodes[runner.fill_target(self.attempt.night.begin, {}).node]
+                await self._read_files(node)
+                self.shell = NightShell(node, self.attempt.commands)
+                self.solution = _describe_solution(runner, self.attempt)
+                tasks.append(group.create_task(self._fill_solution(runner)))
+            else:
+                self.shell.reopen()
+            tasks.append(group.create_task(self.shell.run()))
+            await self._in_bed.wait()
+            for task in tasks:
+                task.cancel()
+
+    async def _read_files(self, node: Node) -> None:
+        for name in FILES:
+            command = f"[ -f ~postgres/{name} ] && head -c {MAX_FILE_BYTES} ~postgres/{name}"
+            try:
+                text = (await node.run(command, user="postgres", timeout=READ_SECONDS)).stdout
+            except LabError as error:
+                text = f"Cannot read it: {error.what} Type: cat ~/{name}"
+            if text.strip():
+                self.files[name] = text.rstrip()
+
+    async def _fill_solution(self, runner: Runner) -> None:
+        """Name the leader and the replica in the solution, as they are at the alert."""
+        step = self.attempt.night.solution
+        try:
+            target = await runner.fetch_target(step)
+        except LabError as error:
+            log.info("the solution keeps its placeholders: %s", error)
+            return
+        self.solution = StepCommand(target.who, step.kind.to_shell_command(target.command))
+
+
+def _describe_solution(runner: Runner, attempt: Attempt) -> StepCommand:
+    """Return the command of the solution, with `<leader>` for the leader."""
+    step = attempt.night.solution
+    target = runner.fill_target(step, {})
+    names = {name: f"<{name}>" for name in MEMBER_PLACEHOLDERS}
+    command = step.kind.to_shell_command(target.command)
+    return StepCommand(fill_placeholders(target.who, names), fill_placeholders(command, names))

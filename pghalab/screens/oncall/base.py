@@ -1,0 +1,40 @@
+"""The base class of a night's screens."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, cast
+
+from textual.binding import ActiveBinding
+from textual.screen import Screen
+
+from pghalab.oncall.session import NightSession
+from pghalab.widgets.keys import sort_bindings
+
+if TYPE_CHECKING:
+    from pghalab.screens.oncall.app import NightApp
+
+
+class NightScreen(Screen[None]):
+    """A screen that shows one attempt."""
+
+    def __init__(self, session: NightSession) -> None:
+        super().__init__()
+        self.session = session
+        self.attempt = session.attempt
+
+    @property
+    def night_app(self) -> NightApp:
+        """The app, with its type."""
+        return cast("NightApp", self.app)
+
+    @property
+    def active_bindings(self) -> dict[str, ActiveBinding]:
+        """The active bindings in the order of `actions`."""
+        return sort_bindings(super().active_bindings)
+
+    def on_mount(self) -> None:
+        """Show the attempt at once."""
+        self.show()
+
+    def show(self) -> None:
+        """Show the current state of the attempt. The app calls this several times a second."""
