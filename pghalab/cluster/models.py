@@ -58,7 +58,7 @@ class Receiver:
 
 
 @dataclass(frozen=True, slots=True)
-class Access:
+class Connectivity:
     """The result of connecting to a service from other nodes."""
 
     state: Literal["open", "limited", "closed", "unknown"]
@@ -108,23 +108,23 @@ class NodeHealth:
     """Another reason why clients cannot write to this primary, such as `the disk /pgdata is full`."""
     other_scope: str = ""
     """The name of another Patroni cluster whose database is on its disk, whether or not that is running."""
-    client_access: Access | None = None
+    client_access: Connectivity | None = None
     """Whether a new client reaches its PostgreSQL; None if that was not tried."""
-    api_access: Access | None = None
+    api_access: Connectivity | None = None
     """Whether other members reach its Patroni at the address that it announces; None if that was not tried."""
-    replication_access: Access | None = None
+    replication_access: Connectivity | None = None
     """Whether other members could stream from this replica; None if that was not tried."""
     has_pre_promote: bool = False
     """A script can veto its promotion."""
     replay_hold: str = ""
     """Why this replica does not replay its WAL at once, such as `recovery_min_apply_delay = 8h`."""
-    patroni_logins: Access | None = None
+    patroni_logins: Connectivity | None = None
     """Whether its Patroni can log in to its own server and to the other members."""
-    rewind_logins: Access | None = None
+    rewind_logins: Connectivity | None = None
     """Whether its pg_rewind can log in to each replica that may take over."""
     has_unloaded_edit: bool = False
     """Its patroni.yaml has changed since Patroni read it."""
-    etcd_access: Access | None = None
+    etcd_access: Connectivity | None = None
     """Whether its etcd is at the addresses that it advertises. These three are None if there is nothing to try."""
 
     @property

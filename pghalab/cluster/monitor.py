@@ -11,14 +11,13 @@ from functools import partial
 from typing import Any, Final, Literal
 
 from pghalab.cluster import etcd, events, postgres
-from pghalab.cluster.access import VALID_SECONDS, AccessProbe
+from pghalab.cluster.connectivity import VALID_SECONDS, ConnectivityProbe
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, DataDirProbe
 from pghalab.cluster.disks import DiskProbe
 from pghalab.cluster.etcd import CONFIRM_AFTER_SECONDS, EtcdMemberReader, PrefixWatch
 from pghalab.cluster.firewall import FirewallProbe
 from pghalab.cluster.health import assess_cluster, judge_health
 from pghalab.cluster.health.etcd import describe_lost_quorum
-from pghalab.cluster.member_access import MemberAccessProbe
 from pghalab.cluster.member_config import MemberConfigReader
 from pghalab.cluster.models import (
     MAX_KEPT_EVENTS,
@@ -34,6 +33,7 @@ from pghalab.cluster.models import (
     Source,
 )
 from pghalab.cluster.patroni import PREFIX, PatroniDcsReader
+from pghalab.cluster.peer_connectivity import PeerConnectivityProbe
 from pghalab.cluster.polling import FIRST_RETRY_SECONDS, NodePoller, ServiceName, ServiceTracker
 from pghalab.cluster.story.log_lines import LogLine
 from pghalab.cluster.story.log_watch import LogWatch
@@ -114,8 +114,8 @@ class Monitor:
         self._firewall = FirewallProbe(self._nodes)
         self._disks = DiskProbe(self._nodes)
         self._patroni = PatroniDcsReader(self._nodes, self._services, self._roles)
-        self._access = AccessProbe(self._lab, self._data_nodes, self._roles, self._patroni, self._configs)
-        self._member_access = MemberAccessProbe(self._nodes, self._roles, self._patroni, self._configs, self._etcd)
+        self._access = ConnectivityProbe(self._lab, self._data_nodes, self._roles, self._patroni, self._configs)
+        self._member_access = PeerConnectivityProbe(self._nodes, self._roles, self._patroni, self._configs, self._etcd)
         self._changes = events.ChangeDetector(self._publish_event)
         self._writes: dict[str, bool | None] = {}
         self._cut_off: frozenset[str] = frozenset()

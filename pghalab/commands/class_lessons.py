@@ -11,7 +11,7 @@ from pghalab.classroom.labs.lesson_snapshots import prepare_lesson
 from pghalab.classroom.models import Classroom
 from pghalab.classroom.store import load_classroom
 from pghalab.classroom.timetable import build_timetable, format_time
-from pghalab.commands.course_access import open_course
+from pghalab.commands.course_loading import open_course
 from pghalab.course.models import Course, Lesson
 from pghalab.course.parsing.selection import use_course
 from pghalab.course.places import find_lesson

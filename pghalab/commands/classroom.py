@@ -39,7 +39,7 @@ from pghalab.classroom.swarm.machines import end_machines, remove_labs, serve_ma
 from pghalab.codec import to_json
 from pghalab.commands.class_lessons import prepare_lessons, print_plan
 from pghalab.commands.console import console, forget_exported_size
-from pghalab.commands.course_access import open_course
+from pghalab.commands.course_loading import open_course
 from pghalab.commands.parser import CommandParser
 from pghalab.course.definition import BUILTIN
 from pghalab.course.parsing.loader import load_course

@@ -145,14 +145,14 @@ def describe_leaving(cluster: ClusterState, demo: str = "") -> str:
 
 def _play() -> OwnLabApp:
     """Open "What if?", and return the closed app."""
-    from pghalab.commands.play_access import run_play_screen
+    from pghalab.commands.play_launcher import run_play_screen
 
     return run_play_screen()
 
 
 def _play_night(name: str) -> OwnLabApp:
     """Play a night, and return the closed app."""
-    from pghalab.commands.night_access import find_night, run_night_screen, use_nights
+    from pghalab.commands.night_launcher import find_night, run_night_screen, use_nights
 
     with use_nights() as course:
         return run_night_screen(course, find_night(course, name))
@@ -200,7 +200,7 @@ def open_recording(path: Path | None = None, *, step_id: str = "") -> int:
 
     It opens at the step `step_id`, or on the home screen.
     """
-    from pghalab.commands.replay_access import use_recording
+    from pghalab.commands.replay_launcher import use_recording
 
     def open_step(app: PghalabApp) -> None:
         if step_id:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from pghalab import __version__
 from pghalab.advice import use_lab
-from pghalab.commands.lab_access import open_lab, open_lab_for_course, run_until_signal
+from pghalab.commands.lab_context import open_lab, open_lab_for_course, run_until_signal
 from pghalab.commands.parser import CommandParser, choose_own_lab, report_ignored_lab
 from pghalab.commands.try_lesson import TRY_LAB, try_lesson
 from pghalab.course.authoring.new_course import write_course

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pghalab.commands.console import console
-from pghalab.commands.course_access import open_course
+from pghalab.commands.course_loading import open_course
 from pghalab.commands.parser import CommandParser
 from pghalab.lab.host.desktop import open_window
 from pghalab.lab.host.paths import STATE_DIR, state_root

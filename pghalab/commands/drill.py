@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from pghalab.advice import DRILL_LAB, find_program, use_lab
-from pghalab.commands.lab_access import open_lab_for_course, run_until_signal, stop_afterwards
+from pghalab.commands.lab_context import open_lab_for_course, run_until_signal, stop_afterwards
 from pghalab.commands.parser import CommandParser, choose_own_lab
 from pghalab.course.parsing.selection import LESSONS_FOLDER, use_course
 from pghalab.course.running.junit import write_report

@@ -6,7 +6,7 @@ import argparse
 import asyncio
 from pathlib import Path
 
-from pghalab.commands.lab_access import open_lab
+from pghalab.commands.lab_context import open_lab
 from pghalab.commands.parser import CommandParser, report_ignored_lab
 from pghalab.lab.deploy.config_export.earlier import EarlierExport, read_earlier_export
 from pghalab.lab.deploy.config_export.files import make_files

@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 import time
 
-from pghalab.commands.course_access import open_course
-from pghalab.commands.lab_access import (
+from pghalab.commands.course_loading import open_course
+from pghalab.commands.lab_context import (
     open_lab_with_activity,
     run_until_signal,
     with_options,

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 from pghalab.advice import NIGHT_LAB, use_lab
 from pghalab.commands.console import console, forget_exported_size, require_terminal
-from pghalab.commands.lab_access import print_output, run_until_signal
-from pghalab.commands.night_access import find_night, open_night_lab, run_night_screen, use_nights
+from pghalab.commands.lab_context import print_output, run_until_signal
+from pghalab.commands.night_launcher import find_night, open_night_lab, run_night_screen, use_nights
 from pghalab.commands.parser import CommandParser, report_ignored_lab
 from pghalab.course.authoring.proof_printer import ProofPrinter
 from pghalab.course.models import Course

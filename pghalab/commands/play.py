@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from pghalab.advice import PLAY_LAB
 from pghalab.commands.console import forget_exported_size, require_terminal
 from pghalab.commands.parser import CommandParser, report_ignored_lab
-from pghalab.commands.play_access import open_play_lab, run_play_screen, use_play_lab
+from pghalab.commands.play_launcher import open_play_lab, run_play_screen, use_play_lab
 from pghalab.lab.host.internal_error import INTERNAL_ERROR_STATUS
 from pghalab.lab.types import LabError
 

@@ -8,9 +8,9 @@ from dataclasses import asdict
 from typing import Any
 
 from pghalab.cluster.tables import format_duration
-from pghalab.commands.course_access import open_course
+from pghalab.commands.course_loading import open_course
 from pghalab.commands.doctor import print_findings
-from pghalab.commands.lab_access import open_lab_for_course, run_until_signal
+from pghalab.commands.lab_context import open_lab_for_course, run_until_signal
 from pghalab.commands.parser import CommandParser
 from pghalab.course.models import Course, Lesson
 from pghalab.course.running import reporting

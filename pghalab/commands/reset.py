@@ -8,8 +8,8 @@ import sys
 from collections.abc import Sequence
 
 from pghalab.commands import restore
-from pghalab.commands.course_access import open_course
-from pghalab.commands.lab_access import open_lab_for_course, print_output, run_until_signal
+from pghalab.commands.course_loading import open_course
+from pghalab.commands.lab_context import open_lab_for_course, print_output, run_until_signal
 from pghalab.commands.parser import CommandParser
 from pghalab.commands.snapshots import read_snapshots
 from pghalab.course.models import Course, Lesson

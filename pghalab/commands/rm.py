@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from pghalab.commands.lab_access import run_on_lab
+from pghalab.commands.lab_context import run_on_lab
 from pghalab.commands.parser import CommandParser
 
 

@@ -6,8 +6,8 @@ import argparse
 import time
 from collections import Counter
 
-from pghalab.commands.course_access import open_course
-from pghalab.commands.lab_access import (
+from pghalab.commands.course_loading import open_course
+from pghalab.commands.lab_context import (
     open_lab_for_course,
     open_lab_with_activity,
     run_until_signal,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 import asyncio
 
-from pghalab.commands.lab_access import open_lab
+from pghalab.commands.lab_context import open_lab
 from pghalab.commands.parser import CommandParser
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.ssh.shell import run_shell

@@ -16,7 +16,7 @@ from pghalab.cluster.render.status import build_tables
 from pghalab.cluster.serialization import change_to_json, reading_to_json
 from pghalab.cluster.tables import format_age, format_table
 from pghalab.codec import to_json
-from pghalab.commands.lab_access import open_lab
+from pghalab.commands.lab_context import open_lab
 from pghalab.commands.parser import CommandParser
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.parsing.selection import read_chosen_definition

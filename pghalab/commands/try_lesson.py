@@ -9,7 +9,7 @@ from functools import partial
 from typing import Final
 
 from pghalab.commands.expected_outputs import write_outputs
-from pghalab.commands.lab_access import open_lab_for_course, print_output
+from pghalab.commands.lab_context import open_lab_for_course, print_output
 from pghalab.course.authoring.output_recorder import read_recorded_outputs
 from pghalab.course.authoring.self_test import Proof, prove_steps
 from pghalab.course.models import Course, Lesson

@@ -7,7 +7,7 @@ import asyncio
 import getpass
 import sys
 
-from pghalab.commands.lab_access import open_lab, run_on_lab, with_options
+from pghalab.commands.lab_context import open_lab, run_on_lab, with_options
 from pghalab.commands.parser import CommandParser
 from pghalab.lab.image.build import find_mismatch
 from pghalab.lab.types import LabError

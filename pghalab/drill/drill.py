@@ -6,12 +6,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Protocol
 
-from pghalab.drill.access import admit
 from pghalab.drill.cluster import DrillCluster
 from pghalab.drill.commits import CommitLog
 from pghalab.drill.database import create_database, load_schema
 from pghalab.drill.models import DrillResult, Outcome, Plan, Program
 from pghalab.drill.monitor import Setup
+from pghalab.drill.packet_filter import admit
 from pghalab.drill.proxies import open_route, wait_for_route
 from pghalab.drill.settings import UserSettings, describe_settings, find_effective
 from pghalab.drill.startup import check_probe, run_setup

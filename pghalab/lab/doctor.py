@@ -12,13 +12,13 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from pghalab.lab.deploy import lifecycle, node_access, subnets
+from pghalab.lab.deploy import access_control, lifecycle, subnets
 from pghalab.lab.deploy.create import RECREATE, find_outdated
 from pghalab.lab.deploy.planning import survey_engine
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host import disk_space, engine_address, install, paths
-from pghalab.lab.host.access import suggest_access, suggest_state_folder
 from pghalab.lab.host.environment import describe_withheld_keys
+from pghalab.lab.host.permissions import suggest_access, suggest_state_folder
 from pghalab.lab.image.build import find_mismatch, image_versions
 from pghalab.lab.lab_lock import UNLOCK_ADVICE, fetch_controller, format_unlock_command, may_be_stale
 from pghalab.lab.local_lab import LocalLab
@@ -206,7 +206,7 @@ async def _check_subnet(engine: Engine, settings: LabSettings) -> Finding:
 async def _check_filters(engine: Engine, settings: LabSettings) -> list[Finding]:
     nodes = await lifecycle.fetch_nodes(engine, settings)
     running = {name: container for name, container in nodes.items() if container.state == "running"}
-    states = await asyncio.gather(*(node_access.read_filter(engine, container.id) for container in running.values()))
+    states = await asyncio.gather(*(access_control.read_filter(engine, container.id) for container in running.values()))
     return check_packet_filters(dict(zip(running, states, strict=True)), to_open=settings.open_network)
 
 
@@ -214,7 +214,7 @@ def check_packet_filters(states: Mapping[str, str], *, to_open: bool) -> list[Fi
     """Check that the running nodes are open or closed as chosen; returns nothing if no node is running."""
     if not states:
         return []
-    warnings = node_access.filter_warnings(states)
+    warnings = access_control.filter_warnings(states)
     if not warnings:
         text = "only the nodes can connect to each other; others can only try to log in by SSH, which needs a key"
         if to_open:

@@ -13,7 +13,7 @@ from typing import Literal
 from pghalab.lab import firewall
 from pghalab.lab.container_events import Change, ContainerWatcher, follow_engine_events
 from pghalab.lab.deploy import create, lifecycle, planning, recorded_settings
-from pghalab.lab.deploy.node_access import NodeAccess
+from pghalab.lab.deploy.access_control import AccessControl
 from pghalab.lab.deploy.planning import plan_deployment
 from pghalab.lab.docker.client import Engine, finish_uncancelled
 from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer, FoundVolume
@@ -50,7 +50,7 @@ class LocalLab:
         self._settings = settings
         self._read_only = read_only
         self._notices = list(settings.notices)
-        self._access = NodeAccess(paths.lab_folder(settings.name), read_only=read_only)
+        self._access = AccessControl(paths.lab_folder(settings.name), read_only=read_only)
         self._engine: Engine | None = None
         self.no_engine: LabError | None = None
         """Why the engine does not answer; None if it does, or before the first attempt."""

@@ -10,7 +10,7 @@ from functools import partial
 
 from pghalab.lab.container_events import Change, ContainerWatcher
 from pghalab.lab.deploy import lifecycle
-from pghalab.lab.deploy.node_access import NodeAccess
+from pghalab.lab.deploy.access_control import AccessControl
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import FoundContainer
 from pghalab.lab.lab_lock import fetch_controller
@@ -44,7 +44,7 @@ class NodePool:
         self,
         settings: Callable[[], LabSettings],
         engine: Callable[[], Awaitable[Engine]],
-        access: NodeAccess,
+        access: AccessControl,
         containers: ContainerWatcher,
         *,
         in_control: bool,

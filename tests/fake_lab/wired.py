@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 from urllib.parse import urlsplit
 
-from pghalab.cluster import access, curl, etcd, login, member_config, patroni, postgres
+from pghalab.cluster import connectivity, curl, etcd, login, member_config, patroni, postgres
 from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
-from pghalab.cluster.models import Access
+from pghalab.cluster.models import Connectivity
 from pghalab.cluster.server_role import ServerRole
 
 
@@ -32,7 +32,7 @@ class Wired:
         monkeypatch.setattr(postgres, "fetch_role", self.role)
         monkeypatch.setattr(postgres, "probe", self.probe)
         monkeypatch.setattr(login, "attempt", self.try_login)
-        monkeypatch.setattr(access, "try_api", self.try_api)
+        monkeypatch.setattr(connectivity, "try_api", self.try_api)
         monkeypatch.setattr(curl, "post", self.post)
         monkeypatch.setattr(member_config, "fetch_config", self.fetch_config)
 
@@ -106,7 +106,7 @@ class Wired:
         return login.Login("admitted")
 
     async def try_api(self, peer, member, url):
-        return Access("open")
+        return Connectivity("open")
 
     async def post(self, client, url, identity):
         host = urlsplit(url).hostname

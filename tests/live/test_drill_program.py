@@ -8,9 +8,9 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.drill.access import admit
 from pghalab.drill.models import Probe, Socket, Target
 from pghalab.drill.output_file import OutputFile
+from pghalab.drill.packet_filter import admit
 from pghalab.drill.program import check_program, find_obstacle, open_program, remove_leftovers
 from pghalab.drill.program_spec import ProgramSpec
 from pghalab.lab.types import LabError

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from pghalab.lab import doctor
-from pghalab.lab.deploy.node_access import FILTER, STATE_FILE
+from pghalab.lab.deploy.access_control import FILTER, STATE_FILE
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import load_settings
 from tests.live.conftest import ids

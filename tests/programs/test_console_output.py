@@ -19,7 +19,7 @@ import pytest
 import pghalab
 from pghalab import cli, out
 from pghalab.cluster.models import ClusterState, NodeHealth, Nodes, PatroniMember, PatroniView, Reading
-from pghalab.commands import lab_access, status, up
+from pghalab.commands import lab_context, status, up
 from pghalab.commands import lint as lint_command
 from pghalab.course.running import reporting
 from pghalab.course.running.runner import Runner
@@ -115,8 +115,8 @@ def test_split_control_sequences_of_a_lab_command_are_removed(monkeypatch, capsy
         for piece in ("one \x1b", "]0;own", "ed\x07two\r", "\nthree \x1b[3"):
             report(piece)
 
-    monkeypatch.setattr("pghalab.commands.lab_access.LocalLab", Lab)
-    assert lab_access.run_on_lab(argparse.Namespace(lab="pgha", force=False), verb) == 0
+    monkeypatch.setattr("pghalab.commands.lab_context.LocalLab", Lab)
+    assert lab_context.run_on_lab(argparse.Namespace(lab="pgha", force=False), verb) == 0
     printed = capsys.readouterr()
     assert printed.out == "one two\nthree 3"
     assert printed.err == f"{LINE}\n"
@@ -138,10 +138,10 @@ def test_notices_that_follow_the_opening_are_printed(monkeypatch, capsys):
         async def close(self): ...
 
     async def connect():
-        async with lab_access.open_lab("pgha") as lab:
+        async with lab_context.open_lab("pgha") as lab:
             lab._notices.append("host-keys.json was damaged")
 
-    monkeypatch.setattr("pghalab.commands.lab_access.LocalLab", Lab)
+    monkeypatch.setattr("pghalab.commands.lab_context.LocalLab", Lab)
     asyncio.run(connect())
     assert capsys.readouterr().err == "known at first\nhost-keys.json was damaged\n"
 
@@ -266,7 +266,7 @@ def test_export_to_standard_output_is_only_the_file(kind, tmp_path, monkeypatch,
 
         async def close(self): ...
 
-    monkeypatch.setattr("pghalab.commands.lab_access.LocalLab", Lab)
+    monkeypatch.setattr("pghalab.commands.lab_context.LocalLab", Lab)
     save_settings(default_settings("pgha"))
     ensure_console_key(state_dir("pgha"))
     assert cli.main(["export", f"--{kind}", "-"]) == 0

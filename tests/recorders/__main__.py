@@ -6,7 +6,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from pghalab.commands.lab_access import run_until_signal
+from pghalab.commands.lab_context import run_until_signal
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.parsing.selection import LESSONS_FOLDER
 from pghalab.course.places import find_lesson

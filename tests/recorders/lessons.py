@@ -6,7 +6,7 @@ import time
 from collections import Counter
 from contextlib import closing
 
-from pghalab.commands.lab_access import open_lab_for_course
+from pghalab.commands.lab_context import open_lab_for_course
 from pghalab.course.events import explain
 from pghalab.course.journal.journal import record_cluster
 from pghalab.course.recording import read_recording

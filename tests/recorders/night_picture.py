@@ -3,8 +3,8 @@
 from contextlib import asynccontextmanager
 
 from pghalab.advice import NIGHT_LAB, use_lab
-from pghalab.commands.lab_access import open_lab_for_course
-from pghalab.commands.night_access import find_night, use_nights
+from pghalab.commands.lab_context import open_lab_for_course
+from pghalab.commands.night_launcher import find_night, use_nights
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.screens.oncall.app import NightApp

@@ -6,7 +6,7 @@ from functools import partial
 from itertools import pairwise
 
 from pghalab.advice import PLAY_LAB
-from pghalab.commands.lab_access import open_lab
+from pghalab.commands.lab_context import open_lab
 from pghalab.play.observation import find_shop
 from pghalab.screens.play.app import PlayApp
 from tests.recorders.drawing import to_gif

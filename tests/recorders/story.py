@@ -21,7 +21,7 @@ from pghalab.cluster.primaries import find_writers
 from pghalab.cluster.story.log_lines import LogLine
 from pghalab.cluster.story.log_watch import LogWatch
 from pghalab.codec import to_json
-from pghalab.commands.lab_access import open_lab
+from pghalab.commands.lab_context import open_lab
 from pghalab.lab.local_lab import LocalLab
 from pghalab.redact import Secrets
 

@@ -7,7 +7,7 @@ import json
 from contextlib import asynccontextmanager
 from functools import partial
 
-from pghalab.commands import night_access
+from pghalab.commands import night_launcher
 from pghalab.course import figures
 from pghalab.course.checks import probe
 from pghalab.course.parsing.loader import load_course
@@ -119,11 +119,11 @@ class Player:
             return limit
 
         self.lab.stop = stop_slowly
-        monkeypatch.setattr(night_access, "open_lab_for_course", open_lab)
+        monkeypatch.setattr(night_launcher, "open_lab_for_course", open_lab)
         monkeypatch.setattr(session, "return_to_evening", return_to_evening)
         monkeypatch.setattr(session, "has_evening", has_evening)
         monkeypatch.setattr(asyncio, "timeout", note_limit)
-        self.app = NightApp(*list_nights(course), partial(night_access.open_night_lab, course))
+        self.app = NightApp(*list_nights(course), partial(night_launcher.open_night_lab, course))
 
     async def _run(self, node, command):
         if command == "night ending":

@@ -6,8 +6,8 @@ import time
 from typing import Literal
 
 from pghalab.cluster.models import (
-    Access,
     ClusterEvent,
+    Connectivity,
     Etcd,
     EtcdEndpoint,
     EtcdView,
@@ -51,9 +51,9 @@ def nodes(
             postgres=service,
             writes=name == leader if has_patroni else None,
             source=source,
-            client_access=Access("open") if has_patroni else None,
-            replication_access=Access("open") if has_patroni and name != leader else None,
-            api_access=Access("open") if has_patroni else None,
+            client_access=Connectivity("open") if has_patroni else None,
+            replication_access=Connectivity("open") if has_patroni and name != leader else None,
+            api_access=Connectivity("open") if has_patroni else None,
         )
         rows.append(row)
     return "nodes", Reading(tuple(rows), None, time.monotonic() - age)

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from pghalab.cluster.health.replicas import assess_replica, list_replicas
 from pghalab.cluster.health.verdict import Verdict, assess_connections, combine, get_current_view, warn
-from pghalab.cluster.models import Access, ClusterAlert, ClusterState, NodeHealth, PatroniMember
+from pghalab.cluster.models import ClusterAlert, ClusterState, Connectivity, NodeHealth, PatroniMember
 from pghalab.text import join_words
 
 _UNKNOWN = Verdict(unknown=("whether a replica could take over",))
@@ -98,7 +98,7 @@ def _assess_successor(row: NodeHealth) -> Verdict:
     return combine([clients, replicas])
 
 
-def _assess_access(row: NodeHealth, access: Access | None, kind: str, subject: str, action: str) -> Verdict:
+def _assess_access(row: NodeHealth, access: Connectivity | None, kind: str, subject: str, action: str) -> Verdict:
     if access is None or access.state == "unknown":
         return Verdict(unknown=[f"whether {subject} can {action} {row.name}"])
     if access.state == "open":

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from pghalab.cluster.models import Access, Answer, ClusterAlert, ClusterState, PatroniView, Severity
+from pghalab.cluster.models import Answer, ClusterAlert, ClusterState, Connectivity, PatroniView, Severity
 from pghalab.text import join_words
 
 
@@ -41,7 +41,7 @@ def warn(kind: str, text: str, *nodes: str) -> Verdict:
 
 
 def assess_connections(
-    results: Mapping[str, Access | None], kind: str, program: str, action: str, severity: Severity = "warning"
+    results: Mapping[str, Connectivity | None], kind: str, program: str, action: str, severity: Severity = "warning"
 ) -> Verdict:
     """Return whether a program can do something on all nodes. Those that fail for one reason share an alert."""
     nodes_by_reason: dict[str, list[str]] = {}

@@ -18,8 +18,8 @@ from io import BufferedReader
 from pathlib import Path
 from typing import IO, Any, BinaryIO
 
-from pghalab.lab.host.access import suggest_access
 from pghalab.lab.host.paths import state_root
+from pghalab.lab.host.permissions import suggest_access
 from pghalab.lab.types import LabError
 
 MAX_STATE_BYTES = 32_000_000

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from platformdirs import user_state_path
 
-from pghalab.lab.host.access import suggest_access
+from pghalab.lab.host.permissions import suggest_access
 from pghalab.lab.types import LabError
 
 LOG_NAME = "pghalab.log"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from pghalab.cluster.models import Access, ClusterState, EtcdEndpoint, EtcdView
+from pghalab.cluster.models import ClusterState, Connectivity, EtcdEndpoint, EtcdView
 
 _ALARM = re.compile(r"memberID:\d+ alarm:\w+ ?")
 _FOREIGN_EVENT = "belongs to another cluster"
@@ -56,7 +56,7 @@ def hide_story(cluster: ClusterState) -> ClusterState:
     return replace(cluster, events=events, hides_story=True)
 
 
-def _hide_reason(access: Access | None) -> Access | None:
+def _hide_reason(access: Connectivity | None) -> Connectivity | None:
     return replace(access, reason="it fails") if access is not None and access.reason else access
 
 

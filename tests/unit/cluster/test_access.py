@@ -7,8 +7,8 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from pghalab.cluster import access, http, login, patroni, postgres
-from pghalab.cluster.access import AccessProbe
+from pghalab.cluster import connectivity, http, login, patroni, postgres
+from pghalab.cluster.connectivity import ConnectivityProbe
 from pghalab.cluster.hba import HbaRule
 from pghalab.cluster.member_config import MemberConfigReader
 from pghalab.cluster.patroni import PREFIX, PatroniDcsReader
@@ -48,7 +48,7 @@ class Logins:
         members.update_keys({PREFIX + "initialize": "7", PREFIX + "members/pgha1": "{}"})
         self._members = members
         self._configs = MemberConfigReader(self.lab.nodes)
-        self._probe = AccessProbe(self.lab, 3, self._roles, members, self._configs)
+        self._probe = ConnectivityProbe(self.lab, 3, self._roles, members, self._configs)
 
     async def poll(self, role, from_application, from_server=ADMITTED):
         self._fetch_role.return_value = role
@@ -147,5 +147,5 @@ def reply_of(name):
 )
 async def test_announced_address_must_lead_to_the_member(monkeypatch, reply, state):
     monkeypatch.setattr(http, "get", AsyncMock(side_effect=[reply]))
-    result = await access.try_api(FakeLab().nodes["pgha1"], "pgha2", "http://127.0.0.1:8008/patroni")
+    result = await connectivity.try_api(FakeLab().nodes["pgha1"], "pgha2", "http://127.0.0.1:8008/patroni")
     assert result.state == state

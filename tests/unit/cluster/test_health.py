@@ -7,7 +7,7 @@ import pytest
 from pghalab.cluster.health import assess_cluster, judge_health
 from pghalab.cluster.map.legend import draw_etcd
 from pghalab.cluster.map.machines import list_rows
-from pghalab.cluster.models import Access, FailoverObstacle, OtherCluster, Reading, Receiver, build_etcd_view
+from pghalab.cluster.models import Connectivity, FailoverObstacle, OtherCluster, Reading, Receiver, build_etcd_view
 from pghalab.cluster.tables import format_cell
 from tests.ui import views
 from tests.unit.moments import Moment, listed
@@ -74,9 +74,14 @@ def test_working_cluster_has_five_yeses_and_no_alert(cluster):
         (with_nodes("pgha2", CHAIN, stalled=True), "replicas failover", "nothing arrives", "pgha2 and pgha3 are not"),
         (with_nodes("pgha2", source=""), "replicas", "it has no source", "pgha2 is not receiving WAL"),
         (STANDBY, "writes", "pgha1 receives nothing from db", "pgha1 receives nothing from db"),
-        (with_nodes("pgha1", client_access=Access("limited", "why")), "writes", "why", "cannot use pgha1"),
-        (with_nodes("pgha3", client_access=Access("closed", "why")), "failover", "why", "cannot use pgha3"),
-        (with_nodes(REPLICAS, api_access=Access("closed", "why")), "failover", "why", "REST API of pgha2 and pgha3"),
+        (with_nodes("pgha1", client_access=Connectivity("limited", "why")), "writes", "why", "cannot use pgha1"),
+        (with_nodes("pgha3", client_access=Connectivity("closed", "why")), "failover", "why", "cannot use pgha3"),
+        (
+            with_nodes(REPLICAS, api_access=Connectivity("closed", "why")),
+            "failover",
+            "why",
+            "REST API of pgha2 and pgha3",
+        ),
         (with_members(REPLICAS, nofailover=True), "failover", "tag nofailover", "no replica may take over"),
         (
             with_members(REPLICAS, failover_obstacle=FailoverObstacle.LAGGING),
@@ -84,9 +89,19 @@ def test_working_cluster_has_five_yeses_and_no_alert(cluster):
             "pgha2 lags",
             "no replica can take over",
         ),
-        (with_nodes("pgha3", replication_access=Access("closed", "why")), "failover", "why", "failover is at risk"),
-        (with_nodes(REPLICAS, patroni_logins=Access("closed", "why")), "failover", "pgha2 and pgha3", "is at risk"),
-        (with_nodes("pgha4", etcd_access=Access("closed", "why")), "etcd", "why", "etcd on pgha4 unreachable"),
+        (
+            with_nodes("pgha3", replication_access=Connectivity("closed", "why")),
+            "failover",
+            "why",
+            "failover is at risk",
+        ),
+        (
+            with_nodes(REPLICAS, patroni_logins=Connectivity("closed", "why")),
+            "failover",
+            "pgha2 and pgha3",
+            "is at risk",
+        ),
+        (with_nodes("pgha4", etcd_access=Connectivity("closed", "why")), "etcd", "why", "etcd on pgha4 unreachable"),
         (with_view(paused=True), "failover", "no automatic failover", "maintenance mode"),
         (ALONE, "failover", "has no replica", "0 streaming"),
         (FORCED, "etcd", "no member on pgha2, pgha3, pgha4 and pgha5", "4 removed"),
@@ -104,14 +119,14 @@ def test_each_no_degrades_the_cluster(cluster, questions, alert, top_line):
     "cluster",
     [
         with_nodes("pgha1", client_access=None),
-        with_nodes("pgha1", client_access=Access("unknown")),
+        with_nodes("pgha1", client_access=Connectivity("unknown")),
         with_nodes("pgha1", source=None),
         with_nodes("pgha1", writes=None, etcd="no answer", patroni="no answer", postgres="no answer"),
         with_nodes("pgha2", source=None),
         with_nodes(REPLICAS, has_pre_promote=True),
-        with_nodes("pgha2", api_access=Access("unknown")),
-        with_nodes("pgha1", patroni_logins=Access("unknown")),
-        with_nodes("pgha4", etcd_access=Access("unknown")),
+        with_nodes("pgha2", api_access=Connectivity("unknown")),
+        with_nodes("pgha1", patroni_logins=Connectivity("unknown")),
+        with_nodes("pgha4", etcd_access=Connectivity("unknown")),
         with_nodes("pgha5", ssh="connecting"),
         with_view(STANDBY, standby_source=""),
         with_etcd(replace(HEALTHY.etcd.value, configured=())),
@@ -131,7 +146,7 @@ def test_delay_of_all_replicas_is_a_notice():
 
 
 def test_rejected_rewind_is_a_notice():
-    cluster = with_nodes("pgha1", rewind_logins=Access("closed", "why"))
+    cluster = with_nodes("pgha1", rewind_logins=Connectivity("closed", "why"))
     (alert,) = cluster.troubles()
     assert (judge_health(cluster), alert.text) == ("healthy", "pg_rewind on pgha1 cannot log in after a failover: why")
 

@@ -7,10 +7,10 @@ import pytest
 
 from pghalab.cluster import login, patroni, postgres
 from pghalab.cluster.etcd import EtcdMemberReader
-from pghalab.cluster.member_access import MemberAccessProbe
 from pghalab.cluster.member_config import MemberConfigReader
 from pghalab.cluster.models import EtcdMember
 from pghalab.cluster.patroni import PREFIX, PatroniDcsReader
+from pghalab.cluster.peer_connectivity import PeerConnectivityProbe
 from pghalab.cluster.polling import ServiceTracker
 from pghalab.cluster.server_role import ServerRole
 from pghalab.cluster.write_roles import WriteRoleTracker
@@ -42,7 +42,7 @@ class Cluster:
         self.configs = MemberConfigReader(self.lab.nodes)
         self.etcd = Mock(EtcdMemberReader)
         self.etcd.get_working_member.return_value = None
-        self.probe = MemberAccessProbe(self.lab.nodes, self._roles, self._members, self.configs, self.etcd)
+        self.probe = PeerConnectivityProbe(self.lab.nodes, self._roles, self._members, self.configs, self.etcd)
         for name in SERVERS:
             self.write_file(name, STARTED_WITH_FILE)
 

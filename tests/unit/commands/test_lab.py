@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from pghalab import cli
-from pghalab.commands import down, lab_access, rmvolumes
+from pghalab.commands import down, lab_context, rmvolumes
 
 
 class Typed(io.StringIO):
@@ -31,7 +31,7 @@ def ran(monkeypatch):
 @pytest.mark.parametrize("command", [["down", "-f"], ["rmvolumes"]])
 @pytest.mark.parametrize(("answer", "deletes"), [("y\n", True), ("\n", False), ("n\n", False), ("", False)])
 def test_deletion_on_a_terminal_is_confirmed(ran, monkeypatch, capsys, command, answer, deletes):
-    monkeypatch.setattr(lab_access, "is_terminal", lambda: True)
+    monkeypatch.setattr(lab_context, "is_terminal", lambda: True)
     monkeypatch.setattr(sys, "stdin", Typed(answer))
     assert cli.main(command) == (0 if deletes else 1)
     assert bool(ran) == deletes
@@ -40,7 +40,7 @@ def test_deletion_on_a_terminal_is_confirmed(ran, monkeypatch, capsys, command, 
 
 @pytest.mark.parametrize("command", [["down", "-f", "--yes"], ["rmvolumes", "--yes"], ["down"]])
 def test_confirmed_and_harmless_commands_do_not_ask(ran, monkeypatch, capsys, command):
-    monkeypatch.setattr(lab_access, "is_terminal", lambda: True)
+    monkeypatch.setattr(lab_context, "is_terminal", lambda: True)
     monkeypatch.setattr(sys, "stdin", Typed(""))
     assert cli.main(command) == 0
     assert ran and capsys.readouterr().out == ""

@@ -11,7 +11,7 @@ import pytest
 
 from pghalab import cli
 from pghalab.cluster.models import ClusterState
-from pghalab.commands import console, night_access
+from pghalab.commands import console, night_launcher
 from pghalab.commands import course as course_command
 from pghalab.commands import night as night_command
 from pghalab.course.parsing.selection import NIGHTS_FOLDER
@@ -51,7 +51,7 @@ def lab(monkeypatch):
         attempt.report = "5 orders lost"
         return attempt
 
-    for module in (night_access, course_command):
+    for module in (night_launcher, course_command):
         monkeypatch.setattr(module, "open_lab_for_course", opened)
     for module in (night_command, course_command):
         monkeypatch.setattr(module, "return_to_evening", return_to_evening)
@@ -154,7 +154,7 @@ def screen(own_state, monkeypatch):
         app.finished = None if app.is_left else SimpleNamespace(attempt=attempt, names=LabNames(), is_best=True)
         return app
 
-    for module in (night_command, night_access):
+    for module in (night_command, night_launcher):
         monkeypatch.setattr(module, "run_night_screen", run)
     for module in (night_command, console):
         monkeypatch.setattr(module, "require_terminal", lambda: None)

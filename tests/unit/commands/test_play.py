@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from pghalab import cli
-from pghalab.commands import console, play, play_access
+from pghalab.commands import console, play, play_launcher
 from pghalab.lab.lab_lock import WHAT_IF, LabLock
 from pghalab.lab.types import LabError
 from pghalab.screens.next_app import OpenPlayground
@@ -15,7 +15,7 @@ from pghalab.screens.next_app import OpenPlayground
 def app(own_state, monkeypatch):
     """The app as it is after it has closed."""
     closed = SimpleNamespace(error=None, return_code=0)
-    for module in (play, play_access):
+    for module in (play, play_launcher):
         monkeypatch.setattr(module, "run_play_screen", lambda: closed)
     for module in (play, console):
         monkeypatch.setattr(module, "require_terminal", lambda: None)
@@ -38,13 +38,13 @@ def test_exit_status(app, code, error, status):
 
 async def test_second_play_names_the_first(own_state, no_engine):
     with LabLock("pgif", doing=WHAT_IF), pytest.raises(LabError, match="is already open"):
-        async with play_access.open_play_lab():
+        async with play_launcher.open_play_lab():
             pass
 
 
 async def test_missing_engine_is_reported_and_leaves_no_lock(own_state, no_engine):
     with pytest.raises(LabError) as raised:
-        async with play_access.open_play_lab():
+        async with play_launcher.open_play_lab():
             pass
     assert raised.value.kind == "no-engine"
     assert LabLock("pgif").holder() is None

@@ -21,7 +21,7 @@ from pghalab.cluster.models import (
 )
 from pghalab.cluster.tables import MARKS
 from pghalab.commands import doctor as doctor_command
-from pghalab.commands import lab_access, status
+from pghalab.commands import lab_context, status
 from pghalab.lab import doctor
 from pghalab.lab.types import LabError
 from pghalab.text import to_ascii
@@ -162,7 +162,7 @@ class OpenedLab(FakeLab):
 @pytest.fixture
 def lab(tmp_path, monkeypatch):
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path / "state"))
-    monkeypatch.setattr(lab_access, "LocalLab", OpenedLab)
+    monkeypatch.setattr(lab_context, "LocalLab", OpenedLab)
     monkeypatch.setattr(doctor_command, "LocalLab", OpenedLab)
     monkeypatch.setattr(status, "Monitor", FakeMonitor)
 

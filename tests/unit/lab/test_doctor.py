@@ -12,8 +12,8 @@ import pytest
 from pghalab.lab import doctor
 from pghalab.lab.docker.client import Engine, explain_unreachable
 from pghalab.lab.host import disk_space, engine_address, install
-from pghalab.lab.host.access import suggest_access
 from pghalab.lab.host.engine_address import EngineAddress
+from pghalab.lab.host.permissions import suggest_access
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import default_settings, save_settings
 from pghalab.lab.types import LabError

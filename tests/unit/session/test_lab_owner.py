@@ -11,7 +11,7 @@ import pytest
 
 from pghalab import cli
 from pghalab.commands.course import TEST_OWNER
-from pghalab.commands.lab_access import open_lab
+from pghalab.commands.lab_context import open_lab
 from pghalab.commands.try_lesson import TRY_OWNER
 from pghalab.drill.lab import DRILL
 from pghalab.lab.deploy import planning

@@ -109,7 +109,7 @@ def test_command_line_records_lab_commands(lab, tmp_path, monkeypatch):
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path))
     monkeypatch.setattr(lab, "open", connect)
     monkeypatch.setattr(lab, "start", fail)
-    monkeypatch.setattr("pghalab.commands.lab_access.LocalLab", lambda settings, **options: lab)
+    monkeypatch.setattr("pghalab.commands.lab_context.LocalLab", lambda settings, **options: lab)
     assert [cli.main([command]) for command in ("stop", "start")] == [0, 1]
     commands = events(Journal(tmp_path / "labs" / "pgha" / "journal").entries(), "VerbRan")
     assert [(each["title"], each["well"]) for each in commands] == [("Stop nodes", True), ("Start nodes", False)]

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from pghalab import cli
-from pghalab.commands import lab_access
+from pghalab.commands import lab_context
 from pghalab.commands.lint import print_problems
 from pghalab.course.authoring.new_course import write_course
 from pghalab.course.parsing.course_folder import parse_course
@@ -296,10 +296,10 @@ def test_course_with_a_mistake_blocks_only_new_labs(tmp_path, own_state, monkeyp
         async def close(self): ...
 
     async def open_lab(**options):
-        async with lab_access.open_lab("pgha", **options):
+        async with lab_context.open_lab("pgha", **options):
             pass
 
-    monkeypatch.setattr("pghalab.commands.lab_access.LocalLab", Lab)
+    monkeypatch.setattr("pghalab.commands.lab_context.LocalLab", Lab)
     with use_course(str(write_folder(tmp_path / "ours", definition="id: Our rules\ntitle: Ours\n"))):
         asyncio.run(open_lab())
         assert "course.yaml:1: the id `Our rules` must be lower-case" in capsys.readouterr().err

@@ -5,8 +5,8 @@ from dataclasses import replace
 import asyncssh
 import pytest
 
-from pghalab.lab.deploy import node_access
-from pghalab.lab.deploy.node_access import HOST_KEY, NodeAccess
+from pghalab.lab.deploy import access_control
+from pghalab.lab.deploy.access_control import HOST_KEY, AccessControl
 from pghalab.lab.settings import default_settings
 from pghalab.lab.types import CommandOutput, LabError
 from tests.fake_lab.engine import FakeDocker, refusal
@@ -31,7 +31,7 @@ def docker():
 
 @pytest.fixture
 def access(tmp_path):
-    return NodeAccess(tmp_path)
+    return AccessControl(tmp_path)
 
 
 async def found(docker):
@@ -52,7 +52,7 @@ async def test_host_key_is_pinned_once(docker, access, tmp_path):
     docker.named("pgha1").files[HOST_KEY] = host_key()
     await adopt(docker, access)
     assert access.pin("pgha1") == pinned
-    again = NodeAccess(tmp_path)
+    again = AccessControl(tmp_path)
     await adopt(docker, again)
     assert again.pin("pgha1") == pinned
 
@@ -92,12 +92,12 @@ async def test_key_pair_is_created_once(access, tmp_path):
 
 async def test_read_only_access_creates_no_files(docker, tmp_path):
     folder = tmp_path / "lab"
-    looking = NodeAccess(folder, read_only=True)
+    looking = AccessControl(folder, read_only=True)
     assert await looking.ensure_key() == ""
     await adopt(docker, looking)
     assert looking.pin("pgha1") is not None
     assert not folder.exists()
-    public = await NodeAccess(folder).ensure_key()
+    public = await AccessControl(folder).ensure_key()
     assert await looking.ensure_key() == public
 
 
@@ -137,7 +137,7 @@ async def test_missing_key_is_installed_on_node(docker, access):
 
 
 async def test_read_only_access_installs_no_key(docker, tmp_path):
-    looking = NodeAccess(tmp_path / "lab", read_only=True)
+    looking = AccessControl(tmp_path / "lab", read_only=True)
     one = (await found(docker))["pgha1"]
     assert not await looking.repair_login(docker.engine(), "pgha1", one, "key")
     assert not await looking.repair_login(docker.engine(), "pgha1", one, "key-file")
@@ -165,7 +165,7 @@ async def test_filter_changes_only_where_needed(docker, access):
     docker.answers = lambda _, command: (0, f"flushing\n{command[1]}\n")
     engine = docker.engine()
     assert await access.apply_filters(engine, await found(docker), to_open=False) == []
-    assert [(name, command) for name, command, _ in docker.ran] == [("pgha2", [node_access.FILTER, "closed"])]
+    assert [(name, command) for name, command, _ in docker.ran] == [("pgha2", [access_control.FILTER, "closed"])]
     docker.named("pgha2").files[STATE] = "closed\n"
     docker.ran.clear()
     (warning,) = await access.apply_filters(engine, await found(docker), to_open=True)
@@ -190,8 +190,8 @@ def test_filter_warnings_group_nodes_by_reason():
         "b": "none",
         "c": "closed",
     }
-    opened, filterless = node_access.filter_warnings(states)
+    opened, filterless = access_control.filter_warnings(states)
     assert "on pgha2, pgha9 and pgha10, because the lab is open. To close it: pghalab up --no-open" in opened
     assert "on a and b, because the kernel has no packet filter (x_tables missing)." in filterless
-    assert "(no reason given)" in node_access.filter_warnings({"b": "none"})[0]
-    assert node_access.filter_warnings({"c": "closed"}) == []
+    assert "(no reason given)" in access_control.filter_warnings({"b": "none"})[0]
+    assert access_control.filter_warnings({"c": "closed"}) == []

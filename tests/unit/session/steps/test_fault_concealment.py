@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from pghalab.cluster.alerts import find_alerts
-from pghalab.cluster.models import Access, ClusterEvent, ClusterState
+from pghalab.cluster.models import ClusterEvent, ClusterState, Connectivity
 from pghalab.cluster.render.headline import build_headline
 from pghalab.cluster.render.status import build_tables
 from pghalab.cluster.tables import format_cell
@@ -58,9 +58,9 @@ def test_member_of_another_cluster_only_does_not_answer():
 
 def test_reasons_of_the_health_checks_are_not_shown():
     cluster = cluster_with()
-    access = Access("limited", "the cause")
+    access = Connectivity("limited", "the cause")
     changes = {"client_access": access, "api_access": access, "replay_hold": "the cause"}
-    changes |= dict.fromkeys(("patroni_logins", "rewind_logins", "etcd_access"), Access("closed", "the cause"))
+    changes |= dict.fromkeys(("patroni_logins", "rewind_logins", "etcd_access"), Connectivity("closed", "the cause"))
     rows = tuple(replace(row, **changes) for row in cluster.nodes.value)
     cluster = replace(cluster, nodes=replace(cluster.nodes, value=rows))
     assert "the cause" in all_texts(cluster)

@@ -11,19 +11,19 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from pghalab.cluster import curl, login, postgres
-from pghalab.cluster.access import (
+from pghalab.cluster.connectivity import (
     LOGGED_RETRY_SECONDS,
     OPEN,
     RETRY_SECONDS,
     UNKNOWN,
     VALID_SECONDS,
-    AccessCheck,
     Attempt,
+    ConnectivityCheck,
     log_in,
 )
 from pghalab.cluster.etcd import EtcdMemberReader
 from pghalab.cluster.member_config import MemberConfigReader
-from pghalab.cluster.models import Access
+from pghalab.cluster.models import Connectivity
 from pghalab.cluster.patroni import DcsMember, PatroniDcsReader
 from pghalab.cluster.write_roles import WriteRoleTracker
 from pghalab.lab.types import Node
@@ -46,14 +46,14 @@ class _Route:
     target: login.Target
 
 
-def _select_worst(results: Iterable[Access | None]) -> Access:
+def _select_worst(results: Iterable[Connectivity | None]) -> Connectivity:
     """Return the first failure. A connection that was not tried yet is unknown."""
     tried = [result or UNKNOWN for result in results]
     failure = next((result for result in tried if result.state == "closed"), None)
     return failure or (UNKNOWN if UNKNOWN in tried else OPEN)
 
 
-class MemberAccessProbe:
+class PeerConnectivityProbe:
     """Checks the logins of each Patroni, and the addresses of each member of etcd."""
 
     def __init__(
@@ -69,11 +69,11 @@ class MemberAccessProbe:
         self._members = members
         self._configs = configs
         self._etcd = etcd
-        self._logins = AccessCheck(self._get_server_state, self._try_login)
-        self._failsafe = AccessCheck(self._get_failsafe_state, self._try_failsafe)
-        self._addresses = AccessCheck(self._get_etcd_state, self._try_etcd)
+        self._logins = ConnectivityCheck(self._get_server_state, self._try_login)
+        self._failsafe = ConnectivityCheck(self._get_failsafe_state, self._try_failsafe)
+        self._addresses = ConnectivityCheck(self._get_etcd_state, self._try_etcd)
 
-    def get_logins(self, name: str) -> Access | None:
+    def get_logins(self, name: str) -> Connectivity | None:
         """Return whether a Patroni can log in to its server, and to each that may lead.
 
         None without a Patroni, and if its passwords are not known, unless another login has failed.
@@ -88,12 +88,12 @@ class MemberAccessProbe:
         worst = _select_worst(results)
         return None if worst == OPEN and self._configs.get(name).superuser is None else worst
 
-    def get_rewind(self, name: str) -> Access | None:
+    def get_rewind(self, name: str) -> Connectivity | None:
         """Return whether pg_rewind on a node can log in to each successor; None if there is nothing to try."""
         routes = self._list_rewinds(name)
         return _select_worst(map(self._logins.get, routes)) if routes else None
 
-    def get_etcd(self, name: str) -> Access | None:
+    def get_etcd(self, name: str) -> Connectivity | None:
         """Return whether a member of etcd is at its advertised addresses; None if there is nothing to try."""
         return None if self._get_etcd_state(name) is None else self._addresses.get(name) or UNKNOWN
 
@@ -178,7 +178,7 @@ class MemberAccessProbe:
         reason = answer.message
         if "password authentication" not in reason:
             reason += f" (as {target.user} on {route.server})"
-        return Access("closed", reason), LOGGED_RETRY_SECONDS if answer.result == "rejected" else RETRY_SECONDS
+        return Connectivity("closed", reason), LOGGED_RETRY_SECONDS if answer.result == "rejected" else RETRY_SECONDS
 
     # Patroni to Patroni
 
@@ -202,7 +202,7 @@ class MemberAccessProbe:
                 return UNKNOWN, RETRY_SECONDS
             if response.status in (401, 403):
                 reason = f"the REST API of {member.name} rejects it with HTTP {response.status}, so failsafe_mode fails"
-                return Access("closed", reason), VALID_SECONDS
+                return Connectivity("closed", reason), VALID_SECONDS
         return OPEN, VALID_SECONDS
 
     # Patroni to etcd, and etcd to etcd
@@ -223,7 +223,7 @@ class MemberAccessProbe:
             self._etcd.expire_list()
             if is_there is None or not await self._etcd.poll(name):
                 return UNKNOWN, 0.0
-            return Access("closed", f"it is not at its advertised {kind} URL {join_words(urls)}"), RETRY_SECONDS
+            return Connectivity("closed", f"it is not at its advertised {kind} URL {join_words(urls)}"), RETRY_SECONDS
         return OPEN, VALID_SECONDS
 
     async def _find_etcd(self, name: str, clients: Sequence[str], urls: Sequence[str]) -> bool | None:

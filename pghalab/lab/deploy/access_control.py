@@ -39,7 +39,7 @@ _EXPOSED = (
 )
 
 
-class NodeAccess:
+class AccessControl:
     """Pin the host key of each container, and repair a refused login.
 
     With `read_only` nothing is written, neither here nor on the nodes.

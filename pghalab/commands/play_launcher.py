@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager, contextmanager
 from typing import TYPE_CHECKING
 
 from pghalab.advice import PLAY_LAB, find_program, use_lab
-from pghalab.commands.lab_access import open_lab, stop_afterwards
+from pghalab.commands.lab_context import open_lab, stop_afterwards
 from pghalab.course.parsing.selection import LESSONS_FOLDER, use_course
 from pghalab.lab.lab_lock import WHAT_IF, LabLock
 from pghalab.lab.local_lab import LocalLab

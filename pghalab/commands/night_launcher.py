@@ -8,8 +8,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from pghalab.advice import NIGHT_LAB, use_lab
-from pghalab.commands.course_access import open_course
-from pghalab.commands.lab_access import open_lab_for_course, stop_afterwards
+from pghalab.commands.course_loading import open_course
+from pghalab.commands.lab_context import open_lab_for_course, stop_afterwards
 from pghalab.course.models import Course
 from pghalab.course.parsing.selection import NIGHTS_FOLDER, find_chosen_course, use_course
 from pghalab.course.running.runner import Runner

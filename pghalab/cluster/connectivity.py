@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 
 from pghalab.cluster import http, login, patroni, postgres
 from pghalab.cluster.member_config import MemberConfigReader
-from pghalab.cluster.models import Access
+from pghalab.cluster.models import Connectivity
 from pghalab.cluster.patroni import PatroniDcsReader
 from pghalab.cluster.server_role import ServerRole
 from pghalab.cluster.write_roles import WriteRoleTracker
@@ -26,24 +26,24 @@ VALID_SECONDS: Final = 30.0
 RETRY_SECONDS: Final = 3.0
 LOGGED_RETRY_SECONDS: Final = 60.0
 """The pause after a rejected login, which writes a line into the server's log."""
-OPEN: Final = Access("open")
-UNKNOWN: Final = Access("unknown")
+OPEN: Final = Connectivity("open")
+UNKNOWN: Final = Connectivity("unknown")
 
 Key = TypeVar("Key")
-Attempt = tuple[Access, float]
+Attempt = tuple[Connectivity, float]
 """A result, and the seconds until the next attempt."""
 
 
-def _judge_rejection(message: str, role: ServerRole | None, lab: Lab, server: Node) -> Access:
+def _judge_rejection(message: str, role: ServerRole | None, lab: Lab, server: Node) -> Connectivity:
     """Return whether a rejected login stands for all clients, for the application, or only for a missing role.
 
     The rules only tell these apart, because `pg_hba_file_rules` shows the file instead of the loaded rules.
     """
     if postgres.BY_RULES in message and (role is None or role.rejects_clients(lab, server)):
-        return Access("closed", "pg_hba.conf rejects the clients")
+        return Connectivity("closed", "pg_hba.conf rejects the clients")
     if role is not None and not role.has_application_role:
         return OPEN
-    return Access("limited", message)
+    return Connectivity("limited", message)
 
 
 async def log_in(client: Node, server: str, target: login.Target, roles: WriteRoleTracker) -> login.Login:
@@ -54,7 +54,7 @@ async def log_in(client: Node, server: str, target: login.Target, roles: WriteRo
     return answer
 
 
-async def try_api(peer: Node, member: str, url: str) -> Access:
+async def try_api(peer: Node, member: str, url: str) -> Connectivity:
     """Return whether this very member answers a peer at the address of its REST API."""
     try:
         address = urlsplit(url)
@@ -66,19 +66,19 @@ async def try_api(peer: Node, member: str, url: str) -> Access:
     except (http.TimedOut, http.NodeUnreachable):
         return UNKNOWN
     except (LabError, ValueError, LookupError, TypeError):
-        return Access("closed", f"it is not at {url}")
-    return OPEN if name == member else Access("closed", f"{url} leads to another member")
+        return Connectivity("closed", f"it is not at {url}")
+    return OPEN if name == member else Connectivity("closed", f"{url} leads to another member")
 
 
 @dataclass(frozen=True, slots=True)
 class _Result:
-    access: Access
+    access: Connectivity
     basis: object
     """The state of the service at the attempt. The result is void in any other."""
     expires: float
 
 
-class AccessCheck(Generic[Key]):
+class ConnectivityCheck(Generic[Key]):
     """Stores the results of one kind of connection, by node or route."""
 
     def __init__(self, get_basis: Callable[[Key], object], attempt: Callable[[Key], Awaitable[Attempt]]) -> None:
@@ -87,7 +87,7 @@ class AccessCheck(Generic[Key]):
         self._attempt = attempt
         self._results: dict[Key, _Result] = {}
 
-    def get(self, key: Key) -> Access | None:
+    def get(self, key: Key) -> Connectivity | None:
         """Return the result of a connection; None if it was not tried in its present state."""
         result = self._results.get(key)
         return result.access if result is not None and result.basis == self._get_basis(key) else None
@@ -106,7 +106,7 @@ class AccessCheck(Generic[Key]):
             self._results[key] = _Result(access, basis, time.monotonic() + seconds)
 
 
-class AccessProbe:
+class ConnectivityProbe:
     """Checks the connections to each member that a leader needs."""
 
     def __init__(
@@ -117,9 +117,9 @@ class AccessProbe:
         self._roles = roles
         self._members = members
         self._configs = configs
-        self.clients = AccessCheck(self._get_server_state, self._try_clients)
-        self.replication = AccessCheck(self._get_replica_state, self._try_replication)
-        self.api = AccessCheck(self._get_api_url, self._try_peers)
+        self.clients = ConnectivityCheck(self._get_server_state, self._try_clients)
+        self.replication = ConnectivityCheck(self._get_replica_state, self._try_replication)
+        self.api = ConnectivityCheck(self._get_api_url, self._try_peers)
         self._checks = (self.clients, self.replication, self.api)
 
     def has_failed(self, name: str) -> bool:
@@ -166,7 +166,7 @@ class AccessProbe:
         """Return whether the application reaches a server, and could write there after a promotion."""
         role = self._roles.get_role(name)
         if role is not None and role.read_only_default and not role.writes:
-            return Access("closed", "it is read-only by default"), VALID_SECONDS
+            return Connectivity("closed", "it is read-only by default"), VALID_SECONDS
         target = login.Target(name, sends_password=role is None or role.has_application_role)
         clients = login.list_clients(self._lab.nodes, self._data_nodes, name)
         failures: list[str] = []
@@ -175,13 +175,13 @@ class AccessProbe:
             if answer.result == "rejected":
                 return _judge_rejection(answer.message, role, self._lab, self._lab.nodes[name]), LOGGED_RETRY_SECONDS
             if answer.result == "admitted" and failures:
-                return Access("limited", failures[0]), RETRY_SECONDS
+                return Connectivity("limited", failures[0]), RETRY_SECONDS
             if answer.result == "admitted":
                 return OPEN, VALID_SECONDS
             if answer.result == "unreachable":
                 failures.append(f"{answer.message} (from {client.name})")
         if failures and len(failures) == len(clients):
-            return Access("closed", failures[0]), RETRY_SECONDS
+            return Connectivity("closed", failures[0]), RETRY_SECONDS
         return UNKNOWN, 0.0
 
     async def _try_replication(self, name: str) -> Attempt:
@@ -189,17 +189,17 @@ class AccessProbe:
         target = self._get_replication_target(name)
         assert target is not None
         if target.host in postgres.LOOPBACK_HOSTS:
-            return Access("closed", f"it announces {target.host}"), VALID_SECONDS
+            return Connectivity("closed", f"it announces {target.host}"), VALID_SECONDS
         answers = []
         for peer in self._list_peers(name):
             answer = await log_in(peer, name, target, self._roles)
             if answer.result == "admitted":
                 return OPEN, VALID_SECONDS
             if answer.result == "rejected":
-                return Access("closed", answer.message), LOGGED_RETRY_SECONDS
+                return Connectivity("closed", answer.message), LOGGED_RETRY_SECONDS
             answers.append(answer)
         if all(answer.result == "unreachable" for answer in answers):
-            return Access("closed", answers[0].message), RETRY_SECONDS
+            return Connectivity("closed", answers[0].message), RETRY_SECONDS
         return UNKNOWN, 0.0
 
     async def _try_peers(self, name: str) -> Attempt:
