@@ -28,7 +28,7 @@ from pghalab.screens.base import SessionMessage, on_session_event
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.next_app import NextApp, OpenCourse, OpenNight, OpenPlayground, OpenRecording
 from pghalab.session.backend import Connect, RecordingInfo
-from pghalab.session.events import ConfirmationAsked, LabCommandFinished, Noticed, NoticesChanged, RunFinished
+from pghalab.session.events import ConfirmationAsked, LabCommandFinished, NoticePosted, NoticesChanged, RunFinished
 from pghalab.session.repair import find_early_build, find_obstacle, find_repair
 from pghalab.theme import DARK, LIGHT, PRESENTATION_THEMES
 from pghalab.widgets.keys import bindings, format_keys, key
@@ -152,8 +152,8 @@ class PghalabApp(PresentingApp):
             path = os.curdir
         return super().deliver_screenshot(filename, path, time_format)
 
-    @on_session_event(Noticed)
-    def _noticed(self, message: SessionMessage[Noticed]) -> None:
+    @on_session_event(NoticePosted)
+    def _noticed(self, message: SessionMessage[NoticePosted]) -> None:
         event = message.event
         self.notify(event.text, severity=event.severity, timeout=event.seconds, markup=False)
 

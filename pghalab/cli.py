@@ -13,10 +13,10 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from pghalab import __version__, advice, out
+from pghalab import __version__, out, suggested_commands
 from pghalab.command_table import COMMAND_GROUPS, COMMANDS, Command
 from pghalab.commands.parser import CommandParser
-from pghalab.course.parsing.selection import use_course
+from pghalab.course.parsing.discovery import use_course
 from pghalab.lab.host import environment, files, paths
 from pghalab.lab.host.internal_error import report_internal_error
 from pghalab.lab.host.log_file import setup_logging
@@ -68,7 +68,7 @@ def parse_arguments(argv: Sequence[str]) -> argparse.Namespace:
     arguments = _parse_both_stages(argv)
     arguments.names_lab = arguments.lab is not None
     if not arguments.names_lab:
-        arguments.lab = advice.DEFAULT_LAB
+        arguments.lab = suggested_commands.DEFAULT_LAB
     return arguments
 
 
@@ -124,7 +124,10 @@ def _run(arguments: argparse.Namespace) -> int:
     """Run the command, or open the console without one."""
     command: Command | None = arguments.command
     setup_logging(read_only=command is not None and command.read_only)
-    with advice.use_lab(arguments.lab, advice.find_program(), arguments.course or ""), use_course(arguments.course):
+    with (
+        suggested_commands.use_lab(arguments.lab, suggested_commands.find_program(), arguments.course or ""),
+        use_course(arguments.course),
+    ):
         if command is None:
             from pghalab.commands.console import console
 

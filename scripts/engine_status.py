@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import sys
 
-from pghalab import advice
+from pghalab import suggested_commands
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host import engine_address, environment
 from pghalab.lab.types import LabError
@@ -18,7 +18,7 @@ def main() -> int:
     environment.remove_interfering()
     try:
         # In a clone, `pghalab` is not in PATH.
-        with advice.use_lab(advice.DEFAULT_LAB, advice.find_program()):
+        with suggested_commands.use_lab(suggested_commands.DEFAULT_LAB, suggested_commands.find_program()):
             Engine.connect().close()
     except LabError as error:
         if error.kind == "no-engine" and engine_address.resolve().url == engine_address.DEFAULT_URL:

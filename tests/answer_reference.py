@@ -4,7 +4,7 @@ import re
 from itertools import groupby
 
 from pghalab.course.answers.pages import TESTED_ON, split_page
-from pghalab.course.places import find_practice_lesson
+from pghalab.course.step_lookup import find_practice_lesson
 from tests.paths import ROOT
 from tests.shipped import shipped_course
 

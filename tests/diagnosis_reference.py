@@ -8,16 +8,16 @@ from pghalab.course.diagnostics import (
     dynamic_config,
     etcd,
     hba,
-    machine,
+    leftover_settings,
+    node_resources,
     nodes,
     patroni,
     patroni_yaml,
     postgres,
-    programs,
     rewind,
     server_start,
-    settings,
-    unapplied,
+    service_errors,
+    unapplied_settings,
     writes,
 )
 
@@ -25,8 +25,8 @@ PAGE = Path(__file__).parents[1] / "docs/course-reference.md"
 HEADING = "\n## Diagnoses\n"
 """The last section of the page. The text before it is not generated."""
 MODULES = {
-    "Errors of the programs": programs,
-    "Nodes": machine,
+    "Errors of the programs": service_errors,
+    "Nodes": node_resources,
     "Files and shells": nodes,
     "etcd": etcd,
     "patroni.yaml": patroni_yaml,
@@ -37,8 +37,8 @@ MODULES = {
     "pg_hba": hba,
     "Writes": writes,
     "Dynamic configuration": dynamic_config,
-    "Settings that are not in force": unapplied,
-    "Settings of unfinished lessons": settings,
+    "Settings that are not in force": unapplied_settings,
+    "Settings of unfinished lessons": leftover_settings,
 }
 VALUES = {"nodes": "pgha2", "detail": "…", "command": "…", "members": "pgha2", "meant": "pgha3"}
 

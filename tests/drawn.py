@@ -2,7 +2,7 @@
 
 import time
 
-from pghalab.terminal import Terminal as Emulator
+from pghalab.terminal import TerminalEmulator
 from tests.terminal import Terminal
 
 
@@ -11,7 +11,7 @@ class Drawn:
 
     def __init__(self, argv, columns, rows, env):
         self._terminal = Terminal(argv, columns=columns, rows=rows, env={"TEXTUAL_ANIMATIONS": "none", **env})
-        self._emulator = Emulator(columns, rows, lambda reply: self._terminal.press(reply.decode()))
+        self._emulator = TerminalEmulator(columns, rows, lambda reply: self._terminal.press(reply.decode()))
         self.press = self._terminal.press
 
     def close(self):

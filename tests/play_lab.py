@@ -11,10 +11,10 @@ def build_command(lab):
 
 
 def main(lab, *arguments):
-    from pghalab import advice
+    from pghalab import suggested_commands
 
     # Before the other modules import the name.
-    advice.PLAY_LAB = lab
+    suggested_commands.PLAY_LAB = lab
     from pghalab import cli
     from pghalab.presenter import play_process
 

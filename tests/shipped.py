@@ -3,8 +3,8 @@
 from functools import cache
 
 from pghalab.course.parsing import course_folder
+from pghalab.course.parsing.discovery import LESSONS_FOLDER, NIGHTS_FOLDER
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import LESSONS_FOLDER, NIGHTS_FOLDER
 from pghalab.course.recording import SHIPPED, read_recording
 
 

@@ -12,7 +12,7 @@ from collections.abc import Callable
 
 from rich.style import Style
 
-from pghalab.terminal import Terminal
+from pghalab.terminal import TerminalEmulator
 from pghalab.terminal.keys import Modifiers
 from pghalab.terminal.selection import Unit
 from pghalab.widgets.shell.terminal_render import render_row
@@ -66,7 +66,7 @@ class Noise:
         return self._to(300) - 5, self._to(80) - 5
 
     def _made(self):
-        return Terminal(self._to(200), self._to(60))
+        return TerminalEmulator(self._to(200), self._to(60))
 
     @property
     def _screen(self):

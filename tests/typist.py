@@ -70,7 +70,7 @@ class Typist(Drawn):
 
     def do(self, step, who):
         """Do the shown step as `who` (`postgres@pgha1`), and wait until the console reports it as done."""
-        if step.kind.stage_work:
+        if step.kind.is_setup:
             self._watch(step)
             return
         self.begin(step)

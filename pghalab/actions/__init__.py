@@ -3,11 +3,17 @@
 from __future__ import annotations
 
 from pghalab.actions import classroom, console, night, play, presentation
-from pghalab.actions.models import Action, Place
+from pghalab.actions.models import Action, KeyContext
 
 __all__ = ["ACTIONS", "PLACES", "Action", "overlap"]
 
-PLACES: dict[str, Place] = {**console.PLACES, **night.PLACES, **play.PLACES, **presentation.PLACES, **classroom.PLACES}
+PLACES: dict[str, KeyContext] = {
+    **console.PLACES,
+    **night.PLACES,
+    **play.PLACES,
+    **presentation.PLACES,
+    **classroom.PLACES,
+}
 """The places, by the first part of their actions' ids."""
 
 ACTIONS: dict[str, Action] = {

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from pghalab.actions.models import Action, Place
+from pghalab.actions.models import Action, KeyContext
 
-PLACES: dict[str, Place] = {
-    "class": Place(
+PLACES: dict[str, KeyContext] = {
+    "class": KeyContext(
         "The board of a class",
         (),
         (
@@ -37,12 +37,12 @@ PLACES: dict[str, Place] = {
             Action("help", "question_mark,f1", "app.help", "Help", added=("question_mark", "f1")),
         ),
     ),
-    "class-text": Place(
+    "class-text": KeyContext(
         "A text about the class",
         (),
         (Action("close", "escape,q,enter", "dismiss", "Close", added=("escape", "q", "enter")),),
     ),
-    "class-message": Place(
+    "class-message": KeyContext(
         "A message to participants",
         (),
         (

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from pghalab.actions.models import Action, Place
+from pghalab.actions.models import Action, KeyContext
 
 _SCREENS = ("home", "lesson", "live", "time", "end", "answer", "log", "wide", "lab", "doctor")
 
-PLACES: dict[str, Place] = {
-    "app": Place(
+PLACES: dict[str, KeyContext] = {
+    "app": KeyContext(
         "Everywhere",
         (),
         (
@@ -23,7 +23,7 @@ PLACES: dict[str, Place] = {
             Action("paint", "ctrl+l", "refresh_screen", "Redraw", in_footer=False),
         ),
     ),
-    "home": Place(
+    "home": KeyContext(
         "Home",
         ("app",),
         (
@@ -45,7 +45,7 @@ PLACES: dict[str, Place] = {
             Action("quit", "Q", "app.quit", "Quit"),
         ),
     ),
-    "lesson": Place(
+    "lesson": KeyContext(
         "A lesson",
         ("app",),
         (
@@ -90,7 +90,7 @@ PLACES: dict[str, Place] = {
             Action("previous-shell", "ctrl+pageup", "shell_tab(-1)", "Previous shell", in_footer=False, priority=True),
         ),
     ),
-    "live": Place(
+    "live": KeyContext(
         "The live cluster",
         ("app",),
         (
@@ -103,7 +103,7 @@ PLACES: dict[str, Place] = {
             Action("stop", "x,f8", "stop", "Stop"),
         ),
     ),
-    "end": Place(
+    "end": KeyContext(
         "The end of the course",
         ("app",),
         (
@@ -115,7 +115,7 @@ PLACES: dict[str, Place] = {
             Action("shell", "s,f3", "app.shell", "Shell"),
         ),
     ),
-    "answer": Place(
+    "answer": KeyContext(
         "An answer",
         ("app",),
         (
@@ -125,7 +125,7 @@ PLACES: dict[str, Place] = {
             Action("copy", "y,f6", "copy", "Copy the commands", added=("y", "f6")),
         ),
     ),
-    "log": Place(
+    "log": KeyContext(
         "The full log",
         ("app",),
         (
@@ -138,7 +138,7 @@ PLACES: dict[str, Place] = {
             Action("copy-text", "Y", "copy_text", "Copy text"),
         ),
     ),
-    "wide": Place(
+    "wide": KeyContext(
         "An output at full width",
         ("app",),
         (
@@ -151,7 +151,7 @@ PLACES: dict[str, Place] = {
             Action("last", "G,end", "edge(1)", "Last line", priority=True),
         ),
     ),
-    "time": Place(
+    "time": KeyContext(
         "Cluster history",
         ("app",),
         (
@@ -166,7 +166,7 @@ PLACES: dict[str, Place] = {
             Action("copy", "y,f6", "copy", "Copy the output", in_footer=False),
         ),
     ),
-    "lab": Place(
+    "lab": KeyContext(
         "The lab menu",
         ("app",),
         (
@@ -176,7 +176,7 @@ PLACES: dict[str, Place] = {
             Action("copy", "y,f6", "copy_output", "Copy the output"),
         ),
     ),
-    "doctor": Place(
+    "doctor": KeyContext(
         "The doctor",
         ("app",),
         (
@@ -187,7 +187,7 @@ PLACES: dict[str, Place] = {
             Action("stop", "x,f8", "stop", "Stop"),
         ),
     ),
-    "scroll": Place(
+    "scroll": KeyContext(
         "Scrolling",
         (*_SCREENS, "class-text", "help", "debrief", "solution"),
         (
@@ -198,7 +198,7 @@ PLACES: dict[str, Place] = {
             Action("end", "G", "scroll_end", "End", in_footer=False),
         ),
     ),
-    "panes": Place(
+    "panes": KeyContext(
         "The live panes",
         ("lesson", "live", "demo", "time"),
         (
@@ -211,10 +211,10 @@ PLACES: dict[str, Place] = {
             Action("hide", "H", "hide", "Hide the current pane", in_footer=False),
         ),
     ),
-    "pane": Place(
+    "pane": KeyContext(
         "A live pane", ("scroll", "panes"), (Action("copy", "y,f6", "copy", "Copy the table", in_footer=False),)
     ),
-    "output": Place(
+    "output": KeyContext(
         "An output",
         ("scroll",),
         (
@@ -222,7 +222,7 @@ PLACES: dict[str, Place] = {
             Action("right", "right", "sideways(1)", "Scroll right", in_footer=False),
         ),
     ),
-    "list": Place(
+    "list": KeyContext(
         "A list",
         (*_SCREENS, "class", "scroll", "question", "choose", "snapshots"),
         (
@@ -232,7 +232,7 @@ PLACES: dict[str, Place] = {
             Action("last", "G", "last", "Last", in_footer=False),
         ),
     ),
-    "question": Place(
+    "question": KeyContext(
         "A question",
         ("scroll",),
         tuple(
@@ -240,12 +240,12 @@ PLACES: dict[str, Place] = {
             for index, letter in enumerate("abcd")
         ),
     ),
-    "estimate": Place(
+    "estimate": KeyContext(
         "A number to estimate",
         (),
         (Action("leave", "escape", "leave", "Leave the field", in_footer=False, priority=True, added=("escape",)),),
     ),
-    "quorum": Place(
+    "quorum": KeyContext(
         "The quorum table",
         ("scroll",),
         (
@@ -255,7 +255,7 @@ PLACES: dict[str, Place] = {
             Action("back", "b,backspace", "failed(-1)", "Bring back", in_footer=False),
         ),
     ),
-    "shell": Place(
+    "shell": KeyContext(
         "A shell beside a lesson",
         (),
         # The terminal widget handles these keys itself: it gets every key.
@@ -268,12 +268,12 @@ PLACES: dict[str, Place] = {
             Action("page-down", "shift+pagedown,alt+pagedown", "", "Page down", in_footer=False),
         ),
     ),
-    "typing": Place(
+    "typing": KeyContext(
         "A lesson and its shell",
         ("lesson", "shell"),
         (Action("go-on", "ctrl+o", "go_on_typing", "Next", priority=True, added=("ctrl+o",)),),
     ),
-    "search": Place(
+    "search": KeyContext(
         "The search in a shell",
         (),
         (
@@ -282,7 +282,7 @@ PLACES: dict[str, Place] = {
             Action("end", "escape,ctrl+right_square_bracket,f12", "end", "End the search", in_footer=False),
         ),
     ),
-    "help": Place(
+    "help": KeyContext(
         "The help",
         (),
         (
@@ -290,7 +290,7 @@ PLACES: dict[str, Place] = {
             Action("ask", "a", "ask_for_help", "Ask the instructor for help, in a class", added=("a",)),
         ),
     ),
-    "confirm": Place(
+    "confirm": KeyContext(
         "A confirmation",
         (),
         (
@@ -299,7 +299,7 @@ PLACES: dict[str, Place] = {
             Action("other", "left,right", "other"),
         ),
     ),
-    "change": Place(
+    "change": KeyContext(
         "A change to confirm",
         ("confirm",),
         (
@@ -309,7 +309,7 @@ PLACES: dict[str, Place] = {
             Action("last", "G,end", "edge(1)"),
         ),
     ),
-    "edit": Place(
+    "edit": KeyContext(
         "A command to edit",
         (),
         (
@@ -317,7 +317,7 @@ PLACES: dict[str, Place] = {
             Action("cancel", "escape", "dismiss", "Cancel", priority=True),
         ),
     ),
-    "settings": Place(
+    "settings": KeyContext(
         "The settings of a lab",
         (),
         (
@@ -327,7 +327,7 @@ PLACES: dict[str, Place] = {
             Action("previous", "up", "app.focus_previous"),
         ),
     ),
-    "snapshot-name": Place(
+    "snapshot-name": KeyContext(
         "A snapshot's name",
         (),
         (
@@ -335,11 +335,11 @@ PLACES: dict[str, Place] = {
             Action("cancel", "escape", "dismiss", "Cancel", priority=True),
         ),
     ),
-    "snapshots": Place(
+    "snapshots": KeyContext(
         "The snapshots of the lab",
         (),
         (Action("remove", "d,delete", "remove", "Remove"), Action("cancel", "escape,q", "dismiss", "Cancel")),
     ),
-    "choose": Place("A choice", (), (Action("cancel", "escape,q", "dismiss", "Cancel"),)),
-    "about": Place("About", (), (Action("close", "escape,q,enter,a", "dismiss", "Close"),)),
+    "choose": KeyContext("A choice", (), (Action("cancel", "escape,q", "dismiss", "Cancel"),)),
+    "about": KeyContext("About", (), (Action("close", "escape,q,enter,a", "dismiss", "Close"),)),
 }

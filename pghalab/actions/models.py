@@ -23,7 +23,7 @@ class Action(NamedTuple):
     """Keys that were added after the first release. A user's keymap may have given them to another action."""
 
 
-class Place(NamedTuple):
+class KeyContext(NamedTuple):
     """A screen, a dialog or a widget with keys of its own."""
 
     title: str

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from pghalab.actions.models import Action, Place
+from pghalab.actions.models import Action, KeyContext
 
-PLACES: dict[str, Place] = {
-    "night": Place(
+PLACES: dict[str, KeyContext] = {
+    "night": KeyContext(
         "A night on call",
         ("shell",),
         # The shell has the focus, and gets every other key.
@@ -18,12 +18,12 @@ PLACES: dict[str, Place] = {
             Action("help", "f1", "app.help", "Help", priority=True, added=("f1",)),
         ),
     ),
-    "night-pages": Place(
+    "night-pages": KeyContext(
         "The pages beside the shell of a night",
         ("night", "scroll"),
         (Action("shell", "escape,enter", "screen.focus_shell", "Shell", added=("escape", "enter")),),
     ),
-    "night-start": Place(
+    "night-start": KeyContext(
         "The start of a night",
         (),
         (
@@ -31,7 +31,7 @@ PLACES: dict[str, Place] = {
             Action("leave", "escape,q,f8", "app.leave_night", "Leave", added=("escape", "q", "f8")),
         ),
     ),
-    "night-ending": Place(
+    "night-ending": KeyContext(
         "The ending of a night",
         (),
         # No letters, because the player may still be typing when the time is over.
@@ -40,7 +40,7 @@ PLACES: dict[str, Place] = {
             Action("leave", "f8", "app.leave_night", "Leave", added=("f8",)),
         ),
     ),
-    "debrief": Place(
+    "debrief": KeyContext(
         "The debrief of a night",
         (),
         (
@@ -50,7 +50,7 @@ PLACES: dict[str, Place] = {
             Action("help", "question_mark,f1", "app.help", "Help", added=("question_mark", "f1")),
         ),
     ),
-    "solution": Place(
+    "solution": KeyContext(
         "The solution of a night",
         (),
         (

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from pghalab.actions.models import Action, Place
+from pghalab.actions.models import Action, KeyContext
 
-PLACES: dict[str, Place] = {
-    "play": Place(
+PLACES: dict[str, KeyContext] = {
+    "play": KeyContext(
         "What if?",
         (),
         # A presentation remote sends arrows, page keys, Enter, Space, F5, b and the full stop. They change nothing.
@@ -28,12 +28,12 @@ PLACES: dict[str, Place] = {
             Action("help", "question_mark,f1", "app.help", "Help", added=("question_mark", "f1")),
         ),
     ),
-    "play-start": Place(
+    "play-start": KeyContext(
         "The start of “What if?”",
         (),
         (Action("leave", "escape,q", "app.quit", "Leave", added=("escape", "q")),),
     ),
-    "guess": Place(
+    "guess": KeyContext(
         "A guess",
         (),
         (

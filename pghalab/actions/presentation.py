@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from pghalab.actions.models import Action, Place
+from pghalab.actions.models import Action, KeyContext
 
-PLACES: dict[str, Place] = {
-    "demo": Place(
+PLACES: dict[str, KeyContext] = {
+    "demo": KeyContext(
         "A presentation",
         (),
         (
@@ -35,7 +35,7 @@ PLACES: dict[str, Place] = {
             Action("quit", "ctrl+q", "app.quit", "Quit"),
         ),
     ),
-    "notes": Place(
+    "notes": KeyContext(
         "The presenter's notes",
         (),
         (
@@ -56,12 +56,12 @@ PLACES: dict[str, Place] = {
             Action("quit", "q,ctrl+q", "app.quit", "Quit"),
         ),
     ),
-    "demo-start": Place(
+    "demo-start": KeyContext(
         "Before a presentation begins",
         (),
         (Action("leave", "escape,q", "app.quit", "Leave", added=("escape", "q")),),
     ),
-    "demo-jump": Place(
+    "demo-jump": KeyContext(
         "The lessons of a presentation",
         ("choose",),
         (
@@ -69,7 +69,7 @@ PLACES: dict[str, Place] = {
             Action("up", "pageup", "up", "Previous lesson", priority=True, added=("pageup",)),
         ),
     ),
-    "demo-end": Place(
+    "demo-end": KeyContext(
         "Before a presentation ends",
         ("confirm",),
         (

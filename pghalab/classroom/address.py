@@ -6,7 +6,7 @@ import ssl
 from datetime import UTC, datetime
 from pathlib import Path
 
-from pghalab.classroom.models import Classroom, Machine
+from pghalab.classroom.models import Classroom, SwarmMachine
 from pghalab.lab.types import LabError
 from pghalab.presenter.audience.address import is_loopback, reachable_addresses
 
@@ -30,7 +30,7 @@ def board_address(classroom: Classroom) -> str:
     return f"{list_addresses(classroom)[0]}{classroom.board_code}/"
 
 
-def machine_address(classroom: Classroom, machine: Machine, code: str) -> str:
+def machine_address(classroom: Classroom, machine: SwarmMachine, code: str) -> str:
     """Return the URL of a page on another machine of the class."""
     host = f"[{machine.address}]" if ":" in machine.address else machine.address
     return f"http://{host}:{classroom.port}/{code}/"

@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from pghalab.classroom.status.messages import Answer, ParticipantStatus
+from pghalab.classroom.status.messages import ParticipantAnswer, ParticipantStatus
 from pghalab.codec import from_json, to_json
 from pghalab.lab.host.json_lines import JsonLines, keep_connected
 from pghalab.presenter.audience.entries import PageEntry
@@ -85,7 +85,7 @@ class ClassAudience:
             return None
         step = self._open_question.step
         question = self._open_question.question
-        answers: list[Answer] = [
+        answers: list[ParticipantAnswer] = [
             answer for status in self._statuses() for answer in status.answers if answer.step == step
         ]
         if question is None:

@@ -9,7 +9,7 @@ from statistics import median
 from typing import Literal
 
 from pghalab.classroom.models import Classroom, Participant
-from pghalab.classroom.status.messages import Answer, ParticipantStatus
+from pghalab.classroom.status.messages import ParticipantAnswer, ParticipantStatus
 from pghalab.cluster.health import Health
 from pghalab.course.audience_answers import AudienceAnswers, ValueCount, compare_estimates, count_estimates
 from pghalab.course.models import Course, Step
@@ -228,7 +228,9 @@ def count_lessons(
     return tuple(LessonCount(lesson.number, lesson.title, counts[lesson.id]) for lesson in lessons)
 
 
-def merge_answers(earlier: Iterable[Answer], current: Iterable[Answer]) -> tuple[Answer, ...]:
+def merge_answers(
+    earlier: Iterable[ParticipantAnswer], current: Iterable[ParticipantAnswer]
+) -> tuple[ParticipantAnswer, ...]:
     """Return the current answers, and the earlier ones that a lab has lost when it moved to another lesson."""
     merged = {answer.step: answer for answer in earlier}
     for answer in current:

@@ -58,7 +58,7 @@ Action = Literal[
 
 
 @dataclass(frozen=True, slots=True)
-class Command:
+class BoardCommand:
     """A command of the instructor."""
 
     action: Action
@@ -68,13 +68,13 @@ class Command:
     """The message, the lesson, the step of the question, or the number of places to add."""
 
 
-RunCommand = Callable[[Command], Awaitable[str]]
+RunCommand = Callable[[BoardCommand], Awaitable[str]]
 """Runs a command and returns the answer for the instructor; raises LabError."""
 
 
 async def answer_command(run: RunCommand, data: Any) -> str:
     """Run a command of the terminal or of the page, and return the answer; raises ValueError for an invalid one."""
-    command: Command = from_json(Command, data, MAX_TEXT_CHARACTERS)
+    command: BoardCommand = from_json(BoardCommand, data, MAX_TEXT_CHARACTERS)
     try:
         return await run(command)
     except LabError as error:
@@ -175,7 +175,7 @@ class BoardClient:
                 waiting.set_exception(_server_error())
             self._answers.clear()
 
-    async def do(self, command: Command) -> str:
+    async def do(self, command: BoardCommand) -> str:
         """Run a command and return the answer; raises LabError if the server is not running."""
         self._last_id += 1
         number = self._last_id

@@ -14,8 +14,8 @@ from pghalab.course.audience_answers import AudienceAnswers
 from pghalab.course.journal import Journal
 from pghalab.course.journal.export import JournalExport, select_entries
 from pghalab.course.journal.handout import to_handout
+from pghalab.course.parsing.discovery import use_course
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import use_course
 from pghalab.course.progress.progress import Progress
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.files import unusable_file, write_atomic

@@ -87,7 +87,7 @@ def find_group(lab: str) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class Machine:
+class SwarmMachine:
     """Another machine of the class. It has a server, labs and consoles of its own."""
 
     node: str
@@ -125,7 +125,7 @@ class Classroom:
     """The lab that the instructor presents: its audience are the participants."""
     group: str = FIRST_GROUP
     """The letter in the names of its labs."""
-    machines: tuple[Machine, ...] = ()
+    machines: tuple[SwarmMachine, ...] = ()
     """The other machines; empty on these."""
     machine_code: str = field(default="", repr=False)
     """The code with which the first machine controls the others; empty without any."""
@@ -136,7 +136,7 @@ class Classroom:
         remote = (participant for machine in self.machines for participant in machine.participants)
         return max((participant.number for participant in (*self.participants, *remote)), default=0)
 
-    def find_machine(self, code: str = "", number: int = 0) -> Machine | None:
+    def find_machine(self, code: str = "", number: int = 0) -> SwarmMachine | None:
         """Return the other machine that has the participant with this code or number, if any."""
         for machine in self.machines:
             if any(

@@ -10,7 +10,7 @@ from statistics import median
 from pghalab.classroom.board import ClassSnapshot
 from pghalab.classroom.timetable import BREAK_MINUTES, LUNCH_TIME, format_time
 from pghalab.course.models import Course
-from pghalab.course.parsing.timing import plan_times
+from pghalab.course.parsing.step_durations import plan_times
 
 MIN_PLANNED_SECONDS = 600.0
 """Planned seconds that the group must have worked before its pace says anything."""

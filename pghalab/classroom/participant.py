@@ -8,7 +8,7 @@ from __future__ import annotations
 import argparse
 import sys
 
-from pghalab import advice, out
+from pghalab import out, suggested_commands
 from pghalab.course.recording import SHIPPED, read_recording
 from pghalab.lab.host import environment
 from pghalab.lab.host.internal_error import report_internal_error
@@ -35,7 +35,7 @@ def main() -> int:
 def _run_console(arguments: argparse.Namespace) -> int:
     from pghalab.classroom.screens.participant import ParticipantApp
 
-    with advice.use_lab(arguments.lab, has_program=False):
+    with suggested_commands.use_lab(arguments.lab, has_program=False):
         if arguments.recorded:
             position = PlaybackPosition(read_recording(SHIPPED))
             app = ParticipantApp(arguments.lab, connect=recorded_backend(position), recorded=position)

@@ -43,7 +43,7 @@ def measure_result(participant: Participant, export: JournalExport, progress: Pr
     done = {
         step
         for step, attempt in choose_attempts(export.attempts).items()
-        if attempt.done and (not attempt.prepares or export.course.step(step).kind.stage_work)
+        if attempt.done and (not attempt.prepares or export.course.step(step).kind.is_setup)
     }
     times: list[float] = []
     for entry in export.entries:

@@ -8,7 +8,7 @@ from contextlib import suppress
 
 from pghalab.classroom.address import board_address, join_address, load_certificate
 from pghalab.classroom.audience import ClassAudience
-from pghalab.classroom.board_server import BoardServer, Command
+from pghalab.classroom.board_server import BoardCommand, BoardServer
 from pghalab.classroom.consoles.console_pool import ParticipantConsoles
 from pghalab.classroom.labs.engine_labs import EngineLabs
 from pghalab.classroom.models import Classroom
@@ -47,7 +47,7 @@ async def serve_class(
     audience = ClassAudience(
         lab_folder(classroom.instructor_lab),
         lambda: service.statuses.values(),
-        lambda step: service.run_command(Command("question", text=step)),
+        lambda step: service.run_command(BoardCommand("question", text=step)),
     )
     await service.open()
     await web.start(listening, context)

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from pghalab.classroom.board import Board
-from pghalab.classroom.board_server import BoardClient, Command, read_board
+from pghalab.classroom.board_server import BoardClient, BoardCommand, read_board
 from pghalab.classroom.store import class_folder
 from pghalab.lab.host.paths import create_folder
 from pghalab.lab.types import LabError
@@ -28,7 +28,7 @@ _LOCK = "server.lock"
 _OUTPUT = "server.txt"
 
 
-class ServerRuns(LabError):
+class ServerAlreadyRunning(LabError):
     """Another process is the server of the class."""
 
 
@@ -43,7 +43,7 @@ def lock_server() -> Iterator[None]:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            raise ServerRuns("The server of the class is running already.", kind="taken") from None
+            raise ServerAlreadyRunning("The server of the class is running already.", kind="taken") from None
         # For a user who looks for the process.
         file.truncate(0)
         file.write(f"{os.getpid()}\n")
@@ -55,7 +55,7 @@ def _is_running() -> bool:
     try:
         with lock_server():
             return False
-    except ServerRuns:
+    except ServerAlreadyRunning:
         return True
 
 
@@ -90,7 +90,7 @@ def _start(output: Path) -> subprocess.Popen[bytes]:
         )
 
 
-async def send_command(command: Command) -> str:
+async def send_command(command: BoardCommand) -> str:
     """Run a command of the instructor, and return the answer; raises LabError if the server is not running."""
     connected = asyncio.Event()
     client = BoardClient(class_folder(), lambda _: connected.set())
@@ -106,11 +106,11 @@ async def send_command(command: Command) -> str:
 async def end_server() -> None:
     """Let the server close all consoles and end, if it runs; raises LabError."""
     with contextlib.suppress(LabError):
-        await send_command(Command("end"))
+        await send_command(BoardCommand("end"))
     deadline = time.monotonic() + END_SECONDS
     while True:
         if not _is_running():
             return
         if time.monotonic() > deadline:
-            raise ServerRuns(f"The server of the class has not ended after {END_SECONDS:g} s.", kind="taken")
+            raise ServerAlreadyRunning(f"The server of the class has not ended after {END_SECONDS:g} s.", kind="taken")
         await asyncio.sleep(0.2)

@@ -20,10 +20,10 @@ from pghalab.classroom.board import (
     count_lessons,
     merge_answers,
 )
-from pghalab.classroom.board_server import Command
+from pghalab.classroom.board_server import BoardCommand
 from pghalab.classroom.consoles.console_pool import ParticipantConsoles
 from pghalab.classroom.handouts import build_handout
-from pghalab.classroom.lab_changes import CREATING, REOPENS, LabChanges
+from pghalab.classroom.lab_operations import CREATING, REOPENS, LabOperations
 from pghalab.classroom.labs.engine_labs import EngineLabs
 from pghalab.classroom.models import EARLIER_STATE, MAX_PARTICIPANTS, Classroom, Participant, create_participant
 from pghalab.classroom.pace import GroupPace
@@ -31,7 +31,7 @@ from pghalab.classroom.state import ClassState
 from pghalab.classroom.status.client import StatusClient
 from pghalab.classroom.status.messages import ParticipantStatus
 from pghalab.course.models import Course
-from pghalab.course.places import find_lesson
+from pghalab.course.step_lookup import find_lesson
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.types import LabError
 from pghalab.presenter.audience.code_server import hide_in_log
@@ -64,7 +64,7 @@ class ClassService:
         `time.time`.
         """
         self._state = ClassState(classroom, course, clock)
-        self._changes = LabChanges(self._state, course, labs, consoles, self._unfollow)
+        self._changes = LabOperations(self._state, course, labs, consoles, self._unfollow)
         self._course = course
         self._consoles = consoles
         self._address = address
@@ -212,7 +212,7 @@ class ClassService:
         """The last status of each participant, by lab."""
         return self._state.statuses
 
-    async def run_command(self, command: Command) -> str:
+    async def run_command(self, command: BoardCommand) -> str:
         """Run a command of the instructor, or start it if it takes long, and return the answer; raises LabError."""
         if command.action == "end":
             self.ended.set()
@@ -251,7 +251,7 @@ class ClassService:
             return f"Removing {_name_participants(participants)}."
         return self._start_change(command, participants)
 
-    def _start_change(self, command: Command, participants: Sequence[Participant]) -> str:
+    def _start_change(self, command: BoardCommand, participants: Sequence[Participant]) -> str:
         """Start a change of the labs that exist, and return the answer; raises LabError."""
         participants = [participant for participant in participants if participant.ready]
         if not participants:

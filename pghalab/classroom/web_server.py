@@ -24,7 +24,7 @@ import textual_serve
 from aiohttp import WSMsgType, web
 
 from pghalab.classroom.address import machine_address
-from pghalab.classroom.board_server import Command, answer_command, watch_changes
+from pghalab.classroom.board_server import BoardCommand, answer_command, watch_changes
 from pghalab.classroom.consoles.browser_view import WRITE_TIMEOUT_SECONDS, BrowserView, read_size
 from pghalab.classroom.consoles.console_pool import ParticipantConsoles
 from pghalab.classroom.models import Participant
@@ -358,7 +358,7 @@ class ClassServer(CodeServer):
             self._require_board(request)
             self._require_page(request)
 
-        async def run(command: Command) -> str:
+        async def run(command: BoardCommand) -> str:
             # `pghalab class` checks first whether more labs fit, and removes the labs at the end.
             if not is_machine and command.action in ("add", "end"):
                 raise ValueError(f"the page cannot use {command.action!r}")

@@ -46,7 +46,7 @@ def _judge_rejection(message: str, role: ServerRole | None, lab: Lab, server: No
     return Connectivity("limited", message)
 
 
-async def log_in(client: Node, server: str, target: login.Target, roles: WriteRoleTracker) -> login.Login:
+async def log_in(client: Node, server: str, target: login.LoginTarget, roles: WriteRoleTracker) -> login.Login:
     """Log in from a node. A server that does not answer on its own node either is stopping or slow."""
     answer = await login.attempt(client, target)
     if answer.result == "unreachable" and not await roles.answers_locally(server):
@@ -144,12 +144,12 @@ class ConnectivityProbe:
             return None
         return state, target
 
-    def _get_replication_target(self, name: str) -> login.Target | None:
+    def _get_replication_target(self, name: str) -> login.LoginTarget | None:
         member = self._members.get_member(name)
         user = self._configs.get(name).replication_user
         if member is None or not user:
             return None
-        return login.Target(member.host, member.port or postgres.PORT, user, replicates=True, sends_password=False)
+        return login.LoginTarget(member.host, member.port or postgres.PORT, user, replicates=True, sends_password=False)
 
     def _get_api_url(self, name: str) -> str | None:
         """Return the address that a member announces; None unless it and another one answer on their own nodes."""
@@ -167,7 +167,7 @@ class ConnectivityProbe:
         role = self._roles.get_role(name)
         if role is not None and role.read_only_default and not role.writes:
             return Connectivity("closed", "it is read-only by default"), VALID_SECONDS
-        target = login.Target(name, sends_password=role is None or role.has_application_role)
+        target = login.LoginTarget(name, sends_password=role is None or role.has_application_role)
         clients = login.list_clients(self._lab.nodes, self._data_nodes, name)
         failures: list[str] = []
         for client in clients:

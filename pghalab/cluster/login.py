@@ -22,7 +22,7 @@ _PREAMBLE: Final = re.compile(r"^psql: error: (?:connection to server (?:at|on s
 
 
 @dataclass(frozen=True, slots=True)
-class Target:
+class LoginTarget:
     """Where and as whom to log in; by default as the lab's application."""
 
     host: str
@@ -58,7 +58,7 @@ def list_clients(nodes: Mapping[str, Node], data_nodes: int, server: str) -> lis
     return clients if len(ordered) > 1 else ordered
 
 
-def build_command(target: Target, connect_timeout: float = CONNECT_TIMEOUT_SECONDS) -> str:
+def build_command(target: LoginTarget, connect_timeout: float = CONNECT_TIMEOUT_SECONDS) -> str:
     """Return the command for `parse_result`. It runs no statement, and reads a password from its input."""
     options = ["application_name=pghalab", "target_session_attrs=any", f"connect_timeout={connect_timeout:g}"]
     options.append("replication=true" if target.replicates else "dbname=postgres")
@@ -69,7 +69,7 @@ def build_command(target: Target, connect_timeout: float = CONNECT_TIMEOUT_SECON
     return f"PGPASSWORD=$(cat) runuser -u postgres -- {shlex.join(words)} -c '\\echo admitted' 2>&1"
 
 
-def parse_result(target: Target, exit_status: int, output: str) -> Login:
+def parse_result(target: LoginTarget, exit_status: int, output: str) -> Login:
     """Return the result of `build_command`."""
     lines = output.splitlines()
     if exit_status == 0 and "admitted" in lines:
@@ -88,7 +88,7 @@ def parse_result(target: Target, exit_status: int, output: str) -> Login:
     return Login("unreachable", message)
 
 
-async def attempt(client: Node, target: Target) -> Login:
+async def attempt(client: Node, target: LoginTarget) -> Login:
     """Log in from a node."""
     password = target.password if target.sends_password else ""
     connect_timeout = client.speed.stretch_timeout(CONNECT_TIMEOUT_SECONDS)

@@ -12,10 +12,10 @@ from urllib.parse import urlsplit
 
 import yaml
 
+from pghalab.cluster.config_load import ConfigLoad, build_load_command, parse_load
 from pghalab.cluster.curl import Identity
 from pghalab.cluster.data_dirs import PATRONI_CONFIG
-from pghalab.cluster.file_load import FileLoad, build_load_command, parse_load
-from pghalab.cluster.login import Target
+from pghalab.cluster.login import LoginTarget
 from pghalab.cluster.postgres import DEFAULT_LISTENER, LOOPBACK_HOSTS, Listener
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
@@ -51,15 +51,15 @@ class MemberConfig:
     """Without their ports."""
     replication_user: str = ""
     has_pre_promote: bool = False
-    superuser: Target | None = None
-    replication: Target | None = None
-    rewind: Target | None = None
+    superuser: LoginTarget | None = None
+    replication: LoginTarget | None = None
+    rewind: LoginTarget | None = None
     api_identity: Identity | None = None
     """The four logins that Patroni is using, without an address; None if they are unknown."""
     etcd_identity: Identity = field(default_factory=Identity)
     switches: Mapping[str, bool] = field(default_factory=dict)
     """Those keys under `postgresql` that decide which connections Patroni opens."""
-    load: FileLoad | None = None
+    load: ConfigLoad | None = None
     """None if Patroni is not running."""
 
     @property
@@ -93,7 +93,7 @@ async def fetch_config(node: Node, earlier: MemberConfig = _UNREAD) -> tuple[Mem
     return config, parse_listener(pid_file)
 
 
-def _parse_source(text: str) -> Target | None:
+def _parse_source(text: str) -> LoginTarget | None:
     """Return a replica's login from its `primary_conninfo` and its password file, which Patroni keeps current."""
     setting, _, passfile = text.partition("\n")
     options = dict(re.findall(r"(\w+)=([^ ']+)", setting))
@@ -104,12 +104,12 @@ def _parse_source(text: str) -> Target | None:
     return _parse_account({**options, "username": fields[3], "password": fields[4]}, replicates=True)
 
 
-def _parse_account(section: Mapping[str, Any] | None, *, replicates: bool = False) -> Target | None:
+def _parse_account(section: Mapping[str, Any] | None, *, replicates: bool = False) -> LoginTarget | None:
     if not section or not section.get("username"):
         return None
     options = tuple(f"{name}='{section[name]}'" for name in _LIBPQ_OPTIONS if name in section)
     password = str(section.get("password") or "")
-    return Target("", user=str(section["username"]), replicates=replicates, password=password, options=options)
+    return LoginTarget("", user=str(section["username"]), replicates=replicates, password=password, options=options)
 
 
 def _parse_api_identity(config: Mapping[str, Any]) -> Identity:

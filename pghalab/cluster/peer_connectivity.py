@@ -43,7 +43,7 @@ class _Route:
 
     client: str
     server: str
-    target: login.Target
+    target: login.LoginTarget
 
 
 def _select_worst(results: Iterable[Connectivity | None]) -> Connectivity:
@@ -148,7 +148,7 @@ class PeerConnectivityProbe:
         replicas = [member for member in self._list_others(name) if member.name != self._members.leader]
         return [_route_to(name, member, account) for member in replicas if not member.nofailover]
 
-    def _route_locally(self, name: str, account: login.Target, socket_setting: str) -> _Route:
+    def _route_locally(self, name: str, account: login.LoginTarget, socket_setting: str) -> _Route:
         listener = self._configs.listeners[name]
         # With `localhost`, the first error of psql would be about IPv6.
         host = "" if self._is_enabled(name, socket_setting) else listener.local_host.replace("localhost", "127.0.0.1")
@@ -238,5 +238,5 @@ class PeerConnectivityProbe:
         return None if None in responses or not responses else False
 
 
-def _route_to(client: str, member: DcsMember, account: login.Target) -> _Route:
+def _route_to(client: str, member: DcsMember, account: login.LoginTarget) -> _Route:
     return _Route(client, member.name, replace(account, host=member.host, port=member.port or postgres.PORT))

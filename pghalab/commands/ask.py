@@ -17,8 +17,8 @@ from pghalab.course.answers.pages import Part, format_page, split_page
 from pghalab.course.definition import to_local_id
 from pghalab.course.models import Answer, Course, Lesson
 from pghalab.course.parsing.course_folder import parse_course
-from pghalab.course.places import find_practice_lesson
 from pghalab.course.search import MAX_TEXT_CHARACTERS, CourseSearch, Results, quote_line
+from pghalab.course.step_lookup import find_practice_lesson
 from pghalab.lab.host.files import decode_text
 from pghalab.lab.types import LabError
 from pghalab.out import can_draw, can_read_key, is_terminal, read_key, say, say_error, say_json, say_paged

@@ -13,8 +13,8 @@ from pghalab.classroom.store import load_classroom
 from pghalab.classroom.timetable import build_timetable, format_time
 from pghalab.commands.course_loading import open_course
 from pghalab.course.models import Course, Lesson
-from pghalab.course.parsing.selection import use_course
-from pghalab.course.places import find_lesson
+from pghalab.course.parsing.discovery import use_course
+from pghalab.course.step_lookup import find_lesson
 from pghalab.lab.types import LabError, ReportLine
 from pghalab.out import ProgressBar, can_draw, say, say_table
 

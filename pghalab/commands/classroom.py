@@ -12,7 +12,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from pghalab.advice import complete_commands
 from pghalab.classroom.address import (
     board_address,
     is_encrypted,
@@ -24,7 +23,7 @@ from pghalab.classroom.address import (
     require_public_url,
 )
 from pghalab.classroom.board import Board, describe_undone
-from pghalab.classroom.board_server import BoardClient, Command
+from pghalab.classroom.board_server import BoardClient, BoardCommand
 from pghalab.classroom.handouts import name_folder, save_handouts
 from pghalab.classroom.labs.capacity import Capacity, measure_capacity
 from pghalab.classroom.labs.clones import create_instructor_lab
@@ -42,9 +41,9 @@ from pghalab.commands.console import console, forget_exported_size
 from pghalab.commands.course_loading import open_course
 from pghalab.commands.parser import CommandParser
 from pghalab.course.definition import BUILTIN
+from pghalab.course.parsing.discovery import find_chosen_course, use_course
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import find_chosen_course, use_course
-from pghalab.course.places import find_lesson
+from pghalab.course.step_lookup import find_lesson
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.types import LabError
 from pghalab.out import (
@@ -64,6 +63,7 @@ from pghalab.out import (
 from pghalab.presenter.audience.address import new_code, open_socket
 from pghalab.qr_code import draw_qr_code
 from pghalab.session.connection import connect
+from pghalab.suggested_commands import complete_commands
 
 _OPTIONS = ("lesson", "listen", "port", "cert", "key", "public_url", "swarm")
 """The options of `class start`."""
@@ -255,7 +255,7 @@ async def _add(arguments: argparse.Namespace) -> int:
     info = await _fetch_engine_info()
     print_capacity(measure_capacity(info), arguments.number, arguments.force)
     board = await ensure_server()
-    say(await send_command(Command("add", text=str(arguments.number))))
+    say(await send_command(BoardCommand("add", text=str(arguments.number))))
     return await _follow_start(len(board.rows) + board.free + arguments.number)
 
 

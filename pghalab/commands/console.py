@@ -9,8 +9,8 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from pghalab import advice, out
-from pghalab.course.parsing.selection import find_chosen_course, use_course
+from pghalab import out, suggested_commands
+from pghalab.course.parsing.discovery import find_chosen_course, use_course
 from pghalab.lab.lab_lock import refuse_during_night
 from pghalab.lab.types import LabError
 from pghalab.screens.next_app import OpenCourse, OpenNight, OpenPlayground, OpenRecording
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from pghalab.app import PghalabApp
     from pghalab.cluster.models import ClusterState
     from pghalab.course.models import Course, Lesson
-    from pghalab.screens.own_lab_app import OwnLabApp
+    from pghalab.screens.scratch_lab_app import ScratchLabApp
     from pghalab.session.backend import Connect, RecordingInfo
 
 
@@ -56,7 +56,9 @@ def console(
                     status, notice = _get_outcome(_play())
                 case OpenCourse(name):
                     chosen_course.enter_context(use_course(name))
-                    chosen_course.enter_context(advice.use_lab(lab, advice.find_program(), name))
+                    chosen_course.enter_context(
+                        suggested_commands.use_lab(lab, suggested_commands.find_program(), name)
+                    )
                     status = 0
                     notice = ""
                 case OpenRecording() | None as recording:
@@ -85,7 +87,7 @@ def _run_console(
 ) -> PghalabApp:
     """Run one console, and return the closed app; raises LabError."""
     require_terminal()
-    if lab == advice.NIGHT_LAB:
+    if lab == suggested_commands.NIGHT_LAB:
         refuse_during_night(lab)
     forget_exported_size()
     from pghalab.app import PghalabApp
@@ -109,7 +111,7 @@ def _print_leaving(app: PghalabApp, lab: str, demo_arguments: Sequence[str]) -> 
     state = app.session.state
     demo = ""
     # A night is always presented from its alert.
-    if app.unfinished_lessons and lab != advice.NIGHT_LAB:
+    if app.unfinished_lessons and lab != suggested_commands.NIGHT_LAB:
         demo = format_demo_command(state.course, app.unfinished_lessons, demo_arguments)
     out.say(describe_leaving(state.cluster, demo))
 
@@ -118,7 +120,7 @@ def format_demo_command(course: Course, lessons: Sequence[Lesson], arguments: Se
     """Return the command that presents these lessons, ready to paste; `arguments` are those that started them."""
     if not arguments and len(lessons) < len(course.lessons):
         arguments = [lesson.id for lesson in lessons]
-    return advice.complete_commands(shlex.join(["pghalab", "demo", *arguments]))
+    return suggested_commands.complete_commands(shlex.join(["pghalab", "demo", *arguments]))
 
 
 def describe_leaving(cluster: ClusterState, demo: str = "") -> str:
@@ -129,7 +131,7 @@ def describe_leaving(cluster: ClusterState, demo: str = "") -> str:
     if demo:
         lines = [f"To continue the presentation: {demo}"]
     else:
-        lines = [f"To continue where you left off: {advice.get_console_command()}"]
+        lines = [f"To continue where you left off: {suggested_commands.get_console_command()}"]
     nodes = cluster.nodes.value or ()
     running = sum(node.container == "running" for node in nodes)
     if running and cluster.nodes.error is None:
@@ -137,20 +139,20 @@ def describe_leaving(cluster: ClusterState, demo: str = "") -> str:
         them = "it" if running == 1 else "them"
         lines += [
             f"{count} still running.",
-            advice.complete_commands(f"  Stop {them}:   pghalab stop"),
-            advice.complete_commands(f"  Remove {them}: pghalab down   (add -f to delete the data too)"),
+            suggested_commands.complete_commands(f"  Stop {them}:   pghalab stop"),
+            suggested_commands.complete_commands(f"  Remove {them}: pghalab down   (add -f to delete the data too)"),
         ]
     return "\n".join(lines)
 
 
-def _play() -> OwnLabApp:
+def _play() -> ScratchLabApp:
     """Open "What if?", and return the closed app."""
     from pghalab.commands.play_launcher import run_play_screen
 
     return run_play_screen()
 
 
-def _play_night(name: str) -> OwnLabApp:
+def _play_night(name: str) -> ScratchLabApp:
     """Play a night, and return the closed app."""
     from pghalab.commands.night_launcher import find_night, run_night_screen, use_nights
 
@@ -158,7 +160,7 @@ def _play_night(name: str) -> OwnLabApp:
         return run_night_screen(course, find_night(course, name))
 
 
-def _get_outcome(app: OwnLabApp) -> tuple[int, str]:
+def _get_outcome(app: ScratchLabApp) -> tuple[int, str]:
     """Return the exit status of a closed app, and its error for the console to show; raises an unexpected error."""
     if app.return_code:
         return app.return_code, ""
@@ -208,4 +210,4 @@ def open_recording(path: Path | None = None, *, step_id: str = "") -> int:
             app.open_step(step_id)
 
     with use_recording(path) as (position, connect):
-        return console(advice.REPLAY_LAB, open_step, connect=connect, recorded=position)
+        return console(suggested_commands.REPLAY_LAB, open_step, connect=connect, recorded=position)

@@ -9,7 +9,6 @@ from functools import partial
 from pathlib import Path
 
 from pghalab import __version__
-from pghalab.advice import use_lab
 from pghalab.commands.lab_context import open_lab, open_lab_for_course, run_until_signal
 from pghalab.commands.parser import CommandParser, choose_own_lab, report_ignored_lab
 from pghalab.commands.try_lesson import TRY_LAB, try_lesson
@@ -19,10 +18,7 @@ from pghalab.course.authoring.self_test import prove_course
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Course, Lesson
 from pghalab.course.parsing.course_folder import parse_draft
-from pghalab.course.parsing.lint import lint
-from pghalab.course.parsing.lint_warnings import find_warnings
-from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import (
+from pghalab.course.parsing.discovery import (
     LESSONS_FOLDER,
     find_authored_course,
     find_chosen_course,
@@ -30,18 +26,22 @@ from pghalab.course.parsing.selection import (
     read_title,
     use_course,
 )
-from pghalab.course.places import find_lesson
+from pghalab.course.parsing.lint import lint
+from pghalab.course.parsing.lint_warnings import find_warnings
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.running.junit import collect_reports
 from pghalab.course.running.runner import Runner
-from pghalab.lab.host.litter import is_litter
+from pghalab.course.step_lookup import find_lesson
+from pghalab.lab.host.junk_files import is_junk_file
 from pghalab.lab.host.paths import lab_folder, state_dir
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.types import LabError
-from pghalab.oncall.lab import return_to_evening
+from pghalab.oncall.lab import restore_initial_state
 from pghalab.oncall.night import list_nights
 from pghalab.oncall.proof import list_proven_steps, prove_night
 from pghalab.out import say, say_error, table
 from pghalab.session.lab_owner import LabOwner
+from pghalab.suggested_commands import use_lab
 
 TEST_LAB = "pgct"
 """The lab for tests. Its name is as long as that in the lessons, so that tables stay aligned."""
@@ -188,7 +188,7 @@ async def _test_on_lab(arguments: argparse.Namespace, tested: Course, name: str)
                 await printer.print_proofs(prove_course(runner, lessons))
                 for night in nights:
                     # The lessons have changed the cluster.
-                    evening = partial(return_to_evening, lab, runner, night, wipe=bool(lessons))
+                    evening = partial(restore_initial_state, lab, runner, night, wipe=bool(lessons))
                     await printer.print_proofs(prove_night(runner, night, evening))
             finally:
                 if not arguments.keep:
@@ -209,7 +209,7 @@ async def _remove_last_lab() -> None:
 
 
 def _looks_empty(folder: Path) -> bool:
-    return folder.is_dir() and all(path.name.startswith(".") or is_litter(path) for path in folder.iterdir())
+    return folder.is_dir() and all(path.name.startswith(".") or is_junk_file(path) for path in folder.iterdir())
 
 
 def _create(folder: Path) -> int:

@@ -6,7 +6,6 @@ import argparse
 import asyncio
 from dataclasses import asdict
 
-from pghalab.advice import NIGHT_LAB, find_program, use_lab
 from pghalab.cluster.alerts import find_alerts
 from pghalab.commands.parser import CommandParser
 from pghalab.commands.status import examine_lab
@@ -15,8 +14,9 @@ from pghalab.lab.doctor import all_ok, check_machine
 from pghalab.lab.lab_lock import refuse_during_night
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, default_settings, load_settings
-from pghalab.lab.types import Finding, LabError
+from pghalab.lab.types import DoctorFinding, LabError
 from pghalab.out import say, say_error, say_json
+from pghalab.suggested_commands import NIGHT_LAB, find_program, use_lab
 
 
 def add_arguments(parser: CommandParser) -> None:
@@ -53,7 +53,7 @@ def _check(name: str, *, with_lab: bool, as_json: bool) -> int:
     return 0 if all_ok(findings) else 1
 
 
-async def _check_with_lab(settings: LabSettings) -> list[Finding]:
+async def _check_with_lab(settings: LabSettings) -> list[DoctorFinding]:
     """Check the machine, then the lab for problems and common mistakes if it can be opened."""
     findings = await check_machine(settings)
     lab = LocalLab(settings, read_only=True)
@@ -68,7 +68,7 @@ async def _check_with_lab(settings: LabSettings) -> list[Finding]:
         await lab.close()
 
 
-def print_findings(findings: list[Finding]) -> None:
+def print_findings(findings: list[DoctorFinding]) -> None:
     """Print a line for each finding, and below a problem its fix."""
     width = max(len(finding.check) for finding in findings)
     for finding in findings:

@@ -6,10 +6,9 @@ import argparse
 from collections.abc import Callable
 from dataclasses import replace
 
-from pghalab.advice import DRILL_LAB, find_program, use_lab
 from pghalab.commands.lab_context import open_lab_for_course, run_until_signal, stop_afterwards
 from pghalab.commands.parser import CommandParser, choose_own_lab
-from pghalab.course.parsing.selection import LESSONS_FOLDER, use_course
+from pghalab.course.parsing.discovery import LESSONS_FOLDER, use_course
 from pghalab.course.running.junit import write_report
 from pghalab.drill.display import DrillDisplay
 from pghalab.drill.drill import run_drill
@@ -20,7 +19,7 @@ from pghalab.drill.probe import check_url
 from pghalab.drill.program import check_program, open_program, remove_leftovers
 from pghalab.drill.program_spec import ProgramSpec, split_command
 from pghalab.drill.report import describe_output_file, format_report, to_json, write_junit
-from pghalab.drill.settings import UserSettings, read_user_settings
+from pghalab.drill.settings import PatroniSettings, read_user_settings
 from pghalab.drill.sql_file import read_schema, read_sql
 from pghalab.drill.verdict import passes_all
 from pghalab.failures import DEFAULT_DRILL_FAILURES, DRILL_FAILURES
@@ -30,6 +29,7 @@ from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
 from pghalab.out import say, say_error, say_json
+from pghalab.suggested_commands import DRILL_LAB, find_program, use_lab
 
 OUTPUT_NAME = "drill-output.log"
 """In the lab's state folder."""
@@ -144,7 +144,7 @@ async def _run(
     name: str,
     plan: Plan,
     spec: ProgramSpec | None,
-    settings: UserSettings | None,
+    settings: PatroniSettings | None,
     on_result: Callable[[DrillResult], object],
 ) -> None:
     async with open_lab_for_course(name, "runs a drill", DRILL.owner.claim) as lab:
@@ -169,7 +169,7 @@ async def _run_with_program(
     lab: LocalLab,
     plan: Plan,
     spec: ProgramSpec,
-    settings: UserSettings | None,
+    settings: PatroniSettings | None,
     display: DrillDisplay,
     on_result: Callable[[DrillResult], object],
 ) -> None:

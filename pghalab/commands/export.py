@@ -8,11 +8,11 @@ from pathlib import Path
 
 from pghalab.commands.lab_context import open_lab
 from pghalab.commands.parser import CommandParser, report_ignored_lab
-from pghalab.lab.deploy.config_export.earlier import EarlierExport, read_earlier_export
 from pghalab.lab.deploy.config_export.files import make_files
 from pghalab.lab.deploy.config_export.folder import write_folder
 from pghalab.lab.deploy.config_export.machines import describe_widened_networks, find_remark, parse_networks
 from pghalab.lab.deploy.config_export.passwords import read_passwords
+from pghalab.lab.deploy.config_export.previous_export import PreviousExport, read_earlier_export
 from pghalab.lab.deploy.lab_export import plan_export, to_compose_file, to_shell_script, write_file
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError
@@ -85,7 +85,7 @@ def _export_own_machines(arguments: argparse.Namespace) -> int:
             "No hosts.", todo="Add them: `--hosts db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13`", kind="bad-value"
         )
     folder = Path(arguments.real)
-    earlier = read_earlier_export(folder) if arguments.force else EarlierExport()
+    earlier = read_earlier_export(folder) if arguments.force else PreviousExport()
     options = earlier.complete_options(
         arguments.hosts, arguments.etcd_hosts, arguments.backup_host or "", arguments.applications
     )

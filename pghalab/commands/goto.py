@@ -13,12 +13,12 @@ from pghalab.commands.lab_context import (
 )
 from pghalab.commands.parser import CommandParser
 from pghalab.course.journal.journal import record_cluster
-from pghalab.course.places import find_place
 from pghalab.course.running import reporting
-from pghalab.course.running.cause_watch import watch_causes
 from pghalab.course.running.preparation import find_building_steps, find_goal, is_passive
 from pghalab.course.running.reporting import StepReport
 from pghalab.course.running.runner import Runner
+from pghalab.course.running.stall_diagnosis import watch_causes
+from pghalab.course.step_lookup import find_place
 from pghalab.lab.host.paths import state_dir
 from pghalab.out import say, say_error
 

@@ -6,7 +6,6 @@ import argparse
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from pghalab.advice import complete_commands
 from pghalab.classroom.handouts import to_class_handout
 from pghalab.cluster.tables import format_size
 from pghalab.commands.parser import CommandParser
@@ -25,6 +24,7 @@ from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.settings import load_settings
 from pghalab.lab.types import LabError
 from pghalab.out import say, say_error
+from pghalab.suggested_commands import complete_commands
 
 _WRITERS: dict[str, Callable[[JournalExport], Iterator[str | bytes]]] = {
     "md": to_markdown,

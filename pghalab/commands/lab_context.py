@@ -13,8 +13,8 @@ from typing import Any
 
 from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import record_lab_command
+from pghalab.course.parsing.discovery import read_chosen_definition
 from pghalab.course.parsing.lab_settings import fit_settings
-from pghalab.course.parsing.selection import read_chosen_definition
 from pghalab.course.running.activity import ActivityBar
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.lab_lock import COURSE, LabLock

@@ -11,10 +11,10 @@ from pghalab.commands.expected_outputs import compare_outputs, record_outputs
 from pghalab.commands.parser import CommandParser, report_ignored_lab
 from pghalab.course.models import Problem
 from pghalab.course.parsing.course_folder import parse_course, parse_draft
+from pghalab.course.parsing.discovery import LESSONS_FOLDER, find_authored_course, find_chosen_course, find_course
 from pghalab.course.parsing.file_watch import INTERVAL, FileWatch
 from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.lint_warnings import find_warnings
-from pghalab.course.parsing.selection import LESSONS_FOLDER, find_authored_course, find_chosen_course, find_course
 from pghalab.lab.types import LabError
 from pghalab.out import say
 from pghalab.text import format_count

@@ -8,7 +8,6 @@ import sys
 from functools import partial
 from typing import TYPE_CHECKING
 
-from pghalab.advice import NIGHT_LAB, use_lab
 from pghalab.commands.console import console, forget_exported_size, require_terminal
 from pghalab.commands.lab_context import print_output, run_until_signal
 from pghalab.commands.night_launcher import find_night, open_night_lab, run_night_screen, use_nights
@@ -19,9 +18,9 @@ from pghalab.course.running.runner import Runner
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.internal_error import INTERNAL_ERROR_STATUS
 from pghalab.lab.local_lab import LocalLab
-from pghalab.oncall.attempt import Attempt
+from pghalab.oncall.attempt import NightAttempt
 from pghalab.oncall.debrief import build_timeline, describe_result, describe_verdict, format_report
-from pghalab.oncall.lab import FIRST_START, has_evening, return_to_evening
+from pghalab.oncall.lab import FIRST_START, has_initial_snapshot, restore_initial_state
 from pghalab.oncall.night import Night, list_nights
 from pghalab.oncall.phases import play
 from pghalab.oncall.player import run_standard_input
@@ -29,6 +28,7 @@ from pghalab.oncall.proof import list_proven_steps, prove_night
 from pghalab.oncall.results import describe_best, read_results, save_if_best
 from pghalab.out import is_terminal, say, say_error, say_json, say_markdown, say_table
 from pghalab.presenter.playlist import Playlist
+from pghalab.suggested_commands import NIGHT_LAB, use_lab
 
 if TYPE_CHECKING:
     from pghalab.presenter.screens.app import PresentingApp
@@ -88,10 +88,10 @@ def _list(nights: list[Night], *, as_json: bool) -> int:
 async def _prepare(lab: LocalLab, runner: Runner, night: Night) -> None:
     """Return to the evening of a night. Only a terminal shows the progress."""
     if is_terminal():
-        say("It is getting dark…" if await has_evening(lab, runner, night) else FIRST_START)
+        say("It is getting dark…" if await has_initial_snapshot(lab, runner, night) else FIRST_START)
     with print_output(bar_only=True) as report:
         # A shell on this lab leaves no trace in the progress.
-        await return_to_evening(lab, runner, night, report, wipe=True)
+        await restore_initial_state(lab, runner, night, report, wipe=True)
 
 
 async def _play(course: Course, night: Night, arguments: argparse.Namespace) -> int:
@@ -101,7 +101,7 @@ async def _play(course: Course, night: Night, arguments: argparse.Namespace) -> 
             await printer.print_proofs(prove_night(runner, night, partial(_prepare, lab, runner, night)))
             return printer.finish()
         await _prepare(lab, runner, night)
-        attempt = await play(runner, Attempt(night), partial(run_standard_input, runner, to_stderr=arguments.json))
+        attempt = await play(runner, NightAttempt(night), partial(run_standard_input, runner, to_stderr=arguments.json))
         save_if_best(attempt)
         if arguments.json:
             _print_json(runner.names, attempt)
@@ -159,7 +159,7 @@ def _present(course: Course, night: Night) -> int:
         run_until_signal(stop())
 
 
-def _print_json(names: LabNames, attempt: Attempt) -> None:
+def _print_json(names: LabNames, attempt: NightAttempt) -> None:
     timeline = build_timeline(attempt, names.adapt_text)
     say_json(
         {
@@ -177,7 +177,7 @@ def _print_json(names: LabNames, attempt: Attempt) -> None:
     )
 
 
-def _print_debrief(names: LabNames, attempt: Attempt) -> None:
+def _print_debrief(names: LabNames, attempt: NightAttempt) -> None:
     say()
     say("\n".join(format_report(attempt)))
     say("\nYour night:")

@@ -7,11 +7,10 @@ from contextlib import asynccontextmanager, contextmanager
 from functools import partial
 from typing import TYPE_CHECKING
 
-from pghalab.advice import NIGHT_LAB, use_lab
 from pghalab.commands.course_loading import open_course
 from pghalab.commands.lab_context import open_lab_for_course, stop_afterwards
 from pghalab.course.models import Course
-from pghalab.course.parsing.selection import NIGHTS_FOLDER, find_chosen_course, use_course
+from pghalab.course.parsing.discovery import NIGHTS_FOLDER, find_chosen_course, use_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.lab_lock import NIGHT
@@ -19,6 +18,7 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
 from pghalab.oncall.lab import NIGHT_OWNER
 from pghalab.oncall.night import Night, draw_night, list_nights
+from pghalab.suggested_commands import NIGHT_LAB, use_lab
 
 if TYPE_CHECKING:
     from pghalab.screens.oncall.app import NightApp

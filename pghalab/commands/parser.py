@@ -10,8 +10,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from pghalab import out
-from pghalab.advice import DEFAULT_LAB
 from pghalab.command_table import Command
+from pghalab.suggested_commands import DEFAULT_LAB
 
 
 class CommandParser(argparse.ArgumentParser):

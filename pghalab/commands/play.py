@@ -6,15 +6,15 @@ import argparse
 import socket
 from typing import TYPE_CHECKING
 
-from pghalab.advice import PLAY_LAB
 from pghalab.commands.console import forget_exported_size, require_terminal
 from pghalab.commands.parser import CommandParser, report_ignored_lab
 from pghalab.commands.play_launcher import open_play_lab, run_play_screen, use_play_lab
 from pghalab.lab.host.internal_error import INTERNAL_ERROR_STATUS
 from pghalab.lab.types import LabError
+from pghalab.suggested_commands import PLAY_LAB
 
 if TYPE_CHECKING:
-    from pghalab.screens.own_lab_app import OwnLabApp
+    from pghalab.screens.scratch_lab_app import ScratchLabApp
 
 
 def add_arguments(parser: CommandParser) -> None:
@@ -57,7 +57,7 @@ def _present(presentation: socket.socket, background: str) -> int:
         return 1
 
 
-def _get_status(app: OwnLabApp) -> int:
+def _get_status(app: ScratchLabApp) -> int:
     """Return the exit status of a closed app, or raise its error."""
     if app.error is not None and app.return_code != INTERNAL_ERROR_STATUS:
         raise app.error

@@ -7,15 +7,15 @@ from collections.abc import AsyncGenerator, Iterator
 from contextlib import asynccontextmanager, contextmanager
 from typing import TYPE_CHECKING
 
-from pghalab.advice import PLAY_LAB, find_program, use_lab
 from pghalab.commands.lab_context import open_lab, stop_afterwards
-from pghalab.course.parsing.selection import LESSONS_FOLDER, use_course
+from pghalab.course.parsing.discovery import LESSONS_FOLDER, use_course
 from pghalab.lab.lab_lock import WHAT_IF, LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.session.scratch_lab import PLAY
+from pghalab.suggested_commands import PLAY_LAB, find_program, use_lab
 
 if TYPE_CHECKING:
-    from pghalab.screens.own_lab_app import OwnLabApp
+    from pghalab.screens.scratch_lab_app import ScratchLabApp
 
 log = logging.getLogger(__name__)
 
@@ -42,7 +42,7 @@ async def open_play_lab() -> AsyncGenerator[LocalLab]:
             yield lab
 
 
-def run_play_screen() -> OwnLabApp:
+def run_play_screen() -> ScratchLabApp:
     """Show the screen, and return the app when it is closed and the nodes have stopped."""
     from pghalab.screens.play.app import PlayApp
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from pghalab import advice, out
+from pghalab import out, suggested_commands
 from pghalab.commands.console import open_recording
 from pghalab.commands.parser import CommandParser, report_ignored_lab
 
@@ -24,5 +24,5 @@ def run(arguments: argparse.Namespace) -> int:
     files = [arguments.file] if arguments.file else []
     status = open_recording(*map(Path, files))
     if status == 0:
-        out.say(f"To open the recording again: {advice.get_console_command('replay', *files)}")
+        out.say(f"To open the recording again: {suggested_commands.get_console_command('replay', *files)}")
     return status

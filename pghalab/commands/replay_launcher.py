@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from pghalab.course.parsing.selection import use_recorded_course
+from pghalab.course.parsing.discovery import use_recorded_course
 from pghalab.course.recording import SHIPPED, read_recording
 from pghalab.replay.lab import PlaybackPosition
 from pghalab.replay.runner import recorded_backend

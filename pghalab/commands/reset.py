@@ -13,9 +13,9 @@ from pghalab.commands.lab_context import open_lab_for_course, print_output, run_
 from pghalab.commands.parser import CommandParser
 from pghalab.commands.snapshots import read_snapshots
 from pghalab.course.models import Course, Lesson
-from pghalab.course.places import find_lesson
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.runner import Runner
+from pghalab.course.step_lookup import find_lesson
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import lab_folder, state_dir
 from pghalab.lab.lab_lock import LabLock

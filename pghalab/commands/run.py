@@ -17,11 +17,11 @@ from pghalab.course.authoring.proof_printer import ProofPrinter
 from pghalab.course.authoring.self_test import prove_steps
 from pghalab.course.journal.journal import record_cluster
 from pghalab.course.models import Course, Step
-from pghalab.course.places import find_lesson
 from pghalab.course.running import reporting
 from pghalab.course.running.junit import collect_reports
 from pghalab.course.running.reporting import StepReport
 from pghalab.course.running.runner import Runner
+from pghalab.course.step_lookup import find_lesson
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.types import LabError
 from pghalab.out import say, say_error

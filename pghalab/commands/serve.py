@@ -26,7 +26,7 @@ from pghalab.presenter.audience.address import (
 )
 from pghalab.presenter.audience.code_server import hide_in_log
 from pghalab.presenter.audience.feed_client import FeedClient
-from pghalab.presenter.audience.page_state import PageState
+from pghalab.presenter.audience.page_state import AudiencePageState
 from pghalab.presenter.audience.server import PageServer
 from pghalab.qr_code import draw_qr_code
 
@@ -103,7 +103,7 @@ async def _serve(lab: str, listening: socket.socket, address: Address, url: str,
         loop.add_signal_handler(number, stopped.set)
     if until_eof:
         _stop_at_eof(loop, stopped)
-    page = PageState()
+    page = AudiencePageState()
     client = FeedClient(lab_folder(lab), page, url)
     server = PageServer(page, client.ballot, address.code, old_codes=address.old_codes)
     await server.start(listening)
@@ -135,7 +135,7 @@ def _stop_at_eof(loop: asyncio.AbstractEventLoop, stopped: asyncio.Event) -> Non
         stopped.set()
 
 
-async def _report(page: PageState) -> None:
+async def _report(page: AudiencePageState) -> None:
     """Print when the console connects and disconnects."""
     connected: bool | None = None
     while True:

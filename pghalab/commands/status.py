@@ -19,7 +19,7 @@ from pghalab.codec import to_json
 from pghalab.commands.lab_context import open_lab
 from pghalab.commands.parser import CommandParser
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
-from pghalab.course.parsing.selection import read_chosen_definition
+from pghalab.course.parsing.discovery import read_chosen_definition
 from pghalab.course.progress.lesson_progress import describe_unfinished_lesson
 from pghalab.course.running.failure_causes import diagnose_lab_once
 from pghalab.course.running.runner import Runner

@@ -64,7 +64,7 @@ def find_listed(by_heart: Collection[str], step: Step, command: str) -> str:
     An exercise hides its whole solution, and a command for every node cannot be typed in one shell.
     """
     kind = step.kind
-    if kind.exercise or kind.stage_work or kind.target.node == EVERY_NODE or _DOES_MORE.search(command):
+    if kind.exercise or kind.is_setup or kind.target.node == EVERY_NODE or _DOES_MORE.search(command):
         return ""
     matching = list_named(by_heart, command.partition("|")[0])
     return max(matching, key=lambda listed: len(listed.split()), default="")

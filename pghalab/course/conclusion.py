@@ -11,7 +11,7 @@ from pghalab.course.models import Course, Lesson
 
 
 @dataclass(frozen=True, slots=True)
-class OwnFigure:
+class LearnerFigure:
     """A result that was measured in the learner's lab."""
 
     label: str
@@ -25,7 +25,7 @@ class Conclusion:
     """The last block of a lesson. Each of its parts can be empty."""
 
     rule: str
-    figures: tuple[OwnFigure, ...]
+    figures: tuple[LearnerFigure, ...]
     manual: str
 
     @property
@@ -35,7 +35,7 @@ class Conclusion:
 
     def map_text(self, convert: Callable[[str], str]) -> Conclusion:
         """Return the conclusion with its rule and labels converted, for example to the lab's names."""
-        figures = tuple(OwnFigure(convert(figure.label), figure.value) for figure in self.figures)
+        figures = tuple(LearnerFigure(convert(figure.label), figure.value) for figure in self.figures)
         return Conclusion(convert(self.rule), figures, self.manual)
 
 
@@ -62,14 +62,14 @@ def build_conclusion(
                 text = format_value(value, unit)
                 values.append(f"{text} {word}")
                 listed.add((step.id, text))
-        figures.append(OwnFigure(f"{measured.failure.name}:", ", ".join(values)))
+        figures.append(LearnerFigure(f"{measured.failure.name}:", ", ".join(values)))
     for prediction in predictions:
         question = prediction.question
         if prediction.measured is None or not is_own(question.measured_by):
             continue
         text = format_value(prediction.measured, question.unit)
         if (question.measured_by, text) not in listed:
-            figures.append(OwnFigure(question.text, text))
+            figures.append(LearnerFigure(question.text, text))
     if not (lesson.remember or figures or lesson.manual):
         return None
     return Conclusion(lesson.remember, tuple(figures), lesson.manual)

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
 
-from pghalab.course.known_names import suggest
+from pghalab.course.name_suggestions import suggest
 from pghalab.course.templating import LabNames, replace_node_names
 from pghalab.course.yaml_lines import (
     LessonError,

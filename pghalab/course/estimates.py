@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import lru_cache
 
-from pghalab.course.kept_values import search_output
+from pghalab.course.captured_values import search_output
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.progress import Progress
 from pghalab.course.steps import EstimateStep, QuestionStep

@@ -29,7 +29,7 @@ Code = Literal["", "busy", "guard", "unseen", "order", "checks", "command", "lab
 """
 
 
-Verdict = Literal["holds", "fails", "unknown"]
+CheckVerdict = Literal["holds", "fails", "unknown"]
 NOT_SHOWN = "the output does not show"
 """The beginning of a finding that continues with the missing parts of an output."""
 NO_EXPECTATION = "a check that passes"
@@ -55,10 +55,10 @@ class CheckResult:
     observed: str = ""
     """The error or the value to show below the lesson's own words in `saw`."""
     error: str = field(default="", metadata={TRANSIENT: True})
-    """The error of a program or a parser. `FailureWording` decides whether the learner gets it."""
+    """The error of a program or a parser. `FailureMessages` decides whether the learner gets it."""
 
     @property
-    def verdict(self) -> Verdict:
+    def verdict(self) -> CheckVerdict:
         """The result in one word."""
         if self.ok:
             return "holds"
@@ -127,7 +127,7 @@ class CommandStarted:
 
 @wire_name("Printed")
 @dataclass(frozen=True, slots=True)
-class Printed:
+class OutputPrinted:
     """The step's command printed something."""
 
     step: str
@@ -145,7 +145,7 @@ class CommandEnded:
 
 @wire_name("Measured")
 @dataclass(frozen=True, slots=True)
-class Measured:
+class FiguresMeasured:
     """The step's command has measured an outage or a loss."""
 
     step: str
@@ -163,7 +163,7 @@ class ConfirmNeeded:
 
 @wire_name("ChecksSeen")
 @dataclass(frozen=True, slots=True)
-class ChecksSeen:
+class ChecksEvaluated:
     """The results of a round of checks; `final` for the last one."""
 
     step: str
@@ -189,7 +189,7 @@ class StepEnded:
 
 @wire_name("Compared")
 @dataclass(frozen=True, slots=True)
-class Compared:
+class OutputCompared:
     """The output of a command was compared with the expected one."""
 
     step: str
@@ -202,7 +202,7 @@ class Compared:
 
 @wire_name("StepSeen")
 @dataclass(frozen=True, slots=True)
-class StepSeen:
+class StepStateChanged:
     """The state of a step changed outside a run of it."""
 
     step: str
@@ -210,4 +210,13 @@ class StepSeen:
     results: tuple[CheckResult, ...] = ()
 
 
-RunEvent = StepStarted | CommandStarted | Printed | CommandEnded | Measured | ConfirmNeeded | ChecksSeen | StepEnded
+RunEvent = (
+    StepStarted
+    | CommandStarted
+    | OutputPrinted
+    | CommandEnded
+    | FiguresMeasured
+    | ConfirmNeeded
+    | ChecksEvaluated
+    | StepEnded
+)

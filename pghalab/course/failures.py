@@ -11,7 +11,7 @@ from pghalab.course.definition import Failure
 from pghalab.course.estimates import format_value
 from pghalab.course.figures import Figures
 from pghalab.course.models import Course, Lesson
-from pghalab.course.places import find_measuring_steps
+from pghalab.course.step_lookup import find_measuring_steps
 
 HEADINGS: Final = ("Failure", "Lesson", "Outage", "Lost", "What changes it")
 LIMITS: Final = (

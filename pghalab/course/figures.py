@@ -23,7 +23,7 @@ MAX_TEXT_CHARACTERS: Final = 10_000
 
 
 @dataclass(frozen=True, slots=True)
-class Outage:
+class ShopOutage:
     """A time in which the shop of a night did not sell."""
 
     begin: float
@@ -43,7 +43,7 @@ class Figures:
     """Seconds without a confirmed row. In a night, those that count against the player."""
     lost: int | None = None
     """Confirmed rows that are gone."""
-    outages: tuple[Outage, ...] | None = None
+    outages: tuple[ShopOutage, ...] | None = None
     """Only a night has them."""
 
 

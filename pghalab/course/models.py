@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, Final, Literal
 
 from pghalab.course.definition import CourseDefinition, get_course_id
-from pghalab.course.output_diff.rules import NONE, Rules
+from pghalab.course.output_diff.rules import NONE, MatchRules
 from pghalab.course.steps import StepType, is_page
 
 StepState = Literal["todo", "done"]
@@ -21,7 +21,7 @@ PaneName = Literal["map", "nodes", "writes", "etcd", "patroni", "events"]
 ClusterCondition = Literal[
     "image", "nodes", "etcd-config", "etcd", "patroni-config", "leader", "replicas", "cluster", "free"
 ]
-"""What a lesson needs at its start, see `course/running/conditions.py`."""
+"""What a lesson needs at its start, see `course/running/preconditions.py`."""
 MAX_WAIT_AFTER_FAILURE_SECONDS = 5.0
 """The most seconds to wait for checks after a command has failed, when they seldom pass."""
 
@@ -60,7 +60,7 @@ class CommandCondition:
 
 
 @dataclass(frozen=True, slots=True)
-class Finding:
+class DebriefRemark:
     """A sentence of a night's debrief, which is shown only if its check passes."""
 
     text: str
@@ -87,7 +87,7 @@ class Step:
     optional: bool = False
     expect: str = ""
     """The expected output, recorded from a real run."""
-    match: Rules = NONE
+    match: MatchRules = NONE
     """Which parts of the output may differ, in addition to times, ids and the like."""
     silent: bool = False
     """It prints nothing if it succeeds."""
@@ -122,7 +122,7 @@ class Step:
     asides: tuple[str, ...] = ()
     """The first words of the paragraphs that a presentation shows in the notes instead of on the projector."""
     pause: int | None = None
-    """Seconds that a presentation pauses after the step; by default, `course/parsing/timing.py` computes it."""
+    """Seconds that a presentation pauses after the step; by default, `course/parsing/step_durations.py` computes it."""
     correction: str = ""
     """Corrects an error in the tutorial."""
     errata: tuple[str, ...] = ()
@@ -188,9 +188,9 @@ class Lesson:
     """Names of the mistakes that it makes on purpose; None if its author has not listed them."""
     moments: Mapping[str, str] = field(default_factory=dict)
     """For a night: patterns of commands, and what its debrief says about them."""
-    marks: tuple[Finding, ...] = ()
+    marks: tuple[DebriefRemark, ...] = ()
     """For a night: the events of its timeline."""
-    still_broken: tuple[Finding, ...] = ()
+    still_broken: tuple[DebriefRemark, ...] = ()
     """For a night: the faults that may be left in the morning."""
     unread_keys: frozenset[str] = frozenset()
     """The keys of its front matter that have an error. Only the linter gets a lesson that has some."""

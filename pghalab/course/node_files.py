@@ -12,7 +12,7 @@ from typing import Final
 
 from pghalab.course.models import Course
 from pghalab.course.templating import LabNames
-from pghalab.lab.host.litter import is_litter
+from pghalab.lab.host.junk_files import is_junk_file
 from pghalab.lab.image.sources import IMAGE_FOLDER, PACKAGE, ROOT, list_sources
 from pghalab.lab.types import Container, Lab, LabError, LinkChanged, Node
 
@@ -36,7 +36,9 @@ def list_node_files(folder: Path) -> dict[str, Path]:
     root = folder / FOLDER
     if root.is_symlink() or not root.is_dir():
         return {}
-    paths = sorted(path for path in root.rglob("*") if path.is_file() and not path.is_symlink() and not is_litter(path))
+    paths = sorted(
+        path for path in root.rglob("*") if path.is_file() and not path.is_symlink() and not is_junk_file(path)
+    )
     return {path.relative_to(root).as_posix(): path for path in paths if path.resolve().is_relative_to(root.resolve())}
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pghalab.course.models import Course, Step
-from pghalab.course.places import is_measuring_step
+from pghalab.course.step_lookup import is_measuring_step
 from pghalab.course.steps import EstimateStep, QuestionStep
 
 _REPORT_START = "confirmed rows"

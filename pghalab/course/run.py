@@ -11,17 +11,17 @@ from typing import cast
 from pghalab.course.events import (
     SUCCESSFUL,
     CheckResult,
-    ChecksSeen,
+    ChecksEvaluated,
     Code,
     CommandEnded,
     CommandStarted,
-    Compared,
-    Measured,
+    FiguresMeasured,
     Outcome,
+    OutputCompared,
     RunEvent,
     StepEnded,
-    StepSeen,
     StepStarted,
+    StepStateChanged,
 )
 from pghalab.course.figures import Figures
 from pghalab.course.steps import CommandTarget
@@ -92,7 +92,7 @@ class Run:
     figures: Figures | None = None
     """The outage and the loss that its command has measured. Earlier releases did not save them."""
 
-    def apply(self, event: RunEvent | Compared | StepSeen, at: float | None = None) -> None:
+    def apply(self, event: RunEvent | OutputCompared | StepStateChanged, at: float | None = None) -> None:
         """Add what an event reports. It happened at the time `at`, by default now."""
         at = time.time() if at is None else at
         match event:
@@ -115,11 +115,11 @@ class Run:
                 if self.typed:
                     # A typed command is reported when it has ended.
                     self.at = at - self.seconds
-            case Measured():
+            case FiguresMeasured():
                 self.figures = event.figures
-            case ChecksSeen():
+            case ChecksEvaluated():
                 self.results = event.results
-            case Compared():
+            case OutputCompared():
                 self.fits = event.fits
                 self.summary = event.summary
                 self.misfits = event.misfits
@@ -131,7 +131,7 @@ class Run:
                 self.without = event.without
                 self.duration = event.seconds
                 self.ended = at
-            case StepSeen():
+            case StepStateChanged():
                 self.outcome = event.state if event.state == "done" else None
                 self.results = event.results
             case _:

@@ -7,10 +7,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Literal
 
-from pghalab.advice import add_lab_option
 from pghalab.cluster.etcd_ids import TOKEN, compute_member_id
 from pghalab.course.diagrams import Diagram, replace_words, rewrite
 from pghalab.lab.types import Lab, LabError
+from pghalab.suggested_commands import add_lab_option
 from pghalab.text import map_texts
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from typing import Any
 
 import yaml
 
-from pghalab.course.known_names import find_similar, suggest
+from pghalab.course.name_suggestions import find_similar, suggest
 
 MAX_NESTING_LEVELS = 16
 """The most levels of nested lists and mappings."""

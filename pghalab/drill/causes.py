@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from pghalab.drill.cluster import READ_ONLY
-from pghalab.drill.models import PROXY_NAMES, Cause, Comparison, Evidence, Socket
+from pghalab.drill.models import PROXY_NAMES, DelayCause, RecoveryEvidence, Socket, WorkloadComparison
 from pghalab.drill.remedies import list_remedies
 from pghalab.failures import FAILURES
 from pghalab.text import format_count, join_words
@@ -18,7 +18,7 @@ _WAITING = ("waits-for-frozen-server", "waits-for-dead-server", "idle-connection
 _ERROR = re.compile(r"error\b|exception\b|fatal|panic", re.IGNORECASE)
 
 
-def find_cause(evidence: Evidence) -> Cause | None:
+def find_cause(evidence: RecoveryEvidence) -> DelayCause | None:
     """Return the cause and its remedies; None if the program is back and nothing is to be explained."""
     work = evidence.work
     cause = _explain_passed(evidence, work) if work and work.is_back else _explain_failed(evidence)
@@ -30,7 +30,7 @@ def find_cause(evidence: Evidence) -> Cause | None:
     return cause
 
 
-def _explain_passed(evidence: Evidence, work: Comparison) -> Cause | None:
+def _explain_passed(evidence: RecoveryEvidence, work: WorkloadComparison) -> DelayCause | None:
     cause = _explain_waiting(evidence)
     if cause is None and work.is_slow:
         cause = _explain_connecting(evidence)
@@ -39,7 +39,7 @@ def _explain_passed(evidence: Evidence, work: Comparison) -> Cause | None:
     return cause
 
 
-def _explain_failed(evidence: Evidence) -> Cause:
+def _explain_failed(evidence: RecoveryEvidence) -> DelayCause:
     return (
         _explain_exit(evidence)
         or _explain_waiting(evidence)
@@ -51,14 +51,14 @@ def _explain_failed(evidence: Evidence) -> Cause:
     )
 
 
-def _explain_exit(evidence: Evidence) -> Cause | None:
+def _explain_exit(evidence: RecoveryEvidence) -> DelayCause | None:
     if evidence.exit_status is None:
         return None
     text = f"Your program ended with status {evidence.exit_status}."
     return _cause("program-ended", text, _quote_output(evidence.output))
 
 
-def _explain_reading_replica(evidence: Evidence) -> Cause | None:
+def _explain_reading_replica(evidence: RecoveryEvidence) -> DelayCause | None:
     addresses = {socket.address for socket in evidence.sockets if not socket.connecting}
     if evidence.via != "direct" or not addresses or evidence.leader in addresses:
         return None
@@ -66,7 +66,7 @@ def _explain_reading_replica(evidence: Evidence) -> Cause | None:
     return _cause("connected-to-replica", f"Your program now reads from {names}, where a write would fail.")
 
 
-def _explain_waiting(evidence: Evidence) -> Cause | None:
+def _explain_waiting(evidence: RecoveryEvidence) -> DelayCause | None:
     sockets = [socket for socket in _list_stranded(evidence) if not socket.connecting]
     if not sockets:
         return None
@@ -85,7 +85,7 @@ def _explain_waiting(evidence: Evidence) -> Cause | None:
     return _cause("idle-connection", f"{_count_waiting(sockets)} for {name}, which has no power. {reason}")
 
 
-def _explain_read_only(evidence: Evidence) -> Cause | None:
+def _explain_read_only(evidence: RecoveryEvidence) -> DelayCause | None:
     connected = {_name(evidence, socket.address) for socket in evidence.sockets if not socket.connecting}
     for name, errors in evidence.server_errors.items():
         refusals = [line for line in errors if READ_ONLY in line]
@@ -102,42 +102,42 @@ def _explain_read_only(evidence: Evidence) -> Cause | None:
     return None
 
 
-def _explain_connecting(evidence: Evidence) -> Cause | None:
+def _explain_connecting(evidence: RecoveryEvidence) -> DelayCause | None:
     if not any(socket.connecting for socket in _list_stranded(evidence)):
         return None
     text = f"Your program was still connecting to {_name(evidence, evidence.failed)}, which does not answer."
     return _cause("still-connecting", text, _quote_all(evidence))
 
 
-def _explain_proxy(evidence: Evidence) -> Cause | None:
+def _explain_proxy(evidence: RecoveryEvidence) -> DelayCause | None:
     if evidence.via == "direct":
         return None
     limit = f"Its sockets do not show which server {PROXY_NAMES[evidence.via]} uses, so the cause is unknown."
     return _cause("behind-proxy", f"{_describe_sockets(evidence)} {limit}", _quote_all(evidence))
 
 
-def _explain_probe(evidence: Evidence) -> Cause | None:
+def _explain_probe(evidence: RecoveryEvidence) -> DelayCause | None:
     if not evidence.probe_error:
         return None
     text = f"The requests to your program still fail, for an unknown reason. {_describe_sockets(evidence)}"
     return _cause("probe-fails", text, _quote_all(evidence))
 
 
-def _list_stranded(evidence: Evidence) -> list[Socket]:
+def _list_stranded(evidence: RecoveryEvidence) -> list[Socket]:
     """Return the connections to a server that cannot answer. After other failures, it closes them or is back."""
     if evidence.via != "direct" or not FAILURES[evidence.failure].is_silent:
         return []
     return [socket for socket in evidence.sockets if socket.address == evidence.failed != evidence.leader]
 
 
-def _describe_sockets(evidence: Evidence) -> str:
+def _describe_sockets(evidence: RecoveryEvidence) -> str:
     counts = Counter(_name(evidence, socket.address) for socket in evidence.sockets if not socket.connecting)
     parts = [f"{format_count(count, 'connection')} to {name}" for name, count in sorted(counts.items())]
     leader = _name(evidence, evidence.leader)
     return f"The leader is {leader}, and your program has {join_words(parts) or 'no open connection'}."
 
 
-def _quote_all(evidence: Evidence) -> list[str]:
+def _quote_all(evidence: RecoveryEvidence) -> list[str]:
     probe = [f"probe: {evidence.probe_error}"] if evidence.probe_error else []
     servers = [f"{name}: {errors[-1]}" for name, errors in evidence.server_errors.items() if errors]
     return [*probe, *servers, *_quote_output(evidence.output)]
@@ -161,9 +161,9 @@ def _format_time(seconds: float) -> str:
     return f"{minutes} minutes" if minutes > 1 else f"{seconds:.0f} s"
 
 
-def _name(evidence: Evidence, address: str) -> str:
+def _name(evidence: RecoveryEvidence, address: str) -> str:
     return evidence.names.get(address, address)
 
 
-def _cause(code: str, text: str, quotes: Sequence[str] = ()) -> Cause:
-    return Cause(code, text, tuple(quotes))
+def _cause(code: str, text: str, quotes: Sequence[str] = ()) -> DelayCause:
+    return DelayCause(code, text, tuple(quotes))

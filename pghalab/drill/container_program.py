@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from pghalab.drill.models import Probe, Socket, Target
+from pghalab.drill.models import ConnectionTarget, Probe, Socket
 from pghalab.drill.output_file import OutputFile
 from pghalab.drill.probe import build_curl_command, build_shell_command, parse_curl_output, parse_shell_output
 from pghalab.drill.process_tree import STOP_SECONDS
@@ -25,7 +25,7 @@ LOG_LINES = 200
 class _Run:
     holder: str
     container: str
-    target: Target
+    target: ConnectionTarget
     variables: Mapping[str, str] = field(repr=False)
 
 
@@ -46,7 +46,7 @@ class ContainerProgram:
         self._output: Sequence[str] = ()
         self._exit_status: int | None = None
 
-    async def start(self, target: Target, title: str, command: Sequence[str] = ()) -> None:
+    async def start(self, target: ConnectionTarget, title: str, command: Sequence[str] = ()) -> None:
         """Start it in a new container."""
         await self.stop()
         self._output = ()

@@ -10,11 +10,11 @@ from pghalab.drill.cluster import DrillCluster
 from pghalab.drill.commits import CommitLog
 from pghalab.drill.database import create_database, load_schema
 from pghalab.drill.models import DrillResult, Outcome, Plan, Program
-from pghalab.drill.monitor import Setup
 from pghalab.drill.packet_filter import admit
 from pghalab.drill.proxies import open_route, wait_for_route
-from pghalab.drill.settings import UserSettings, describe_settings, find_effective
+from pghalab.drill.settings import PatroniSettings, describe_settings, find_effective
 from pghalab.drill.startup import check_probe, run_setup
+from pghalab.drill.supervisor import Setup
 from pghalab.drill.trial import Trial
 from pghalab.failures import FAILURES
 from pghalab.lab.background import run_beside
@@ -38,7 +38,7 @@ async def run_drill(
     lab: LocalLab,
     plan: Plan,
     program: Program | None,
-    settings: UserSettings | None,
+    settings: PatroniSettings | None,
     display: Display,
     on_result: Callable[[DrillResult], object] = lambda _: None,
 ) -> DrillResult:

@@ -14,7 +14,7 @@ from dataclasses import asdict
 from pathlib import Path
 
 from pghalab import codec
-from pghalab.drill.models import Probe, Socket, Target
+from pghalab.drill.models import ConnectionTarget, Probe, Socket
 from pghalab.drill.output_file import OutputFile
 from pghalab.drill.probe import build_shell_command, parse_shell_output, request, run_on_host
 from pghalab.drill.process_tree import MARKER_VARIABLE, ProcessTree
@@ -42,11 +42,11 @@ class HostProgram:
         self._file = file
         self._output = ProgramOutput()
         self._variables: dict[str, str] = {}
-        self._running: tuple[subprocess.Popen[bytes], ProcessTree, Target] | None = None
+        self._running: tuple[subprocess.Popen[bytes], ProcessTree, ConnectionTarget] | None = None
         self._pipe: int | None = None
         self._exit_status: int | None = None
 
-    async def start(self, target: Target, title: str, command: Sequence[str] = ()) -> None:
+    async def start(self, target: ConnectionTarget, title: str, command: Sequence[str] = ()) -> None:
         """Start it in a session of its own, so that it neither reads the terminal nor gets its signals."""
         await self.stop()
         self._output = ProgramOutput(target.password)
@@ -101,7 +101,7 @@ class HostProgram:
             libraries = await asyncio.to_thread(tree.list_libraries)
         return "\n".join([*self._spec.describe(self._variables), *libraries])
 
-    async def _start(self, target: Target, title: str, command: Sequence[str] = ()) -> None:
+    async def _start(self, target: ConnectionTarget, title: str, command: Sequence[str] = ()) -> None:
         record = paths.state_dir(self._lab) / RECORD_NAME
         marker = secrets.token_hex(16)
         self._variables = self._spec.build_environment(target, environment.for_user_program())
@@ -202,6 +202,6 @@ def _remove_record(record: Path) -> None:
         raise files.unusable_file(record, error) from error
 
 
-def _read_sockets(tree: ProcessTree, target: Target) -> list[Socket]:
+def _read_sockets(tree: ProcessTree, target: ConnectionTarget) -> list[Socket]:
     tables = "".join(table.read_text(encoding="ascii") for table in map(Path, TABLES) if table.exists())
     return parse_sockets(tables, target, tree.list_socket_inodes())

@@ -20,7 +20,7 @@ SLOW_SHARE = 0.6
 
 
 @dataclass(frozen=True, slots=True)
-class Target:
+class ConnectionTarget:
     """How the program reaches its database."""
 
     hosts: tuple[str, ...]
@@ -67,7 +67,7 @@ class Program(Protocol):
     def address(self) -> str:
         """The address from which it connects to the nodes."""
 
-    async def start(self, target: Target, title: str, command: Sequence[str] = ()) -> None:
+    async def start(self, target: ConnectionTarget, title: str, command: Sequence[str] = ()) -> None:
         """Start it, or another command in its place, without waiting. `title` heads its output in the file."""
 
     async def restart(self) -> None:
@@ -112,7 +112,7 @@ class Rate:
 
 
 @dataclass(frozen=True, slots=True)
-class Comparison:
+class WorkloadComparison:
     """The program's work at the end of a trial, beside its work before the failure."""
 
     rates: tuple[Rate, ...]
@@ -155,12 +155,12 @@ class Check:
 
 
 @dataclass(frozen=True, slots=True)
-class Evidence:
+class RecoveryEvidence:
     """What was observed when the program was back, or when the wait for it ended."""
 
     failure: Failure
     via: Via
-    work: Comparison | None
+    work: WorkloadComparison | None
     """None if the program has ended, or does nothing."""
     failed: str
     """The address of the server that led before the failure."""
@@ -179,7 +179,7 @@ class Evidence:
 
 
 @dataclass(frozen=True, slots=True)
-class Cause:
+class DelayCause:
     """Why the program was not back in time."""
 
     code: str
@@ -208,9 +208,9 @@ class Outcome:
     """The name of the server that leads afterwards; empty if none does."""
     unconfirmed: int = 0
     """Commits that only the old leader has, but that probably waited for a synchronous replica. They are not lost."""
-    cause: Cause | None = None
+    cause: DelayCause | None = None
     """Set if the program was not back, was back much later than the cluster, or has connections that still wait."""
-    work: Comparison | None = None
+    work: WorkloadComparison | None = None
     """None if `program_outage` is."""
     restarts: int = 0
     """The restarts of the program since the failure."""

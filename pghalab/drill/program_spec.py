@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from urllib.parse import quote
 
-from pghalab.drill.models import Target
+from pghalab.drill.models import ConnectionTarget
 
 _PLACEHOLDER = re.compile(r"\{(\w+)\}")
 _NEEDS_SHELL = re.compile(r"[;&|<>$`*~\n]|^\s*\w+=")
@@ -46,7 +46,7 @@ class ProgramSpec:
         """The image or the first word of the command."""
         return self.image or self.command[0]
 
-    def build_command(self, target: Target, command: Sequence[str] = ()) -> list[str]:
+    def build_command(self, target: ConnectionTarget, command: Sequence[str] = ()) -> list[str]:
         """Return the program's command, or another one, with its placeholders replaced."""
         return [expand(word, target) for word in command or self.command]
 
@@ -56,7 +56,7 @@ class ProgramSpec:
         settings = [f"{name}={value}" for name, value in variables.items() if name in named or name.startswith("PG")]
         return [" ".join(self.command), *settings]
 
-    def build_environment(self, target: Target, user_variables: Mapping[str, str]) -> dict[str, str]:
+    def build_environment(self, target: ConnectionTarget, user_variables: Mapping[str, str]) -> dict[str, str]:
         """Return the program's variables. Only a program on this machine inherits those of the user."""
         values = list_placeholders(target)
         connection = {
@@ -83,7 +83,7 @@ class ProgramSpec:
         return variables
 
 
-def list_placeholders(target: Target) -> dict[str, str]:
+def list_placeholders(target: ConnectionTarget) -> dict[str, str]:
     """Return the values of the placeholders by name. The URLs have no query, so the user can append one."""
     hostports = ",".join(f"{host}:{target.port}" for host in target.hosts)
     user, password, database = (quote(text, safe="") for text in (target.user, target.password, target.database))
@@ -105,7 +105,7 @@ def split_command(text: str) -> tuple[str, ...]:
     return ("sh", "-c", text) if _NEEDS_SHELL.search(text) else tuple(shlex.split(text))
 
 
-def expand(text: str, target: Target) -> str:
+def expand(text: str, target: ConnectionTarget) -> str:
     """Replace the placeholders in a text."""
     values = list_placeholders(target)
     return _PLACEHOLDER.sub(lambda match: values.get(match[1], match[0]), text)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pghalab.drill.cluster import NAME, DrillCluster, run
-from pghalab.drill.models import Target, Via
+from pghalab.drill.models import ConnectionTarget, Via
 
 POSTGRES_PORT = 5432
 HAPROXY_PORT = 5000
@@ -38,11 +38,11 @@ pidfile = /tmp/pgbouncer.pid
 """
 
 
-async def open_route(cluster: DrillCluster, via: Via) -> Target:
+async def open_route(cluster: DrillCluster, via: Via) -> ConnectionTarget:
     """Start the proxies of a route on the last node, and return where the program connects; raises LabError."""
     password = cluster.password
     if via == "direct":
-        return Target(tuple(node.address for node in cluster.servers), POSTGRES_PORT, NAME, NAME, password)
+        return ConnectionTarget(tuple(node.address for node in cluster.servers), POSTGRES_PORT, NAME, NAME, password)
     proxy = cluster.nodes[-1]
     servers = "".join(f"  server {node.name} {node.address}:{POSTGRES_PORT}\n" for node in cluster.servers)
     start = "cat > /pgha/config/haproxy.cfg && haproxy -D -f /pgha/config/haproxy.cfg"
@@ -51,7 +51,9 @@ async def open_route(cluster: DrillCluster, via: Via) -> Target:
         await run(proxy, "umask 077; cat > /pgha/config/users.txt", stdin=f'"{NAME}" "{password}"\n')
         start = "cat > /pgha/config/pgbouncer.ini && pgbouncer -d -q /pgha/config/pgbouncer.ini"
         await run(proxy, start, stdin=_PGBOUNCER)
-    return Target((proxy.address,), HAPROXY_PORT if via == "haproxy" else PGBOUNCER_PORT, NAME, NAME, password)
+    return ConnectionTarget(
+        (proxy.address,), HAPROXY_PORT if via == "haproxy" else PGBOUNCER_PORT, NAME, NAME, password
+    )
 
 
 async def wait_for_route(cluster: DrillCluster) -> None:

@@ -9,9 +9,9 @@ from dataclasses import dataclass, replace
 
 from pghalab.drill.causes import find_cause
 from pghalab.drill.cluster import POLL_EVERY
-from pghalab.drill.models import Cause, Comparison, Evidence
-from pghalab.drill.monitor import Monitor
+from pghalab.drill.models import DelayCause, RecoveryEvidence, WorkloadComparison
 from pghalab.drill.startup import watch_start
+from pghalab.drill.supervisor import ProgramSupervisor
 from pghalab.drill.workload import MIN_LASTING_SECONDS, Workload, compare_work
 from pghalab.failures import FAILURES, Failure
 
@@ -37,12 +37,12 @@ class Recovery:
     """The program at the end of a trial."""
 
     ended: float
-    work: Comparison | None
+    work: WorkloadComparison | None
     """None if the program has ended, or does nothing."""
-    cause: Cause | None
+    cause: DelayCause | None
 
 
-async def measure_baseline(monitor: Monitor) -> Baseline:
+async def measure_baseline(monitor: ProgramSupervisor) -> Baseline:
     """Wait until the program works regularly, and describe it; raises LabError."""
     setup = monitor.setup
     workload = await watch_start(monitor)
@@ -55,13 +55,13 @@ async def measure_baseline(monitor: Monitor) -> Baseline:
     )
 
 
-async def count_connections(monitor: Monitor) -> int:
+async def count_connections(monitor: ProgramSupervisor) -> int:
     """Return how many connections the program has open; raises LabError."""
     return sum(not socket.connecting for socket in await monitor.program.list_sockets())
 
 
 async def wait_for_recovery(
-    monitor: Monitor, baseline: Baseline, failure: Failure, began: float, cluster_back: float
+    monitor: ProgramSupervisor, baseline: Baseline, failure: Failure, began: float, cluster_back: float
 ) -> Recovery:
     """Watch the program until it works as before, or until its time is over; raises LabError."""
     log = monitor.setup.log
@@ -92,8 +92,8 @@ async def wait_for_recovery(
 
 
 async def _compare(
-    monitor: Monitor, baseline: Baseline, since: float, waiting_ports: set[int], *, is_final: bool
-) -> Comparison | None:
+    monitor: ProgramSupervisor, baseline: Baseline, since: float, waiting_ports: set[int], *, is_final: bool
+) -> WorkloadComparison | None:
     """Return the program's work beside its earlier work; None if it is not back, and there is still time."""
     setup = monitor.setup
     workload = baseline.workload
@@ -106,7 +106,7 @@ async def _compare(
     may_hang = bool(waiting_ports) and any(rate.is_back and rate.has_fallen for rate in rates)
     if may_hang and waiting_ports & await _list_waiting_ports(monitor):
         rates = tuple(replace(rate, is_back=False) if rate.has_fallen else rate for rate in rates)
-    work = Comparison(
+    work = WorkloadComparison(
         rates=rates,
         failed_requests=failed_requests if failed_requests > baseline.failed_requests else 0,
         answer_time=statistics.median(durations) if durations else None,
@@ -126,7 +126,7 @@ async def _compare(
     return work if work.is_back or is_final else None
 
 
-async def _list_waiting_ports(monitor: Monitor) -> set[int]:
+async def _list_waiting_ports(monitor: ProgramSupervisor) -> set[int]:
     """Return the local ports of the program's connections to the former leader."""
     setup = monitor.setup
     failed = setup.cluster.first
@@ -135,15 +135,17 @@ async def _list_waiting_ports(monitor: Monitor) -> set[int]:
     return {socket.local_port for socket in await monitor.program.list_sockets() if socket.address == failed.address}
 
 
-def _count_failed_requests(monitor: Monitor, since: float) -> int:
+def _count_failed_requests(monitor: ProgramSupervisor, since: float) -> int:
     return sum(bool(request.error) for request in monitor.requests if request.began > since)
 
 
-async def _find_cause(monitor: Monitor, failure: Failure, since: float, work: Comparison | None) -> Cause | None:
+async def _find_cause(
+    monitor: ProgramSupervisor, failure: Failure, since: float, work: WorkloadComparison | None
+) -> DelayCause | None:
     setup = monitor.setup
     program = monitor.program
     errors = [request.error for request in monitor.requests if request.error and request.ended > since]
-    evidence = Evidence(
+    evidence = RecoveryEvidence(
         failure,
         setup.plan.via,
         work,

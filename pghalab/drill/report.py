@@ -9,8 +9,8 @@ from typing import Any
 from xml.etree import ElementTree
 
 from pghalab.course.running.junit import write_report
-from pghalab.drill.models import PROXY_NAMES, Cause, Comparison, DrillResult, Outcome, SettingsResult
-from pghalab.drill.notes import NOT_PRODUCTION, list_notes, list_remarks
+from pghalab.drill.models import PROXY_NAMES, DelayCause, DrillResult, Outcome, SettingsResult, WorkloadComparison
+from pghalab.drill.report_notes import NOT_PRODUCTION, list_notes, list_remarks
 from pghalab.drill.setting_names import is_mistake
 from pghalab.drill.verdict import list_faults, passes, passes_all, round_seconds
 from pghalab.redact import Secrets
@@ -147,7 +147,7 @@ def _explain_rows(result: DrillResult) -> Iterator[list[str]]:
 
 def _explain_row(outcome: Outcome, result: DrillResult, earlier: Sequence[Outcome]) -> list[str]:
     """Return the faults, cause and remedies of a row. Remedies that an earlier row has are not repeated."""
-    cause = outcome.cause or Cause("", "")
+    cause = outcome.cause or DelayCause("", "")
     sentences = [*list_faults(outcome, result), *list_remarks(outcome), _sanitize(cause.text)]
     lines = _wrap(" ".join([f"{outcome.label}:", *sentences]))
     check_rows = outcome.check.first_rows if outcome.check else ()
@@ -186,7 +186,7 @@ def _format_settings(settings: SettingsResult) -> list[str]:
     return ["Your settings:", *(line for text in paragraphs for line in _wrap(text, "  ", "    "))]
 
 
-def _cause_to_json(cause: Cause) -> dict[str, Any]:
+def _cause_to_json(cause: DelayCause) -> dict[str, Any]:
     return {
         "code": cause.code,
         "text": _sanitize(cause.text),
@@ -195,7 +195,7 @@ def _cause_to_json(cause: Cause) -> dict[str, Any]:
     }
 
 
-def _work_to_json(work: Comparison) -> dict[str, Any]:
+def _work_to_json(work: WorkloadComparison) -> dict[str, Any]:
     before, after = work.connections
     return {
         "back": work.is_back,

@@ -9,7 +9,7 @@ from typing import Any
 
 from pghalab.drill.models import SettingsResult
 from pghalab.drill.setting_names import explain_mistake
-from pghalab.drill.settings_file import SettingsError, Value, read_settings_file
+from pghalab.drill.settings_file import SettingsError, SettingValue, read_settings_file
 from pghalab.failures import DRILL_FAILURES, FAILURES, Failure
 from pghalab.text import join_words
 
@@ -102,7 +102,7 @@ _REDUCED = re.compile(r"\b(loop_wait|retry_timeout) from (\d+) to (\d+)")
 
 
 @dataclass(frozen=True, slots=True)
-class UserSettings:
+class PatroniSettings:
     """The user's settings, without any free text of their file."""
 
     patch: dict[str, Any]
@@ -112,7 +112,7 @@ class UserSettings:
     notes: tuple[str, ...]
 
 
-def read_user_settings(name: str) -> UserSettings:
+def read_user_settings(name: str) -> PatroniSettings:
     """Read the settings from a file, or from standard input for `-`; raises LabError."""
     try:
         return _choose(read_settings_file(name))
@@ -120,7 +120,7 @@ def read_user_settings(name: str) -> UserSettings:
         raise error.to_lab_error(name) from None
 
 
-def describe_settings(user: UserSettings, patroni_log: str, failures: Collection[Failure]) -> SettingsResult:
+def describe_settings(user: PatroniSettings, patroni_log: str, failures: Collection[Failure]) -> SettingsResult:
     """Return what became of the user's settings, with the corrections that Patroni has logged."""
     changed = tuple(
         f"Patroni changed {name} from {old} to {new}, because {reason}."
@@ -165,7 +165,7 @@ def _find_corrections(patroni_log: str) -> list[tuple[str, int, int, str]]:
     return list(dict.fromkeys(corrections))
 
 
-def _choose(root: Mapping[str, Value]) -> UserSettings:
+def _choose(root: Mapping[str, SettingValue]) -> PatroniSettings:
     values, notes = _collect(root)
     chosen: dict[str, object] = {}
     for name, setting in _SETTINGS.items():
@@ -190,10 +190,10 @@ def _choose(root: Mapping[str, Value]) -> UserSettings:
         example = "" if _REWIND in chosen else ", such as use_pg_rewind: false"
         notes.append(f"Settings that are not in your file have Patroni's defaults{example}.")
     applied = tuple(f"{name.rpartition('.')[2]}: {str(value).lower()}" for name, value in chosen.items())
-    return UserSettings(_build_patch(chosen), applied, tuple(sorted(values)), tuple(notes))
+    return PatroniSettings(_build_patch(chosen), applied, tuple(sorted(values)), tuple(notes))
 
 
-def _explain_mistakes(values: Mapping[str, Value]) -> list[str]:
+def _explain_mistakes(values: Mapping[str, SettingValue]) -> list[str]:
     """Return notes about the settings that have no effect on the user's cluster either."""
     notes = []
     if capitalized := [name for name in values if name != name.lower()]:
@@ -204,7 +204,7 @@ def _explain_mistakes(values: Mapping[str, Value]) -> list[str]:
     return notes
 
 
-def _collect(root: Mapping[str, Value]) -> tuple[dict[str, Value], list[str]]:
+def _collect(root: Mapping[str, SettingValue]) -> tuple[dict[str, SettingValue], list[str]]:
     """Return the values that count by their dotted names, and notes about their origin."""
     parent = _get_section(root, "bootstrap") or root
     if dcs := _get_section(parent, "dcs"):
@@ -230,12 +230,12 @@ def _collect(root: Mapping[str, Value]) -> tuple[dict[str, Value], list[str]]:
     return dict(_flatten(root)), []
 
 
-def _get_section(parent: Mapping[str, Value], name: str) -> Mapping[str, Value]:
+def _get_section(parent: Mapping[str, SettingValue], name: str) -> Mapping[str, SettingValue]:
     content = parent[name].content if name in parent else None
     return content if isinstance(content, Mapping) else {}
 
 
-def _flatten(section: Mapping[str, Value], parent: str = "") -> Iterator[tuple[str, Value]]:
+def _flatten(section: Mapping[str, SettingValue], parent: str = "") -> Iterator[tuple[str, SettingValue]]:
     """Yield the values with dotted names that are safe to print."""
     for written, value in section.items():
         # PostgreSQL ignores the case of its parameters, but Patroni does not ignore that of its keys.

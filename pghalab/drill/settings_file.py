@@ -58,14 +58,14 @@ class SettingsError(Exception):
 
 
 @dataclass(frozen=True, slots=True, repr=False)
-class Value:
+class SettingValue:
     """A value of the file: a text, a mapping, or None for a list."""
 
     line: int
-    content: str | Mapping[str, Value] | None
+    content: str | Mapping[str, SettingValue] | None
 
 
-def read_settings_file(name: str) -> Mapping[str, Value]:
+def read_settings_file(name: str) -> Mapping[str, SettingValue]:
     """Return the top level of a file, or of standard input for `-`; raises SettingsError."""
     text = _remove_surroundings(_read(name))
     try:
@@ -167,19 +167,19 @@ class _Builder:
     def __init__(self) -> None:
         self._count = 0
 
-    def build(self, node: Any, depth: int) -> Value:
+    def build(self, node: Any, depth: int) -> SettingValue:
         """Return the value of a node; raises SettingsError."""
         line = node.start_mark.line + 1
         self._count += 1
         _check_limits(self._count, depth, line)
         if isinstance(node, yaml.ScalarNode):
-            return Value(line, node.value.strip())
+            return SettingValue(line, node.value.strip())
         if isinstance(node, yaml.SequenceNode):
             for entry in node.value:
                 self.build(entry, depth + 1)
-            return Value(line, None)
-        merged: dict[str, Value] = {}
-        own: dict[str, Value] = {}
+            return SettingValue(line, None)
+        merged: dict[str, SettingValue] = {}
+        own: dict[str, SettingValue] = {}
         for key, value in node.value:
             if key.value != "<<":
                 # Of two equal keys the last one counts, as in Patroni.
@@ -192,4 +192,4 @@ class _Builder:
                 if not isinstance(content, Mapping):
                     raise SettingsError("`<<` needs the alias of a mapping", key.start_mark.line + 1)
                 merged.update(content)
-        return Value(line, merged | own)
+        return SettingValue(line, merged | own)

@@ -6,7 +6,7 @@ import struct
 from collections.abc import Container
 from ipaddress import IPv6Address, ip_address
 
-from pghalab.drill.models import Socket, Target
+from pghalab.drill.models import ConnectionTarget, Socket
 
 TABLES = ("/proc/net/tcp", "/proc/net/tcp6")
 """The second is missing if the kernel has no IPv6."""
@@ -16,7 +16,7 @@ _KEEPALIVE_TIMER = "02"
 _TICKS_PER_SECOND = 100
 
 
-def parse_sockets(tables: str, target: Target, inodes: Container[str] | None = None) -> list[Socket]:
+def parse_sockets(tables: str, target: ConnectionTarget, inodes: Container[str] | None = None) -> list[Socket]:
     """Return the open and opening connections to the target; with `inodes`, only these sockets."""
     sockets = []
     for line in tables.splitlines():

@@ -8,7 +8,7 @@ from pathlib import PurePath
 from pghalab.drill.cluster import POLL_EVERY
 from pghalab.drill.database import MAX_SCRIPT_SECONDS, lock_out
 from pghalab.drill.models import Program
-from pghalab.drill.monitor import Monitor, Setup
+from pghalab.drill.supervisor import ProgramSupervisor, Setup
 from pghalab.drill.workload import MAX_PERIOD_SECONDS, Workload, learn_workload
 from pghalab.lab.types import LabError
 
@@ -28,7 +28,7 @@ _OTHER_CONTAINERS = "Containers that your command starts cannot reach the nodes.
 
 async def run_setup(setup: Setup, program: Program) -> None:
     """Run the command of `--setup` in place of the program; raises LabError unless it succeeds."""
-    monitor = Monitor(setup, program)
+    monitor = ProgramSupervisor(setup, program)
     await program.start(setup.target, "setup", setup.plan.setup)
     while (status := await program.fetch_exit_status()) is None:
         if setup.log.now() > monitor.started + MAX_SCRIPT_SECONDS:
@@ -42,7 +42,7 @@ async def run_setup(setup: Setup, program: Program) -> None:
 
 async def check_probe(setup: Setup, program: Program) -> None:
     """Cut the program off from all servers; raises LabError if its probe is still answered."""
-    monitor = Monitor(setup, program)
+    monitor = ProgramSupervisor(setup, program)
     async with monitor.run("without the database"):
         await _wait_for_first_work(monitor)
         async with lock_out(setup.cluster):
@@ -64,7 +64,7 @@ async def check_probe(setup: Setup, program: Program) -> None:
                 await asyncio.sleep(POLL_EVERY)
 
 
-async def watch_start(monitor: Monitor) -> Workload:
+async def watch_start(monitor: ProgramSupervisor) -> Workload:
     """Wait until the program works regularly, and return that work; raises LabError."""
     await _wait_for_first_work(monitor)
     while (workload := learn_workload(await monitor.read_activity(), monitor.setup.log.now())) is None:
@@ -77,7 +77,7 @@ async def watch_start(monitor: Monitor) -> Workload:
     return workload
 
 
-async def _wait_for_first_work(monitor: Monitor) -> None:
+async def _wait_for_first_work(monitor: ProgramSupervisor) -> None:
     name = monitor.program.name
     limit = monitor.setup.plan.start_timeout
     while not monitor.work_times:
@@ -93,7 +93,7 @@ async def _wait_for_first_work(monitor: Monitor) -> None:
         await asyncio.sleep(POLL_EVERY)
 
 
-async def _check_running(monitor: Monitor) -> None:
+async def _check_running(monitor: ProgramSupervisor) -> None:
     if (status := await monitor.fetch_final_status()) is not None:
         hints = await _list_start_hints(monitor)
         hints.append("It has to keep running. To start it again when it ends, add --restart.")
@@ -101,11 +101,11 @@ async def _check_running(monitor: Monitor) -> None:
         raise await _build_error(monitor, problem, hints)
 
 
-async def _is_refused(monitor: Monitor) -> bool:
+async def _is_refused(monitor: ProgramSupervisor) -> bool:
     return not await monitor.program.list_sockets() and any("FATAL" in line for line in await _read_errors(monitor))
 
 
-async def _list_start_hints(monitor: Monitor) -> list[str]:
+async def _list_start_hints(monitor: ProgramSupervisor) -> list[str]:
     """Return the advice that fits how far the program has got."""
     if errors := await _read_errors(monitor):
         lacks_tables = any("ERROR" in line and "does not exist" in line for line in errors)
@@ -117,12 +117,12 @@ async def _list_start_hints(monitor: Monitor) -> list[str]:
     return [_THREE_HOSTS] if len(monitor.setup.target.hosts) > 1 else []
 
 
-async def _read_errors(monitor: Monitor) -> list[str]:
+async def _read_errors(monitor: ProgramSupervisor) -> list[str]:
     errors = await monitor.setup.cluster.read_errors(monitor.setup.clients, monitor.started)
     return [f"{node}: {line}" for node, lines in errors.items() for line in lines]
 
 
-async def _build_error(monitor: Monitor, problem: str, hints: list[str]) -> LabError:
+async def _build_error(monitor: ProgramSupervisor, problem: str, hints: list[str]) -> LabError:
     output = [f"  {line}" for line in (await monitor.program.read_output())[-LAST_LINES:]]
     errors = [f"  {line}" for line in await _read_errors(monitor)]
     lines = [f"Not tested: {problem}."]
@@ -139,5 +139,5 @@ async def _build_error(monitor: Monitor, problem: str, hints: list[str]) -> LabE
     return LabError("\n".join(lines), todo="\n".join(hints) or "Correct that, and run the drill again.")
 
 
-def _name_work(monitor: Monitor) -> str:
+def _name_work(monitor: ProgramSupervisor) -> str:
     return "answered the probe" if monitor.setup.plan.probe else "written to its database"

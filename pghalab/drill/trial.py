@@ -10,8 +10,8 @@ from pghalab.drill.commits import find_longest_gap, measure_outage
 from pghalab.drill.database import run_check
 from pghalab.drill.failures import TRIGGERS
 from pghalab.drill.models import Check, Outcome, Program
-from pghalab.drill.monitor import Monitor, Setup
 from pghalab.drill.recovery import MAX_RECOVERY_SECONDS, count_connections, measure_baseline, wait_for_recovery
+from pghalab.drill.supervisor import ProgramSupervisor, Setup
 from pghalab.failures import Failure
 from pghalab.lab.types import LabError
 
@@ -27,7 +27,7 @@ class Trial:
         self.setup = setup
         self.failure = failure
         self.started = setup.log.now()
-        self.monitor = None if program is None else Monitor(setup, program)
+        self.monitor = None if program is None else ProgramSupervisor(setup, program)
         self.failed_at: float | None = None
         """When the failure was caused."""
         self.usual_pause = 0.0
@@ -53,7 +53,7 @@ class Trial:
         cluster_back = await self._wait_for_cluster(self.setup.log.now())
         return self._measure_cluster(failed_at, cluster_back)
 
-    async def _try_program(self, monitor: Monitor) -> Outcome:
+    async def _try_program(self, monitor: ProgramSupervisor) -> Outcome:
         setup = self.setup
         log = self.setup.log
         baseline = await measure_baseline(monitor)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pghalab.drill.models import Check, Comparison, DrillResult, Outcome, Rate
+from pghalab.drill.models import Check, DrillResult, Outcome, Rate, WorkloadComparison
 from pghalab.text import format_count, join_words
 
 MAX_NAMED_RATES = 4
@@ -63,7 +63,7 @@ def describe_rate(rate: Rate) -> str:
     return f"Its {rate.work} fell from {before:g} to {after:g} a {unit}."
 
 
-def describe_connections(work: Comparison) -> list[str]:
+def describe_connections(work: WorkloadComparison) -> list[str]:
     """Return a sentence if the program has fewer connections than before."""
     before, after = work.connections
     return [f"It has {format_count(after, 'connection')}, and had {before}."] if after < before else []
@@ -74,7 +74,7 @@ def round_seconds(seconds: float | None) -> float | None:
     return None if seconds is None else round(seconds, 1)
 
 
-def _explain_work(work: Comparison) -> Iterator[str]:
+def _explain_work(work: WorkloadComparison) -> Iterator[str]:
     missing = [rate for rate in work.rates if not rate.is_back]
     # The parts explain their sum.
     sums = {rate.part_of for rate in missing}

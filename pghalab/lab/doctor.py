@@ -24,7 +24,7 @@ from pghalab.lab.lab_lock import UNLOCK_ADVICE, fetch_controller, format_unlock_
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, settings_file
 from pghalab.lab.ssh import keys
-from pghalab.lab.types import Finding, LabError
+from pghalab.lab.types import DoctorFinding, LabError
 from pghalab.out import PLAIN_TERMINALS, is_terminal
 
 MIN_PYTHON = (3, 11)
@@ -37,7 +37,7 @@ SMALL_SCREEN = (80, 24)
 ARCHITECTURES = {"x86_64": "amd64", "amd64": "amd64", "aarch64": "arm64", "arm64": "arm64"}
 
 
-async def check_machine(settings: LabSettings) -> list[Finding]:
+async def check_machine(settings: LabSettings) -> list[DoctorFinding]:
     """Run all checks of this machine and the lab; a check that cannot run counts as failed."""
     findings = [
         check_python(sys.version_info[:3]),
@@ -59,7 +59,7 @@ async def check_machine(settings: LabSettings) -> list[Finding]:
         ]
     except LabError as error:
         return [
-            Finding("engine", False, error.what, error.todo or "Check the engine's log."),
+            DoctorFinding("engine", False, error.what, error.todo or "Check the engine's log."),
             *findings,
             *check_disk(None),
         ]
@@ -67,7 +67,7 @@ async def check_machine(settings: LabSettings) -> list[Finding]:
         await lab.close()
 
 
-def explain_missing_engine(error: LabError) -> Finding:
+def explain_missing_engine(error: LabError) -> DoctorFinding:
     """Return the failed engine check with the fix for this error."""
     if error.kind == "no-engine":
         advice = install.suggest_for_this_system()
@@ -75,41 +75,43 @@ def explain_missing_engine(error: LabError) -> Finding:
         advice = install.suggest_socket_access(engine_address.resolve().socket)
     else:
         advice = install.Advice(error.todo, "")
-    return Finding("engine", False, error.what, advice.todo, advice.command)
+    return DoctorFinding("engine", False, error.what, advice.todo, advice.command)
 
 
-async def check_controller(engine: Engine, lab: str) -> Finding:
+async def check_controller(engine: Engine, lab: str) -> DoctorFinding:
     """Report which console controls the lab; this check fails if that console may have ended."""
     holder = await fetch_controller(engine, lab)
     if holder is None:
-        return Finding("driver", True, "no console controls the lab")
+        return DoctorFinding("driver", True, "no console controls the lab")
     if may_be_stale(lab, holder):
         text = f"locked by {holder}, which cannot be checked from here"
-        return Finding("driver", False, text, UNLOCK_ADVICE, format_unlock_command(lab))
-    return Finding("driver", True, f"controlled by {holder}, which {holder.doing}")
+        return DoctorFinding("driver", False, text, UNLOCK_ADVICE, format_unlock_command(lab))
+    return DoctorFinding("driver", True, f"controlled by {holder}, which {holder.doing}")
 
 
-async def check_access(lab: LocalLab) -> list[Finding]:
+async def check_access(lab: LocalLab) -> list[DoctorFinding]:
     """Check that this console can log in to every running node."""
     try:
         await lab.open()
         await lab.wait_for_connections()
         running = [container.name for container in await lab.containers() if container.state == "running"]
     except LabError as error:
-        return [Finding("access", False, error.what, error.todo)]
+        return [DoctorFinding("access", False, error.what, error.todo)]
     if not running:
-        return [Finding("access", True, "no node is running")]
+        return [DoctorFinding("access", True, "no node is running")]
     reasons: dict[tuple[str, str], list[str]] = {}
     for name in running:
         node = lab.nodes[name]
         if node.link != "up":
             reasons.setdefault((node.link_error.what, node.link_error.todo), []).append(node.name)
     if not reasons:
-        return [Finding("access", True, f"connected to {', '.join(running)}")]
-    return [Finding("access", False, f"{', '.join(names)}: {what}", todo) for (what, todo), names in reasons.items()]
+        return [DoctorFinding("access", True, f"connected to {', '.join(running)}")]
+    return [
+        DoctorFinding("access", False, f"{', '.join(names)}: {what}", todo) for (what, todo), names in reasons.items()
+    ]
 
 
-async def _check_engine(engine: Engine, settings: LabSettings) -> list[Finding]:
+async def _check_engine(engine: Engine, settings: LabSettings) -> list[DoctorFinding]:
     info, version, image = await asyncio.gather(
         engine.info(),
         engine.query("Reading the engine's version", engine.client.version),
@@ -127,90 +129,94 @@ async def _check_engine(engine: Engine, settings: LabSettings) -> list[Finding]:
     ]
 
 
-def check_engine_version(version: Mapping[str, Any]) -> Finding:
+def check_engine_version(version: Mapping[str, Any]) -> DoctorFinding:
     """Check the version of the engine's API."""
     version_text = f"{version.get('Version', '?')} (API {version.get('ApiVersion', '?')}) on {version.get('Os', '?')}"
     api = tuple(int(part) for part in str(version.get("ApiVersion", "0")).split(".") if part.isdigit())
     if api < MIN_API:
-        return Finding("engine", False, version_text, "Update the engine: the lab needs Docker Engine 20.10 or later.")
-    return Finding("engine", True, version_text)
+        return DoctorFinding(
+            "engine", False, version_text, "Update the engine: the lab needs Docker Engine 20.10 or later."
+        )
+    return DoctorFinding("engine", True, version_text)
 
 
-def check_architecture(name: str) -> Finding:
+def check_architecture(name: str) -> DoctorFinding:
     """Check that the image can be built for the engine's architecture."""
     if name in ARCHITECTURES:
-        return Finding("architecture", True, ARCHITECTURES[name])
-    return Finding("architecture", False, name or "unknown", "Use a machine with amd64 or arm64.")
+        return DoctorFinding("architecture", True, ARCHITECTURES[name])
+    return DoctorFinding("architecture", False, name or "unknown", "Use a machine with amd64 or arm64.")
 
 
-def check_memory(total: int) -> Finding:
+def check_memory(total: int) -> DoctorFinding:
     """Check that the engine has enough memory for five nodes."""
     size = f"{total / disk_space.GIB:.1f} GiB"
     if total >= MIN_REPORTED_MEMORY_BYTES:
-        return Finding("memory", True, size)
-    return Finding("memory", False, size, f"Give the engine at least {MIN_MEMORY // disk_space.GIB} GiB.")
+        return DoctorFinding("memory", True, size)
+    return DoctorFinding("memory", False, size, f"Give the engine at least {MIN_MEMORY // disk_space.GIB} GiB.")
 
 
-def check_disk(info: Mapping[str, Any] | None) -> list[Finding]:
+def check_disk(info: Mapping[str, Any] | None) -> list[DoctorFinding]:
     """Check the free disk space of the lab's state folder and, if known, of the engine."""
     try:
         required = disk_space.required_bytes()
         spaces = disk_space.measure_free_space(info)
     except (LabError, OSError) as error:
-        return [Finding("disk", False, str(error), "Fix the setting or the folder that the message names.")]
+        return [DoctorFinding("disk", False, str(error), "Fix the setting or the folder that the message names.")]
     findings = []
     for space in spaces:
         text = f"{space.free / disk_space.GIB:.1f} GiB free for {space.what} ({space.path})"
         if space.free >= required:
-            findings.append(Finding("disk", True, text))
+            findings.append(DoctorFinding("disk", True, text))
         else:
             todo = f"Free some space: the lab needs {required / disk_space.GIB:.1f} GiB."
-            findings.append(Finding("disk", False, text, todo, f"{engine_address.find_client_command()} system df"))
+            findings.append(
+                DoctorFinding("disk", False, text, todo, f"{engine_address.find_client_command()} system df")
+            )
     return findings
 
 
-async def _check_image(engine: Engine, settings: LabSettings) -> Finding:
+async def _check_image(engine: Engine, settings: LabSettings) -> DoctorFinding:
     versions = await image_versions(engine, settings.image)
     if versions is None:
         # An image of this name without the versions was not built by pghalab.
-        return Finding("image", False, f"{settings.image} does not exist yet", "Build it.", "pghalab build")
+        return DoctorFinding("image", False, f"{settings.image} does not exist yet", "Build it.", "pghalab build")
     if mismatch := await find_mismatch(engine, settings.image):
-        return Finding("image", False, mismatch, "Build it again, or load the right image file.", "pghalab build")
+        return DoctorFinding("image", False, mismatch, "Build it again, or load the right image file.", "pghalab build")
     text = ", ".join(f"{name} {version}" for name, version in versions.items())
-    return Finding("image", True, f"{settings.image}: {text}")
+    return DoctorFinding("image", True, f"{settings.image}: {text}")
 
 
-async def _check_releases(engine: Engine, settings: LabSettings) -> list[Finding]:
+async def _check_releases(engine: Engine, settings: LabSettings) -> list[DoctorFinding]:
     outdated = find_outdated((await lifecycle.fetch_nodes(engine, settings)).values())
     if not outdated:
         return []
-    return [Finding("nodes", False, f"{', '.join(outdated)}: created by another pghalab release", RECREATE)]
+    return [DoctorFinding("nodes", False, f"{', '.join(outdated)}: created by another pghalab release", RECREATE)]
 
 
-async def _check_subnet(engine: Engine, settings: LabSettings) -> Finding:
+async def _check_subnet(engine: Engine, settings: LabSettings) -> DoctorFinding:
     survey = await survey_engine(engine)
     holders = survey.holders(settings.name)
     conflict = subnets.find_conflict(settings, holders)
     network = survey.network(settings.name)
     if conflict is not None and survey.has_data(settings.name):
         todo = "The lab's data is tied to this subnet. Free the addresses."
-        return Finding("subnet", False, f"{settings.subnet}.0/24 is in use by {conflict.who}", todo)
+        return DoctorFinding("subnet", False, f"{settings.subnet}.0/24 is in use by {conflict.who}", todo)
     if conflict is not None:
         free = subnets.find_free_subnet(settings, holders)
         todo = f"Use the next free subnet, {free}." if free else "Choose another subnet with -s."
         command = f"pghalab up -s {free}" if free else ""
-        return Finding("subnet", False, f"{settings.subnet}.0/24 is in use by {conflict.who}", todo, command)
-    return Finding("subnet", True, f"{settings.subnet}.0/24 is {'in use by this lab' if network else 'free'}")
+        return DoctorFinding("subnet", False, f"{settings.subnet}.0/24 is in use by {conflict.who}", todo, command)
+    return DoctorFinding("subnet", True, f"{settings.subnet}.0/24 is {'in use by this lab' if network else 'free'}")
 
 
-async def _check_filters(engine: Engine, settings: LabSettings) -> list[Finding]:
+async def _check_filters(engine: Engine, settings: LabSettings) -> list[DoctorFinding]:
     nodes = await lifecycle.fetch_nodes(engine, settings)
     running = {name: container for name, container in nodes.items() if container.state == "running"}
     states = await asyncio.gather(*(access_control.read_filter(engine, container.id) for container in running.values()))
     return check_packet_filters(dict(zip(running, states, strict=True)), to_open=settings.open_network)
 
 
-def check_packet_filters(states: Mapping[str, str], *, to_open: bool) -> list[Finding]:
+def check_packet_filters(states: Mapping[str, str], *, to_open: bool) -> list[DoctorFinding]:
     """Check that the running nodes are open or closed as chosen; returns nothing if no node is running."""
     if not states:
         return []
@@ -219,78 +225,84 @@ def check_packet_filters(states: Mapping[str, str], *, to_open: bool) -> list[Fi
         text = "only the nodes can connect to each other; others can only try to log in by SSH, which needs a key"
         if to_open:
             return [
-                Finding("reach", False, f"{text}, although the lab is set to be open", "Open it.", "pghalab up --open")
+                DoctorFinding(
+                    "reach", False, f"{text}, although the lab is set to be open", "Open it.", "pghalab up --open"
+                )
             ]
-        return [Finding("reach", True, text)]
+        return [DoctorFinding("reach", True, text)]
     # The user opened the lab, so the warnings are expected.
     if to_open:
-        return [Finding("reach", True, warning) for warning in warnings]
+        return [DoctorFinding("reach", True, warning) for warning in warnings]
     todo = "Close the lab as described, or open it on purpose: pghalab up --open"
-    return [Finding("reach", False, warning, todo) for warning in warnings]
+    return [DoctorFinding("reach", False, warning, todo) for warning in warnings]
 
 
-def check_key_files(settings: LabSettings) -> list[Finding]:
+def check_key_files(settings: LabSettings) -> list[DoctorFinding]:
     """Check that other users cannot read the SSH key and the settings."""
     key = paths.lab_folder(settings.name) / keys.KEY_NAME
     try:
         return [_check_private_file("ssh key", key), _check_private_file("settings", settings_file(settings.name))]
     except OSError as error:
         problem = f"{error.filename}: {error.strerror}"
-        return [Finding("ssh key", False, problem, suggest_access(key, paths.state_root()))]
+        return [DoctorFinding("ssh key", False, problem, suggest_access(key, paths.state_root()))]
 
 
-def _check_private_file(what: str, path: Path) -> Finding:
+def _check_private_file(what: str, path: Path) -> DoctorFinding:
     if not path.exists():
-        return Finding(what, True, f"{path} will be created with the lab")
+        return DoctorFinding(what, True, f"{path} will be created with the lab")
     mode = stat.S_IMODE(path.stat().st_mode)
     if mode & 0o077:
-        return Finding(
+        return DoctorFinding(
             what, False, f"{path} has mode {mode:04o}", "Remove the access of other users.", f"chmod 600 '{path}'"
         )
-    return Finding(what, True, f"{path} ({mode:04o})")
+    return DoctorFinding(what, True, f"{path} ({mode:04o})")
 
 
-def check_state_folder() -> Finding:
+def check_state_folder() -> DoctorFinding:
     """Check that the state folder is writable, without writing to it."""
     root = paths.state_root()
     existing = disk_space.find_existing(root)
     if existing.is_dir() and os.access(existing, os.W_OK | os.X_OK):
-        return Finding("state folder", True, str(root) if existing == root else f"{root} will be created when needed")
+        return DoctorFinding(
+            "state folder", True, str(root) if existing == root else f"{root} will be created when needed"
+        )
     if existing == root and existing.is_dir():
         # Progress and settings are here, so another folder would hide them.
-        return Finding("state folder", False, f"{existing} is not writable", suggest_access(root, root))
+        return DoctorFinding("state folder", False, f"{existing} is not writable", suggest_access(root, root))
     why = "is not a folder" if not existing.is_dir() else "is not writable"
     todo = "Set PGHALAB_STATE_DIR to a writable folder."
-    return Finding("state folder", False, f"{existing} {why}", todo, suggest_state_folder(paths.find_home()))
+    return DoctorFinding("state folder", False, f"{existing} {why}", todo, suggest_state_folder(paths.find_home()))
 
 
-def check_python(version: tuple[int, ...]) -> Finding:
+def check_python(version: tuple[int, ...]) -> DoctorFinding:
     """Check the version of Python."""
     version_text = f"{'.'.join(map(str, version))} on {platform.system()} {platform.machine()}"
     if version >= MIN_PYTHON:
-        return Finding("python", True, version_text)
-    return Finding("python", False, version_text, f"Use Python {'.'.join(map(str, MIN_PYTHON))} or later.")
+        return DoctorFinding("python", True, version_text)
+    return DoctorFinding("python", False, version_text, f"Use Python {'.'.join(map(str, MIN_PYTHON))} or later.")
 
 
-def check_terminal(environ: Mapping[str, str], size: os.terminal_size, is_terminal: bool) -> list[Finding]:
+def check_terminal(environ: Mapping[str, str], size: os.terminal_size, is_terminal: bool) -> list[DoctorFinding]:
     """Check the size and the type of the terminal, if there is one."""
     if not is_terminal:
-        return [Finding("terminal", True, "the output is not a terminal")]
+        return [DoctorFinding("terminal", True, "the output is not a terminal")]
     findings = [_check_terminal_size(size), _check_terminal_type(environ)]
     if withheld_keys := describe_withheld_keys(environ):
-        findings.append(Finding("terminal keys", True, withheld_keys))
+        findings.append(DoctorFinding("terminal keys", True, withheld_keys))
     return findings
 
 
-def _check_terminal_size(size: os.terminal_size) -> Finding:
+def _check_terminal_size(size: os.terminal_size) -> DoctorFinding:
     min_columns, min_lines = SMALL_SCREEN
     text = f"{size.columns}x{size.lines}"
     if size.columns < min_columns or size.lines < min_lines:
-        return Finding("terminal size", False, text, f"Enlarge the terminal to at least {min_columns}x{min_lines}.")
-    return Finding("terminal size", True, text)
+        return DoctorFinding(
+            "terminal size", False, text, f"Enlarge the terminal to at least {min_columns}x{min_lines}."
+        )
+    return DoctorFinding("terminal size", True, text)
 
 
-def _check_terminal_type(environ: Mapping[str, str]) -> Finding:
+def _check_terminal_type(environ: Mapping[str, str]) -> DoctorFinding:
     name = environ.get("TERM", "")
     is_plain = name in ("", *PLAIN_TERMINALS)
     if is_plain or "NO_COLOR" in environ:
@@ -302,10 +314,10 @@ def _check_terminal_type(environ: Mapping[str, str]) -> Finding:
     text = f"TERM={name or '(unset)'}, {colours}"
     if is_plain:
         todo = "The console needs a terminal with cursor control. Open another one, or if yours has it:"
-        return Finding("terminal type", False, text, todo, "export TERM=xterm-256color")
-    return Finding("terminal type", True, text)
+        return DoctorFinding("terminal type", False, text, todo, "export TERM=xterm-256color")
+    return DoctorFinding("terminal type", True, text)
 
 
-def all_ok(findings: list[Finding]) -> bool:
+def all_ok(findings: list[DoctorFinding]) -> bool:
     """Whether all checks passed."""
     return all(finding.ok for finding in findings)

@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any, Literal
 
 from pghalab import __version__, codec
-from pghalab.advice import DEFAULT_LAB
 from pghalab.lab.host import files, paths
 from pghalab.lab.types import LabError
+from pghalab.suggested_commands import DEFAULT_LAB
 
 DEFAULT_IMAGE = "pghalab-pg17:latest"
 DEFAULT_SUBNET = "192.168.50"

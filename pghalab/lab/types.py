@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal, Protocol
 
-from pghalab.advice import complete_commands
 from pghalab.codec import TRANSIENT
+from pghalab.suggested_commands import complete_commands
 
 if TYPE_CHECKING:
     from pghalab.lab.speed import SpeedMeter
@@ -186,7 +186,7 @@ class CommandOutput:
 
 
 @dataclass(frozen=True, slots=True)
-class Finding:
+class DoctorFinding:
     """The result of one check of the doctor."""
 
     check: str

@@ -24,7 +24,7 @@ class Mark:
 
 
 @dataclass(slots=True)
-class Attempt:
+class NightAttempt:
     """An attempt at a night. `play` changes it, and a screen can show it meanwhile. Times are `time.time`."""
 
     night: Night

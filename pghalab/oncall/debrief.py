@@ -6,13 +6,13 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from pghalab.oncall.attempt import Attempt
-from pghalab.oncall.results import Result
+from pghalab.oncall.attempt import NightAttempt
+from pghalab.oncall.results import NightResult
 from pghalab.text import one_line
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class TimelineEntry:
     """A line of the timeline: a command of the player, or an event."""
 
     seconds: int
@@ -32,7 +32,7 @@ class Entry:
         return f"{self.seconds // 60}:{self.seconds % 60:02}"
 
 
-def describe_verdict(attempt: Attempt) -> str:
+def describe_verdict(attempt: NightAttempt) -> str:
     """Return the headline of the debrief."""
     if not attempt.safe:
         return "Not counted" if attempt.error else "You lost the night"
@@ -41,12 +41,12 @@ def describe_verdict(attempt: Attempt) -> str:
     return "You got through the night, but not everything was checked" if attempt.unchecked else "You won the night"
 
 
-def describe_result(attempt: Attempt) -> str:
+def describe_result(attempt: NightAttempt) -> str:
     """Return the result in one line, with the number of faults that are left and the help that the player had."""
-    return "The night cannot be counted, so it is not won." if attempt.error else str(Result.of(attempt))
+    return "The night cannot be counted, so it is not won." if attempt.error else str(NightResult.of(attempt))
 
 
-def format_report(attempt: Attempt) -> list[str]:
+def format_report(attempt: NightAttempt) -> list[str]:
     """Return the result, the other lines of the count, and what is still broken."""
     report_lines = attempt.report.splitlines()
     lines = [describe_result(attempt)]
@@ -63,20 +63,20 @@ def format_report(attempt: Attempt) -> list[str]:
     return lines
 
 
-def build_timeline(attempt: Attempt, adapt: Callable[[str], str]) -> list[Entry]:
+def build_timeline(attempt: NightAttempt, adapt: Callable[[str], str]) -> list[TimelineEntry]:
     """Return commands and events in order. A comment follows the first command of its kind that succeeded."""
     moments = {adapt(pattern): adapt(text) for pattern, text in attempt.night.lesson.moments.items()}
 
     def since_alert(at: float) -> int:
         return max(0, int(at - attempt.began))
 
-    entries = [(mark.at, Entry(since_alert(mark.at), mark.text)) for mark in attempt.marks]
+    entries = [(mark.at, TimelineEntry(since_alert(mark.at), mark.text)) for mark in attempt.marks]
     for command in attempt.commands:
         pattern = next((pattern for pattern in moments if re.search(pattern, command.command)), None)
         comment = ""
         if pattern is not None and command.status == 0:
             comment = moments.pop(pattern)
         problem = f"error (status {command.status})" if command.status else ""
-        entry = Entry(since_alert(command.at), one_line(command.command), command.node, problem, comment)
+        entry = TimelineEntry(since_alert(command.at), one_line(command.command), command.node, problem, comment)
         entries.append((command.at, entry))
     return [entry for _, entry in sorted(entries, key=lambda pair: pair[0])]

@@ -16,7 +16,7 @@ from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.running.runner import Runner
 from pghalab.lab.polling import rest_after
 from pghalab.lab.types import LabError, Node
-from pghalab.oncall.attempt import Attempt
+from pghalab.oncall.attempt import NightAttempt
 from pghalab.text import join_words
 
 MAX_RECOVERY_SECONDS = 60.0
@@ -57,7 +57,7 @@ class Inspection:
     The servers are asked at bedtime, because the ending may kill them. Those that survive it can still recover.
     """
 
-    def __init__(self, runner: Runner, attempt: Attempt) -> None:
+    def __init__(self, runner: Runner, attempt: NightAttempt) -> None:
         self._runner = runner
         self._attempt = attempt
         self._living = list(runner.lab.nodes.values())[: runner.course.definition.data_nodes]

@@ -15,17 +15,17 @@ NIGHT_OWNER = LabOwner("night", "a night", REMOVE_ADVICE, subnet="192.168.90", e
 FIRST_START = "This is the first start of this night, so its lab has to be built. That takes some minutes."
 
 
-def find_evening(runner: Runner, night: Night) -> LessonStart:
+def find_initial_state(runner: Runner, night: Night) -> LessonStart:
     """Return the state of the lab before the alert."""
     return LessonStart(NIGHT_OWNER.purpose, runner.course, night.lesson, then=night.prepare)
 
 
-async def has_evening(lab: LocalLab, runner: Runner, night: Night) -> bool:
+async def has_initial_snapshot(lab: LocalLab, runner: Runner, night: Night) -> bool:
     """Return whether the lab has a snapshot of a night's evening; raises LabError."""
-    return find_evening(runner, night).snapshot in [snapshot.name for snapshot in await lab.snapshots()]
+    return find_initial_state(runner, night).snapshot in [snapshot.name for snapshot in await lab.snapshots()]
 
 
-async def return_to_evening(
+async def restore_initial_state(
     lab: LocalLab, runner: Runner, night: Night, report: Report = lambda _: None, *, wipe: bool = False
 ) -> None:
     """Restore the snapshot of a night's evening, or prepare the lab and save one; raises LabError.
@@ -33,7 +33,7 @@ async def return_to_evening(
     The preparation uses the lab's cluster, unless `wipe` is set or a night has changed it. Then its data is deleted.
     """
     played = any(has_begun(runner.progress, other.lesson) for other in list_nights(runner.course))
-    has_snapshot = await has_evening(lab, runner, night)
+    has_snapshot = await has_initial_snapshot(lab, runner, night)
     progress = OverallProgress(report, PARTS_AFTER_RESTORE if has_snapshot else PARTS_AFTER_BUILD)
     with explain_failed_start("this night", "Start the night again."):
-        await return_to_start(lab, runner, find_evening(runner, night), progress.report, wipe=wipe or played)
+        await return_to_start(lab, runner, find_initial_state(runner, night), progress.report, wipe=wipe or played)

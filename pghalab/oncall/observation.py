@@ -9,10 +9,10 @@ from contextlib import asynccontextmanager, suppress
 
 from pghalab.cluster.models import WriterStatus, Writes
 from pghalab.cluster.writers import WriterWatch, find_writer_node
-from pghalab.course.figures import Figures, Outage
+from pghalab.course.figures import Figures, ShopOutage
 from pghalab.course.running.runner import Runner
 from pghalab.lab.background import run_beside
-from pghalab.oncall.attempt import Attempt, Mark
+from pghalab.oncall.attempt import Mark, NightAttempt
 
 CHECK_EVERY = 2.0
 """Seconds between two checks of the marks."""
@@ -28,7 +28,7 @@ _SELLS = "The shop is taking orders on {}."
 class NightObserver:
     """Adds observations to an attempt. A text of the night's file is added only if its check passes."""
 
-    def __init__(self, runner: Runner, attempt: Attempt) -> None:
+    def __init__(self, runner: Runner, attempt: NightAttempt) -> None:
         self._runner = runner
         self._attempt = attempt
         self._reached: dict[int, int] = {}
@@ -120,7 +120,7 @@ class NightObserver:
             attempt.marks = [mark for mark in attempt.marks if mark not in self._shop_marks] + counted
 
 
-def _mark_outage(outage: Outage, alert: float) -> Iterator[Mark]:
+def _mark_outage(outage: ShopOutage, alert: float) -> Iterator[Mark]:
     """Yield the marks of an outage after the alert, as many whole seconds apart as the result counts."""
     begin = alert + max(0.0, outage.begin)
     if outage.begin > 0 and outage.seconds:

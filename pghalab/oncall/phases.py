@@ -6,18 +6,18 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable
 
-from pghalab.course.events import Printed, RunEvent
+from pghalab.course.events import OutputPrinted, RunEvent
 from pghalab.course.models import Step
 from pghalab.course.running.reporting import Reporter, SilentReporter, StepReport, run_step
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import LabError
-from pghalab.oncall.attempt import Attempt
+from pghalab.oncall.attempt import NightAttempt
 from pghalab.oncall.inspection import MAX_RECOVERY_SECONDS, Inspection
 from pghalab.oncall.observation import NightObserver
 from pghalab.text import Cleaner
 
-Act = Callable[[Attempt], Awaitable[object]]
+Act = Callable[[NightAttempt], Awaitable[object]]
 """The player works until they go to bed. At the deadline, this is cancelled."""
 SELLS_WITHIN_SECONDS = 3
 """The shop is open if it had an order in this many seconds."""
@@ -25,7 +25,9 @@ _NOT_STARTED = (126, 127)
 """The exit statuses of a shell that cannot run a command."""
 
 
-async def play(runner: Runner, attempt: Attempt, act: Act, *, patience: float = MAX_RECOVERY_SECONDS) -> Attempt:
+async def play(
+    runner: Runner, attempt: NightAttempt, act: Act, *, patience: float = MAX_RECOVERY_SECONDS
+) -> NightAttempt:
     """Play a night whose cluster is ready, and return the finished attempt; raises LabError if it cannot begin.
 
     After the ending, a replica that did not stream at bedtime has `patience` seconds to come back.
@@ -71,7 +73,7 @@ async def run_night_step(runner: Runner, step: Step, reporter: Reporter | None =
     return await run_step(runner, step, reporter or SilentReporter(), RunOptions(again=True))
 
 
-async def _wake_player(attempt: Attempt, act: Act, observer: NightObserver, inspection: Inspection) -> None:
+async def _wake_player(attempt: NightAttempt, act: Act, observer: NightObserver, inspection: Inspection) -> None:
     """Let the player work until they go to bed, or until the night's minutes are over."""
     seconds = 60.0 * attempt.night.lesson.minutes
     attempt.phase = "awake"
@@ -90,7 +92,7 @@ async def _wake_player(attempt: Attempt, act: Act, observer: NightObserver, insp
     attempt.mark("Your time is over." if attempt.time_ran_out else "You go to bed.")
 
 
-def _judge(attempt: Attempt, debrief: StepReport) -> None:
+def _judge(attempt: NightAttempt, debrief: StepReport) -> None:
     run = debrief.run
     attempt.safe = debrief.ok
     attempt.report = run.output.strip()
@@ -106,10 +108,10 @@ def _judge(attempt: Attempt, debrief: StepReport) -> None:
 class _EndingReporter(Reporter):
     """Passes the output of the ending to the attempt while it is printed."""
 
-    def __init__(self, attempt: Attempt) -> None:
+    def __init__(self, attempt: NightAttempt) -> None:
         self._attempt = attempt
         self._cleaner = Cleaner()
 
     def on_event(self, event: RunEvent) -> None:
-        if isinstance(event, Printed):
+        if isinstance(event, OutputPrinted):
             self._attempt.ending += self._cleaner.feed(event.output.text)

@@ -10,11 +10,11 @@ from threading import Thread
 
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import Output
-from pghalab.oncall.attempt import Attempt
+from pghalab.oncall.attempt import NightAttempt
 from pghalab.out import OutputPrinter
 
 
-async def run_standard_input(runner: Runner, attempt: Attempt, *, to_stderr: bool) -> None:
+async def run_standard_input(runner: Runner, attempt: NightAttempt, *, to_stderr: bool) -> None:
     """Run the commands on standard input, and print their output; raises LabError."""
     if attempt.rang_again:
         return

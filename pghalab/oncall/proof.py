@@ -11,7 +11,7 @@ from pghalab.course.run import Run
 from pghalab.course.running.reporting import StepReport
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import LabError
-from pghalab.oncall.attempt import Attempt
+from pghalab.oncall.attempt import NightAttempt
 from pghalab.oncall.debrief import describe_result
 from pghalab.oncall.inspection import MAX_RECOVERY_SECONDS
 from pghalab.oncall.night import Night
@@ -24,14 +24,14 @@ def list_proven_steps(night: Night) -> tuple[Step, Step]:
 
 
 async def prove_night(
-    runner: Runner, night: Night, return_to_evening: Callable[[], Awaitable[object]]
+    runner: Runner, night: Night, restore_initial_state: Callable[[], Awaitable[object]]
 ) -> AsyncGenerator[Proof, None]:
     """Play a night twice, each time from its evening, and yield the results. An error of the lab ends the test."""
 
-    async def do_nothing(attempt: Attempt) -> None:
+    async def do_nothing(attempt: NightAttempt) -> None:
         return
 
-    async def solve(attempt: Attempt) -> None:
+    async def solve(attempt: NightAttempt) -> None:
         if not attempt.rang_again:
             await run_night_step(runner, night.solution)
 
@@ -40,8 +40,8 @@ async def prove_night(
         began = time.monotonic()
         title = f"{night.name}: {claim}"
         try:
-            await return_to_evening()
-            result = await play(runner, Attempt(night), act, patience=MAX_RECOVERY_SECONDS if wins else 0.0)
+            await restore_initial_state()
+            result = await play(runner, NightAttempt(night), act, patience=MAX_RECOVERY_SECONDS if wins else 0.0)
         except LabError as error:
             yield Proof(StepReport(step, Run(step.id)), faults=(f"the night cannot be played: {error}",), title=title)
             return

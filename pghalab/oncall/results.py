@@ -9,19 +9,19 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, get_type_hints
 
-from pghalab.advice import NIGHT_LAB
 from pghalab.course.definition import SEPARATOR, get_course_id, to_local_id
 from pghalab.course.models import Lesson
-from pghalab.course.parsing.selection import NIGHTS_FOLDER
+from pghalab.course.parsing.discovery import NIGHTS_FOLDER
 from pghalab.lab.host.files import UnusableFile, read_json, write_atomic
 from pghalab.lab.host.paths import lab_folder
+from pghalab.suggested_commands import NIGHT_LAB
 
 if TYPE_CHECKING:
-    from pghalab.oncall.attempt import Attempt
+    from pghalab.oncall.attempt import NightAttempt
 
 
 @dataclass(frozen=True, slots=True)
-class Result:
+class NightResult:
     """The figures of an attempt. As a text, it is the result in one line."""
 
     summary: str
@@ -34,7 +34,7 @@ class Result:
     after_solution: bool = False
 
     @classmethod
-    def of(cls, attempt: Attempt) -> Result:
+    def of(cls, attempt: NightAttempt) -> NightResult:
         """Return the figures of a finished attempt."""
         return cls(
             summary=attempt.summary,
@@ -58,7 +58,7 @@ class Result:
         return ", ".join([self.summary.rstrip("."), *additions]) if additions else self.summary
 
 
-SavedResult = Result | str
+SavedResult = NightResult | str
 """Earlier releases saved only a sentence, and did not ask whether the cluster was whole."""
 
 
@@ -84,11 +84,11 @@ def save_results(results: Mapping[str, SavedResult]) -> None:
     write_atomic(_file(), json.dumps(results, default=asdict) + "\n")
 
 
-def save_if_best(attempt: Attempt) -> bool:
+def save_if_best(attempt: NightAttempt) -> bool:
     """Save the result of a night that was won, unless a saved one is as good. Return whether it was saved."""
     results = read_results()
     key = _to_key(attempt.night.lesson)
-    result = Result.of(attempt)
+    result = NightResult.of(attempt)
     is_best = attempt.safe and (key not in results or _rank(result) < _rank(results[key]))
     if is_best:
         save_results(results | {key: result})
@@ -108,9 +108,9 @@ def _parse(entry: object) -> SavedResult | None:
     """Return the result in an entry of the file, or None if it is damaged."""
     if not isinstance(entry, dict):
         return entry if isinstance(entry, str) else None
-    types = get_type_hints(Result)
+    types = get_type_hints(NightResult)
     if all(name in entry and isinstance(entry[name], kind) for name, kind in types.items()):
-        return Result(**{name: entry[name] for name in types})
+        return NightResult(**{name: entry[name] for name in types})
     return None
 
 

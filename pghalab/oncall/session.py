@@ -11,8 +11,8 @@ from pghalab.course.running.runner import Runner
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, LabNames, fill_placeholders
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import CauseLine, LabError, Node, ProgressLine, ReportLine
-from pghalab.oncall.attempt import Attempt
-from pghalab.oncall.lab import has_evening, return_to_evening
+from pghalab.oncall.attempt import NightAttempt
+from pghalab.oncall.lab import has_initial_snapshot, restore_initial_state
 from pghalab.oncall.phases import play
 from pghalab.oncall.results import describe_best, read_results, save_if_best
 from pghalab.oncall.shell import NightShell
@@ -35,7 +35,7 @@ READ_SECONDS = 5.0
 class NightSession:
     """Plays an attempt. A screen shows its attributes meanwhile."""
 
-    def __init__(self, attempt: Attempt, open_lab: OpenLab) -> None:
+    def __init__(self, attempt: NightAttempt, open_lab: OpenLab) -> None:
         self.attempt = attempt
         self._open_lab = open_lab
         self.names = LabNames()
@@ -80,9 +80,9 @@ class NightSession:
 
     async def _play(self, lab: LocalLab, runner: Runner) -> None:
         night = self.attempt.night
-        self.is_first = not await has_evening(lab, runner, night)
+        self.is_first = not await has_initial_snapshot(lab, runner, night)
         # A shell on this lab leaves no trace in the progress.
-        await return_to_evening(lab, runner, night, self._note_progress, wipe=True)
+        await restore_initial_state(lab, runner, night, self._note_progress, wipe=True)
         self.names = runner.names
         self.nodes = lab.nodes
         if self.is_first:
@@ -140,7 +140,7 @@ class NightSession:
         self.solution = StepCommand(target.who, step.kind.to_shell_command(target.command))
 
 
-def _describe_solution(runner: Runner, attempt: Attempt) -> StepCommand:
+def _describe_solution(runner: Runner, attempt: NightAttempt) -> StepCommand:
     """Return the command of the solution, with `<leader>` for the leader."""
     step = attempt.night.solution
     target = runner.fill_target(step, {})

@@ -7,14 +7,14 @@ from contextlib import suppress
 
 from pghalab.course.run import Run
 from pghalab.lab.types import LabError, Node
-from pghalab.session.shells.lasting_shell import LastingShell
+from pghalab.session.shells.reconnecting_shell import ReconnectingShell
 from pghalab.session.shells.shell_commands import ShellCommand, ShellCommandParser
 
 HINT_COMMAND = "hint"
 _HINT_PROGRAM = f"/usr/local/bin/{HINT_COMMAND}"
 
 
-class NightShell(LastingShell):
+class NightShell(ReconnectingShell):
     """A lasting shell that records its commands, and in which the player can ask for a hint."""
 
     def __init__(self, node: Node, commands: list[Run]) -> None:

@@ -12,9 +12,9 @@ from pghalab.failures import FAILURES, Failure
 from pghalab.play.moves import BRING_BACK, MOVES, Move
 from pghalab.play.observation import Observation
 from pghalab.play.questions import Question, Role
-from pghalab.play.results import KeyChange, Result, split_outage
+from pghalab.play.results import ExperimentResult, KeyChange, split_outage
 from pghalab.play.settings import Settings
-from pghalab.play.shop import Measurement
+from pghalab.play.shop import WriterMeasurement
 from pghalab.play.timers import DECISION_SECONDS, STEADY_SECONDS, Timer, list_silent_timers, list_task_timers
 
 SPLIT_BRAIN_LESSON = 19
@@ -36,7 +36,7 @@ class Experiment:
     scenario: Scenario = ()
     failures_by_node: dict[str, list[Failure]] = field(default_factory=lambda: defaultdict(list))
     """The present failures of each node that has had a move."""
-    result: Result | None = None
+    result: ExperimentResult | None = None
     """None until the cluster has settled, and again after each change."""
     is_over: bool = False
     """The cluster is healthy again."""
@@ -165,14 +165,14 @@ class Experiment:
         steps = tuple((step.move, step.role) for step in question.steps)
         return steps == self.scenario and question.adapt(self.settings) == self.settings
 
-    def build_result(self, measurement: Measurement, events: Sequence[ClusterEvent] = ()) -> Result:
+    def build_result(self, measurement: WriterMeasurement, events: Sequence[ClusterEvent] = ()) -> ExperimentResult:
         """Return the result in the present state. An outage that ended before the last failure is kept apart."""
         gaps = [gap for gap in measurement.gaps if gap.end > self._failed_at]
         since = min([self._failed_at, *(gap.begin for gap in gaps)])
         earlier_leaders = [change.holder for change in self._key_changes if change.holder and change.at <= since]
         later_leaders = self.leaders[len(earlier_leaders) :]
         held_back = {event.node for event in events if event.decision == "failsafe-wait" and event.at >= self.began}
-        return Result(
+        return ExperimentResult(
             settings=self.settings,
             has_failed_over=len({*earlier_leaders[-1:], *later_leaders}) > 1,
             had_failed_over=len(set(earlier_leaders)) > 1,

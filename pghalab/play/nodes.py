@@ -9,7 +9,7 @@ from pghalab.text import one_line
 MAX_COMMAND_SECONDS = 45.0
 
 
-class CommandFailed(LabError):
+class NodeCommandFailed(LabError):
     """A command has ended with an error. After any other LabError, it is unknown whether the command has worked."""
 
 
@@ -30,4 +30,4 @@ async def run_command(node: Node, command: str, *, user: User = "root", success:
         return output.stdout
     lines = (output.stderr.strip() or output.stdout.strip()).splitlines()
     reason = one_line(lines[-1]) if lines else f"`{one_line(command)}` exited with {output.exit_status}."
-    raise CommandFailed(reason, node=node.name)
+    raise NodeCommandFailed(reason, node=node.name)

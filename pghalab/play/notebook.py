@@ -6,7 +6,7 @@ from collections import defaultdict
 
 from pghalab.play.experiment import Experiment, Scenario
 from pghalab.play.questions import QUESTIONS, Question
-from pghalab.play.results import Result
+from pghalab.play.results import ExperimentResult
 from pghalab.play.settings import Settings
 
 
@@ -17,20 +17,20 @@ class Notebook:
         self.question = QUESTIONS[0]
         """The suggested one."""
         self.guesses: dict[Question, int] = {}
-        self._results: dict[Scenario, dict[Settings, Result]] = defaultdict(dict)
+        self._results: dict[Scenario, dict[Settings, ExperimentResult]] = defaultdict(dict)
 
     def turn(self, by: int) -> None:
         """Suggest a later or an earlier question."""
         self.question = QUESTIONS[(QUESTIONS.index(self.question) + by) % len(QUESTIONS)]
 
-    def add(self, experiment: Experiment, result: Result) -> None:
+    def add(self, experiment: Experiment, result: ExperimentResult) -> None:
         """Save a result. The first one that answers the suggested question leads to the next question."""
         results = self._results[experiment.scenario]
         if result.settings not in results and experiment.answers(self.question):
             self.turn(1)
         results[result.settings] = result
 
-    def find_comparison(self, experiment: Experiment) -> Result | None:
+    def find_comparison(self, experiment: Experiment) -> ExperimentResult | None:
         """Return the result of the same moves under the most similar other settings."""
         settings = experiment.settings
         others = [result for result in self._results[experiment.scenario].values() if result.settings != settings]

@@ -18,7 +18,7 @@ from pghalab.play import moves, repair, shop
 from pghalab.play.experiment import Experiment
 from pghalab.play.inspection import fetch_failures
 from pghalab.play.moves import MOVES, Move
-from pghalab.play.nodes import CommandFailed, get_client, run_command
+from pghalab.play.nodes import NodeCommandFailed, get_client, run_command
 from pghalab.play.notebook import Notebook
 from pghalab.play.observation import find_shop, is_healthy, observe
 from pghalab.play.questions import list_nodes_by_role
@@ -126,7 +126,7 @@ class Playground:
                 await moves.run_move(self.lab, move, node, failures)
             except LabError as error:
                 # A command without an answer may have worked. If it has not, the next inspection corrects the note.
-                if not isinstance(error, CommandFailed) or await self._has_new_failure(node, failures):
+                if not isinstance(error, NodeCommandFailed) or await self._has_new_failure(node, failures):
                     experiment.add_move(move, node, time.time())
                 elif not experiment.scenario:
                     self.experiment = None
@@ -290,7 +290,7 @@ class Playground:
         experiment.is_over = experiment.has_recovered(time.time())
         self.notebook.add(experiment, experiment.result)
 
-    async def _measure_shop(self, experiment: Experiment) -> shop.Measurement:
+    async def _measure_shop(self, experiment: Experiment) -> shop.WriterMeasurement:
         return await shop.measure_shop(self.lab, experiment.began, self._clock_offset, experiment.survivor)
 
     async def _wait_until(self, condition: Callable[[], bool], problem: str) -> None:

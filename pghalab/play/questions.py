@@ -23,7 +23,7 @@ GUESS_PROMPTS: Final[dict[Figure, str]] = {
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class SuggestedMove:
     """A move that answers a question."""
 
     move: Move
@@ -40,7 +40,7 @@ class Question:
     text: str
     figure: Figure
     """The figure that the user can guess."""
-    steps: tuple[Step, ...]
+    steps: tuple[SuggestedMove, ...]
     synchronous: bool | None = None
     failsafe: bool | None = None
     """The settings that it needs; None leaves one to the user."""
@@ -74,29 +74,35 @@ def list_nodes_by_role(cluster: ClusterState) -> dict[Role, list[str]]:
     }
 
 
-_LAG_AND_POWER_CUT = (Step("cut-replicas"), Step("power-cut", after_seconds=5))
+_LAG_AND_POWER_CUT = (SuggestedMove("cut-replicas"), SuggestedMove("power-cut", after_seconds=5))
 QUESTIONS: Final = (
-    Question("What if only PostgreSQL dies on the leader?", "outage", (Step("kill-postgres"),)),
-    Question("What if only Patroni dies on the leader?", "writable", (Step("kill-patroni"),), synchronous=False),
-    Question("What if the leader loses etcd?", "outage", (Step("cut-etcd"),), failsafe=False),
-    Question("What if the leader loses etcd in failsafe mode?", "outage", (Step("cut-etcd"),), failsafe=True),
+    Question("What if only PostgreSQL dies on the leader?", "outage", (SuggestedMove("kill-postgres"),)),
+    Question(
+        "What if only Patroni dies on the leader?", "writable", (SuggestedMove("kill-patroni"),), synchronous=False
+    ),
+    Question("What if the leader loses etcd?", "outage", (SuggestedMove("cut-etcd"),), failsafe=False),
+    Question("What if the leader loses etcd in failsafe mode?", "outage", (SuggestedMove("cut-etcd"),), failsafe=True),
     Question("What if the leader loses its replicas, then its power?", "lost", _LAG_AND_POWER_CUT, synchronous=False),
     Question("What if it loses replicas and power in synchronous mode?", "lost", _LAG_AND_POWER_CUT, synchronous=True),
     Question(
         "What if the leader freezes, and wakes up a minute later?",
         "outage",
-        (Step("freeze"), Step(BRING_BACK, after_seconds=60)),
+        (SuggestedMove("freeze"), SuggestedMove(BRING_BACK, after_seconds=60)),
     ),
     Question(
         "What if two etcd members stop, and then a third?",
         "writable",
-        (Step("stop-etcd", "other"), Step("stop-etcd", "other", 1), Step("stop-etcd", "replica", after_seconds=30)),
+        (
+            SuggestedMove("stop-etcd", "other"),
+            SuggestedMove("stop-etcd", "other", 1),
+            SuggestedMove("stop-etcd", "replica", after_seconds=30),
+        ),
         failsafe=False,
     ),
     Question(
         "What if the leader and its synchronous replica both die?",
         "writable",
-        (Step("crash"), Step("crash", "replica")),
+        (SuggestedMove("crash"), SuggestedMove("crash", "replica")),
         synchronous=True,
         lesson=18,
     ),

@@ -12,7 +12,7 @@ from typing import Final
 from pghalab.play.observation import Observation, Protection
 from pghalab.play.questions import Figure
 from pghalab.play.settings import Settings
-from pghalab.play.shop import Gap, Measurement
+from pghalab.play.shop import WriteGap, WriterMeasurement
 from pghalab.text import format_count, join_words
 
 NO_LEADER: Final = "no leader"
@@ -36,7 +36,7 @@ class KeyChange:
 
 
 @dataclass(frozen=True, slots=True)
-class Result:
+class ExperimentResult:
     """The cost of some failures."""
 
     settings: Settings
@@ -46,7 +46,7 @@ class Result:
     survivor: str
     """The server on which the orders were counted; empty if there is none."""
     observation: Observation
-    measurement: Measurement
+    measurement: WriterMeasurement
     phases: Mapping[str, float]
     """The seconds of the outage, by the state of the leader key."""
     earlier_outage: float
@@ -72,7 +72,9 @@ class Result:
         return len(self.observation.writable) > 1
 
 
-def split_outage(gaps: Sequence[Gap], changes: Sequence[KeyChange], *, has_stuck_primary: bool) -> dict[str, float]:
+def split_outage(
+    gaps: Sequence[WriteGap], changes: Sequence[KeyChange], *, has_stuck_primary: bool
+) -> dict[str, float]:
     """Return the seconds of the gaps by the state of the leader key, in the order in which these first occurred."""
     phases: dict[str, float] = defaultdict(float)
     for gap in gaps:
@@ -87,7 +89,7 @@ def split_outage(gaps: Sequence[Gap], changes: Sequence[KeyChange], *, has_stuck
     return dict(phases)
 
 
-def _name_phase(gap: Gap, change: KeyChange, following: KeyChange) -> str:
+def _name_phase(gap: WriteGap, change: KeyChange, following: KeyChange) -> str:
     if change.holder is None:
         return "no quorum"
     if not change.holder:
@@ -104,7 +106,7 @@ def format_seconds(seconds: float) -> str:
     return f"{seconds:.0f} s" if seconds >= 1 else f"{seconds:.1f} s"
 
 
-def describe_leader(result: Result) -> str:
+def describe_leader(result: ExperimentResult) -> str:
     """Return a sentence about the servers that accept writes."""
     observation = result.observation
     if result.is_split:
@@ -125,7 +127,7 @@ def describe_leader(result: Result) -> str:
     return "No server accepts writes."
 
 
-def describe_cost(result: Result) -> str:
+def describe_cost(result: ExperimentResult) -> str:
     """Return a sentence with the outage and the lost orders."""
     if result.is_down:
         outage = f"The shop is still down after {format_seconds(result.outage)}"
@@ -146,7 +148,7 @@ def describe_cost(result: Result) -> str:
     return f"{outage}, and lost {orders}."
 
 
-def describe_protection(result: Result) -> str:
+def describe_protection(result: ExperimentResult) -> str:
     """Return a warning if new orders are less safe than before; empty otherwise."""
     if not result.observation.lacks_protection(result.settings):
         return ""
@@ -154,7 +156,7 @@ def describe_protection(result: Result) -> str:
     return sentence
 
 
-def describe_earlier_outage(result: Result) -> str:
+def describe_earlier_outage(result: ExperimentResult) -> str:
     """Return a sentence about the outages that `describe_cost` leaves out; empty if there was none."""
     if not result.earlier_outage:
         return ""
@@ -162,7 +164,7 @@ def describe_earlier_outage(result: Result) -> str:
     return f"{text} The loss is the total." if result.measurement.lost else text
 
 
-def explain_delays(result: Result) -> list[str]:
+def explain_delays(result: ExperimentResult) -> list[str]:
     """Return a sentence for each part of the outage that is longer than the settings suggest."""
     sentences = []
     if round(result.phases.get(KEY_WAIT, 0)) > result.settings.ttl:
@@ -175,7 +177,7 @@ def explain_delays(result: Result) -> list[str]:
     return sentences
 
 
-def summarize(result: Result) -> str:
+def summarize(result: ExperimentResult) -> str:
     """Return the result in a few words, for a comparison."""
     if result.is_down:
         parts = ["stays down"]

@@ -18,7 +18,7 @@ MAX_NAME_CHARACTERS = 255
 
 
 @dataclass(frozen=True, slots=True)
-class Gap:
+class WriteGap:
     """A time without a confirmed order."""
 
     begin: float
@@ -28,10 +28,10 @@ class Gap:
 
 
 @dataclass(frozen=True, slots=True)
-class Measurement:
+class WriterMeasurement:
     """The output of `writer measure`."""
 
-    gaps: tuple[Gap, ...]
+    gaps: tuple[WriteGap, ...]
     lost: int | None
     """None if no server was asked."""
     last_row: int
@@ -55,7 +55,7 @@ async def fetch_clock_offset(lab: Lab) -> float:
         raise LabError(f"Its clock cannot be read: {error}", node=client.name) from error
 
 
-async def measure_shop(lab: Lab, since: float, offset: float, server: str) -> Measurement:
+async def measure_shop(lab: Lab, since: float, offset: float, server: str) -> WriterMeasurement:
     """Return the gaps since a time, and the orders that a server lacks; raises LabError.
 
     All times are those of this machine. `offset` is the result of `fetch_clock_offset`.
@@ -64,7 +64,7 @@ async def measure_shop(lab: Lab, since: float, offset: float, server: str) -> Me
     command = f"writer measure {since - offset - EARLIER_SECONDS:.3f} --host={server}"
     output = await run_command(client, command, user="postgres")
     try:
-        measured: Measurement = from_json(Measurement, json.loads(output), MAX_NAME_CHARACTERS)
+        measured: WriterMeasurement = from_json(WriterMeasurement, json.loads(output), MAX_NAME_CHARACTERS)
     except ValueError as error:
         raise LabError(f"The shop's figures cannot be read: {error}", node=client.name) from error
     gaps = [replace(gap, begin=max(gap.begin + offset, since), end=gap.end + offset) for gap in measured.gaps]

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from pghalab.course.models import Step
-from pghalab.course.parsing.timing import MIN_PAUSE_SECONDS, pause_time, reading_time, talk_time
+from pghalab.course.parsing.step_durations import MIN_PAUSE_SECONDS, pause_time, reading_time, talk_time
 from pghalab.course.predictions import list_tested_questions
 from pghalab.course.steps import QuestionStep, ReadStep
 from pghalab.presenter.pages import get_caption
 from pghalab.presenter.playlist import Playlist
-from pghalab.presenter.recap import Rule
+from pghalab.presenter.recap import LessonRule
 from pghalab.presenter.status import Phase
 
 READY_SECONDS = 1.0
@@ -92,6 +92,6 @@ def _time_additions(step: Step, playlist: Playlist) -> float:
     return reading_time(*texts)
 
 
-def time_rules(rules: Iterable[Rule]) -> float:
+def time_rules(rules: Iterable[LessonRule]) -> float:
     """Return how many seconds a page of rules stays."""
     return max(MIN_PAUSE_SECONDS, reading_time(*(f"{rule.lesson} {rule.text}" for rule in rules)))

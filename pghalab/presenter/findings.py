@@ -9,10 +9,10 @@ from dataclasses import dataclass
 
 from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.models import Step
-from pghalab.course.running.cause_watch import STALL_SECONDS
 from pghalab.course.running.in_place_repair import asks_for_pause, find_unintended_stops
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.service_start import describe_services
+from pghalab.course.running.stall_diagnosis import STALL_SECONDS
 from pghalab.course.running.waiting import is_stage
 from pghalab.lab.types import LabError
 from pghalab.session.session import Session

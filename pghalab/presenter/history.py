@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from pghalab.course.models import Step
 from pghalab.course.steps import QuestionStep
-from pghalab.presenter.moment import Moment
+from pghalab.presenter.page_capture import PageCapture
 from pghalab.presenter.pages import runs_at_once
 from pghalab.presenter.status import Phase
 
@@ -19,7 +19,7 @@ class PresentationHistory:
         """`earlier` steps were shown in another presentation."""
         self._has_text_page = has_text_page
         self._pages: list[tuple[Step, Phase]] = []
-        self._moments_by_index: dict[int, Moment] = {}
+        self._moments_by_index: dict[int, PageCapture] = {}
         self.back: int | None = None
         """The index of the earlier page on the screen; None if the current step is shown."""
         self.moved_backward = False
@@ -56,13 +56,13 @@ class PresentationHistory:
         """Return whether the last page is that of a step in this phase."""
         return self._pages[-1:] == [(step, "ready" if phase == "typing" else phase)]
 
-    def keep_moment(self, moment: Moment) -> None:
+    def keep_moment(self, moment: PageCapture) -> None:
         """Keep the state that the last page shows now."""
         cluster = replace(moment.cluster, recorded=True)
         self._moments_by_index[len(self._pages) - 1] = replace(moment, cluster=cluster)
 
     @property
-    def moment(self) -> Moment | None:
+    def moment(self) -> PageCapture | None:
         """The earlier page on the screen as it was when the presenter left it.
 
         None if the current step is shown, or a page of another presentation.

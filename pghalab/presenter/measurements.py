@@ -11,8 +11,8 @@ from pghalab.course.estimates import Prediction, find_repeated_estimate, measure
 from pghalab.course.failures import read_figures
 from pghalab.course.figures import Figures
 from pghalab.course.models import Course, Step
-from pghalab.course.places import is_measuring_step
 from pghalab.course.predictions import has_report, list_estimates, list_tested_questions
+from pghalab.course.step_lookup import is_measuring_step
 from pghalab.course.steps import QuestionStep
 from pghalab.course.steps.types import Unit
 

@@ -76,8 +76,8 @@ def only_reports(step: Step) -> bool:
     Stage work sets up a failure, also if it is not marked as a disruption, if its effect lasts or if it keeps a value
     without explaining anything.
     """
-    sets_stage = step.disrupts or bool(step.needed_until) or bool(step.keeps and not step.after)
-    return step.kind.stage_work and step.reads_output and not sets_stage
+    prepares_failure = step.disrupts or bool(step.needed_until) or bool(step.keeps and not step.after)
+    return step.kind.is_setup and step.reads_output and not prepares_failure
 
 
 def is_typed(step: Step) -> bool:

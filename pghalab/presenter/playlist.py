@@ -8,9 +8,9 @@ from functools import cached_property
 
 from pghalab.course.asides import split_text
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.parsing.timing import plan_times
-from pghalab.course.places import find_lessons
+from pghalab.course.parsing.step_durations import plan_times
 from pghalab.course.progress.step_status import StepStatus
+from pghalab.course.step_lookup import find_lessons
 from pghalab.course.steps import is_page
 from pghalab.lab.types import LabError
 from pghalab.presenter.pages import get_caption

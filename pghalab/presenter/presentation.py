@@ -1,6 +1,6 @@
 """A presentation of lessons: the current step, its phase, and the effect of each of the presenter's keys.
 
-It types commands on a `Board`, lets the console run steps that are not typed, and publishes `PresentationChanged`.
+It types commands on a `Projector`, lets the console run steps that are not typed, and publishes `PresentationChanged`.
 Method calls control it, and `tick` advances the time.
 """
 
@@ -13,7 +13,6 @@ from contextlib import contextmanager
 from functools import partial
 from random import Random
 
-from pghalab.advice import NIGHT_LAB
 from pghalab.course.events import SUCCESSFUL
 from pghalab.course.models import Lesson, Step
 from pghalab.course.steps import EstimateStep, QuestionStep
@@ -23,12 +22,12 @@ from pghalab.presenter.detour import Detour
 from pghalab.presenter.findings import FindingWatch
 from pghalab.presenter.history import PresentationHistory
 from pghalab.presenter.lab_preparation import LabPreparation
-from pghalab.presenter.moment import capture_moment
 from pghalab.presenter.notices import Notices
 from pghalab.presenter.opening import Opening, find_opening_step
+from pghalab.presenter.page_capture import capture_moment
 from pghalab.presenter.pages import is_typed
 from pghalab.presenter.playlist import Playlist
-from pghalab.presenter.recap import Rule, paginate_rules
+from pghalab.presenter.recap import LessonRule, paginate_rules
 from pghalab.presenter.recorded_playback import RecordedPlayback
 from pghalab.presenter.rollback import (
     describe_restart,
@@ -39,15 +38,15 @@ from pghalab.presenter.rollback import (
 )
 from pghalab.presenter.saved_places import SavedPlace, SavedPlaces
 from pghalab.presenter.status import Phase, PresentationChanged, PresentationStatus, build_status
-from pghalab.presenter.step_player import Board, LostNodes, StepPlayer
+from pghalab.presenter.step_player import LostNodes, Projector, StepPlayer
 from pghalab.presenter.switches import PresentationSwitches
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.session.events import (
-    ClusterSeen,
+    ClusterUpdated,
     CommandTyped,
     EstimatesReceived,
     LabCommandFinished,
-    Noticed,
+    NoticePosted,
     QuestionHidden,
     QuestionShown,
     RunFinished,
@@ -59,6 +58,7 @@ from pghalab.session.lab_tasks import restart_lesson
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from pghalab.session.task_runner import LabCommand
+from pghalab.suggested_commands import NIGHT_LAB
 
 STATUS_INTERVAL = 1.0
 OUTCOME_INTERVAL = 0.1
@@ -81,7 +81,7 @@ class Presentation(PresentationSwitches):
         self,
         session: Session,
         playlist: Playlist,
-        board: Board,
+        board: Projector,
         *,
         start: Step | None = None,
         typing_speed: TypingSpeed | None = None,
@@ -193,14 +193,14 @@ class Presentation(PresentationSwitches):
         return self.phase in ("recap", "over")
 
     @property
-    def recap(self) -> list[list[Rule]]:
+    def recap(self) -> list[list[LessonRule]]:
         """The pages with the rules of the lessons that were shown."""
         shown = self.history.step_ids
         lessons = (lesson for lesson in self.playlist.lessons if any(step.id in shown for step in lesson.steps))
         return paginate_rules(lessons, self.session.state.text)
 
     @property
-    def shown_rules(self) -> list[Rule]:
+    def shown_rules(self) -> list[LessonRule]:
         """The rules on the current page; none before the end. They cover the stage work after the last step."""
         is_cleaning_up = self.is_staging and not self.is_preparing and self.playlist.find_page(self.index) is None
         pages = self.recap if self.phase == "recap" or is_cleaning_up else []
@@ -891,13 +891,13 @@ class Presentation(PresentationSwitches):
                 self.votes_by_step[step] = counts
             case EstimatesReceived(step, estimates):
                 self.estimates[step] = estimates
-            case Noticed(text, severity) if severity != "information":
+            case NoticePosted(text, severity) if severity != "information":
                 self.notices.add(text)
-            case ClusterSeen() if self.phase == "running" and (reason := self._lost_nodes.reason(self.step)):
+            case ClusterUpdated() if self.phase == "running" and (reason := self._lost_nodes.reason(self.step)):
                 # Stop now instead of waiting until the checks time out.
                 self._stop_run()
                 self._stop_step(reason)
-            case StatesChanged() | ClusterSeen():
+            case StatesChanged() | ClusterUpdated():
                 pass
             case _:
                 return

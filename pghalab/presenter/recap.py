@@ -16,7 +16,7 @@ MAX_ROWS = 19
 
 
 @dataclass(frozen=True, slots=True)
-class Rule:
+class LessonRule:
     """The rule of a lesson, with the lab's names."""
 
     lesson: str
@@ -24,14 +24,14 @@ class Rule:
     text: str
 
 
-def paginate_rules(lessons: Iterable[Lesson], text: Callable[[str], str]) -> list[list[Rule]]:
+def paginate_rules(lessons: Iterable[Lesson], text: Callable[[str], str]) -> list[list[LessonRule]]:
     """Return the pages of these lessons' rules; none if they have no rule. `text` inserts the lab's names."""
-    pages: list[list[Rule]] = []
+    pages: list[list[LessonRule]] = []
     free_rows = 0
     for lesson in lessons:
         if not lesson.remember:
             continue
-        rule = Rule(text(lesson.title), " ".join(text(lesson.remember).split()))
+        rule = LessonRule(text(lesson.title), " ".join(text(lesson.remember).split()))
         rows = _count_rows(rule)
         if rows > free_rows:
             pages.append([])
@@ -42,7 +42,7 @@ def paginate_rules(lessons: Iterable[Lesson], text: Callable[[str], str]) -> lis
 
 
 @lru_cache(maxsize=256)
-def _count_rows(rule: Rule) -> int:
+def _count_rows(rule: LessonRule) -> int:
     wrapped = (textwrap.wrap(text, COLUMNS, break_on_hyphens=False) for text in (rule.lesson, rule.text))
     return sum(map(len, wrapped)) + 1
 

@@ -12,7 +12,7 @@ from typing import Any
 
 from pghalab.course.events import explain
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.parsing.timing import pause_time, talk_time
+from pghalab.course.parsing.step_durations import pause_time, talk_time
 from pghalab.course.running.preparation import find_building_steps, is_effect_gone
 from pghalab.course.running.reporting import Reporter, StepReport, prepare, run_steps
 from pghalab.course.running.runner import Runner

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pghalab.advice import complete_commands
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import find_building_lessons, is_unfinished, list_lasting_steps
 from pghalab.course.running.runner import Runner
@@ -13,9 +12,10 @@ from pghalab.lab.snapshots.store import unused_name
 from pghalab.lab.types import LabError, Report
 from pghalab.presenter.confirmation import Confirmation
 from pghalab.session.backend import Backend
-from pghalab.session.home.own_cluster import find_snapshot
+from pghalab.session.home.cluster_rebuild import find_snapshot
 from pghalab.session.lab_tasks import replace_lab, restart_lesson
 from pghalab.session.session import Session
+from pghalab.suggested_commands import complete_commands
 
 SNAPSHOT = "before-presentation"
 """The lab as it was before a rollback. It has a name, so newer snapshots never replace it."""

@@ -11,7 +11,7 @@ from pathlib import Path
 from pghalab.lab.doctor import check_machine
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings
-from pghalab.lab.types import Finding, LabError
+from pghalab.lab.types import DoctorFinding, LabError
 from pghalab.out import is_terminal
 
 SETUP_CHECKS = ("engine", "image", "disk", "subnet", "terminal", "terminal size", "terminal type")
@@ -19,7 +19,7 @@ SETUP_CHECKS = ("engine", "image", "disk", "subnet", "terminal", "terminal size"
 _TERMINALS = Path("/dev/pts")
 
 
-async def check_setup(settings: LabSettings) -> list[Finding]:
+async def check_setup(settings: LabSettings) -> list[DoctorFinding]:
     """Return the findings for a presentation, the machine first, then other problems."""
     facts = [fact for fact in await check_machine(settings) if fact.check in SETUP_CHECKS or not fact.ok]
     order = {check: at for at, check in enumerate(SETUP_CHECKS)}
@@ -37,7 +37,7 @@ _MEMINFO = Path("/proc/meminfo")
 _AVAILABLE = re.compile(r"^MemAvailable: +(\d+) kB$", re.MULTILINE)
 
 
-async def check_resources(settings: LabSettings) -> list[Finding]:
+async def check_resources(settings: LabSettings) -> list[DoctorFinding]:
     """Check that the memory and the processor of this machine are free enough for a presentation now."""
     lab = LocalLab(settings, read_only=True)
     try:
@@ -58,32 +58,38 @@ def _available_memory() -> int | None:
     return int(match[1]) // 1024 if match is not None else None
 
 
-def check_free_memory(available: int | None, stopped: int) -> Finding:
+def check_free_memory(available: int | None, stopped: int) -> DoctorFinding:
     """Check the available memory in MiB; `stopped` nodes will take some of it. None if it is unknown."""
     needed = PROGRAM_MEMORY_MIB + stopped * NODE_MEMORY_MIB
     if available is None:
-        return Finding("free memory", True, f"not checked on this system; a presentation needs {needed / 1024:.1f} GiB")
+        return DoctorFinding(
+            "free memory", True, f"not checked on this system; a presentation needs {needed / 1024:.1f} GiB"
+        )
     text = f"{available / 1024:.1f} GiB; a presentation needs {needed / 1024:.1f} GiB"
-    return Finding("free memory", available >= needed, text, "" if available >= needed else "Close other programs.")
+    return DoctorFinding(
+        "free memory", available >= needed, text, "" if available >= needed else "Close other programs."
+    )
 
 
-def check_processor(cores: int, load: float) -> Finding:
+def check_processor(cores: int, load: float) -> DoctorFinding:
     """Check that enough cores are free; `load` is the average number that were in use in the last minute."""
     free = max(0.0, cores - load)
     text = f"{free:.1f} of {cores} cores free in the last minute; a presentation needs {PROCESSOR_CORES:g}"
     todo = "" if free >= PROCESSOR_CORES else "Close other programs, and check again after a minute."
-    return Finding("processor", free >= PROCESSOR_CORES, text, todo)
+    return DoctorFinding("processor", free >= PROCESSOR_CORES, text, todo)
 
 
-def check_second_terminal(count: int | None, *, in_terminal: bool) -> Finding:
+def check_second_terminal(count: int | None, *, in_terminal: bool) -> DoctorFinding:
     """Check that the user has another terminal for the presenter's notes; `count` is how many are open."""
     command = "pghalab notes"
     if count is None or not in_terminal:
-        return Finding("second terminal", True, f"not checked; run `{command}` in it to show the notes")
+        return DoctorFinding("second terminal", True, f"not checked; run `{command}` in it to show the notes")
     if count < 2:
         todo = "Open another terminal for the notes, where the audience cannot see it."
-        return Finding("second terminal", False, "this is your only terminal", todo, command)
-    return Finding("second terminal", True, f"{count} terminals are open; run `{command}` in one to show the notes")
+        return DoctorFinding("second terminal", False, "this is your only terminal", todo, command)
+    return DoctorFinding(
+        "second terminal", True, f"{count} terminals are open; run `{command}` in one to show the notes"
+    )
 
 
 def _terminals() -> int | None:

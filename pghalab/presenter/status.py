@@ -366,7 +366,7 @@ def list_shown_goals(presentation: Presentation, step: Step) -> tuple[GoalStatus
     return tuple(GoalStatus(session.state.text(goal.text), goal.reached) for goal in list_goals(step, status))
 
 
-def describe_stage_work(presentation: Presentation) -> str:
+def describe_setup_step(presentation: Presentation) -> str:
     """Return the line of progress of the current step; empty unless it is stage work."""
     if not presentation.is_staging or presentation.is_preparing or presentation.phase == "moving":
         return ""

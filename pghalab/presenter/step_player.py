@@ -29,7 +29,7 @@ from pghalab.session.state import SessionState
 from pghalab.session.task_runner import Background
 
 
-class Board(Protocol):
+class Projector(Protocol):
     """The audience's screen, with the shell in front on it."""
 
     @property
@@ -118,7 +118,7 @@ class EnteredCommand:
     """A command that the presentation has entered. The console decides whether it succeeded, as for every command."""
 
     def __init__(
-        self, step: Step, session: Session, board: Board, clock: Callable[[], float], following: Sequence[str]
+        self, step: Step, session: Session, board: Projector, clock: Callable[[], float], following: Sequence[str]
     ) -> None:
         """`following` are the step's other commands. Each is entered when the one before it has ended."""
         self._following = list(following)
@@ -186,7 +186,7 @@ class StepPlayer:
     def __init__(
         self,
         session: Session,
-        board: Board,
+        board: Projector,
         on_phase: Callable[[Phase], object],
         on_stop: Callable[[str], object],
         clock: Callable[[], float],
@@ -296,7 +296,7 @@ class StepPlayer:
     def _note_left_out(self, step: Step) -> None:
         """Note that a step needs no command, unless that is because this presentation has run it."""
         has_run = any(command.step == step.id for command in self.commands) and step.id not in self.left_out_steps
-        if step.kind.target.command and not step.kind.stage_work and not has_run:
+        if step.kind.target.command and not step.kind.is_setup and not has_run:
             self.left_out_steps.add(step.id)
 
     def _require_runner(self) -> Runner:

@@ -8,7 +8,6 @@ from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Literal
 
-from pghalab.advice import REPLAY_LAB
 from pghalab.cluster.models import Publish
 from pghalab.course.recording import CourseRecording
 from pghalab.lab.settings import LabSettings, default_settings
@@ -25,6 +24,7 @@ from pghalab.lab.types import (
     User,
 )
 from pghalab.replay.shell import RecordedTerminal
+from pghalab.suggested_commands import REPLAY_LAB
 
 
 class PlaybackPosition:

@@ -9,23 +9,22 @@ from contextlib import aclosing
 from dataclasses import replace
 from pathlib import Path
 
-from pghalab.advice import REPLAY_LAB
+from pghalab.course.captured_values import collect_values, find_values
 from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.events import (
     CheckResult,
-    ChecksSeen,
+    ChecksEvaluated,
     CommandEnded,
     CommandStarted,
     Outcome,
-    Printed,
+    OutputPrinted,
     RunEvent,
     StepEnded,
     StepStarted,
 )
 from pghalab.course.journal import Journal
 from pghalab.course.journal.reader import History
-from pghalab.course.kept_values import collect_values, find_values
 from pghalab.course.models import ClusterCondition, Course, Step, StepState
 from pghalab.course.progress.progress import Progress
 from pghalab.course.progress.step_status import StepStatus
@@ -40,6 +39,7 @@ from pghalab.lab.types import CommandResult, Output, ReportText, User
 from pghalab.replay.lab import PlaybackPosition, RecordedLab, RecordedMonitor, recording_error
 from pghalab.replay.shell import MAX_SECONDS, split_output
 from pghalab.session.backend import Backend, Connect
+from pghalab.suggested_commands import REPLAY_LAB
 
 SETTLE_SECONDS = 3.0
 """Seconds after a lesson's last command that still belong to it: the monitor sees a change only at its next poll."""
@@ -153,7 +153,7 @@ class RecordedRunner(Runner):
     ) -> AsyncGenerator[RunEvent, None]:
         """Return the recorded result: a typed command replays the step's own run."""
         status = await self.evaluate(step_id)
-        yield ChecksSeen(step_id, status.results, True)
+        yield ChecksEvaluated(step_id, status.results, True)
         yield StepEnded(step_id, "done" if status.done else "failed", 0.0 if command is None else command.seconds)
 
     async def save_versions(self) -> None:
@@ -235,13 +235,13 @@ class RecordedRunner(Runner):
                     await asyncio.sleep(wait / (len(parts) + 1))
                     self.position.move(played.at + played.seconds * number / (len(parts) + 1))
                     log.write(piece)
-                    yield Printed(step, Output("stdout", piece))
+                    yield OutputPrinted(step, Output("stdout", piece))
                 await asyncio.sleep(wait / (len(parts) + 1))
             self.position.move(played.at + played.seconds)
             yield execution.report(CommandEnded(step, played.result or CommandResult("exited", 0, played.seconds)))
         self.position.move(played.ended)
         if played.results:
-            yield execution.report(ChecksSeen(step, played.results, True))
+            yield execution.report(ChecksEvaluated(step, played.results, True))
         yield execution.end(_get_outcome(played), played.reason)
 
 

@@ -13,7 +13,7 @@ from textual.widgets import Static
 
 from pghalab.course.answers.pages import Part, format_page, list_commands, split_page, to_pattern
 from pghalab.course.models import Answer, Course
-from pghalab.course.places import find_practice
+from pghalab.course.step_lookup import find_practice
 from pghalab.screens.base import ConsoleScreen
 from pghalab.theme import ACCENT, WARN
 from pghalab.widgets.common import KeyScroll

@@ -17,7 +17,7 @@ from textual.worker import Worker
 from pghalab.cluster.tables import Line
 from pghalab.keymap import format_key
 from pghalab.session.events import (
-    ClusterSeen,
+    ClusterUpdated,
     LabCommandProgressed,
     OutputContinued,
     RunProgressed,
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from pghalab.screens.base_app import BaseApp
     from pghalab.session.task_runner import TaskRunner
 
-FREQUENT = (ClusterSeen, RunProgressed, OutputContinued, LabCommandProgressed)
+FREQUENT = (ClusterUpdated, RunProgressed, OutputContinued, LabCommandProgressed)
 """Events that arrive many times a minute."""
 
 E = TypeVar("E")
@@ -52,7 +52,7 @@ class SessionMessage(Message, Generic[E], bubble=False):
         """Drop repeated events, and older states of the cluster, that are still in the queue."""
         if type(message) is not type(self) or not isinstance(message, SessionMessage):
             return False
-        return isinstance(self.event, ClusterSeen) or message.event == self.event
+        return isinstance(self.event, ClusterUpdated) or message.event == self.event
 
 
 _MESSAGES: dict[type[SessionEvent], type[SessionMessage[Any]]] = {}

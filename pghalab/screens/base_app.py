@@ -17,10 +17,9 @@ from textual.message import Message
 from textual.notifications import Notification, SeverityLevel
 from textual.screen import ModalScreen, Screen
 
-from pghalab.advice import NIGHT_LAB, PLAY_LAB
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Lesson
-from pghalab.course.parsing.selection import read_setting
+from pghalab.course.parsing.discovery import read_setting
 from pghalab.keymap import Keymap, is_foreign_letter, load
 from pghalab.lab.host import desktop
 from pghalab.lab.host.paths import lab_folder, layout_file
@@ -35,6 +34,7 @@ from pghalab.session.backend import Connect, RecordingInfo
 from pghalab.session.events import SessionEvent
 from pghalab.session.layout import Layout
 from pghalab.session.state import SessionState
+from pghalab.suggested_commands import NIGHT_LAB, PLAY_LAB
 from pghalab.text import clean
 
 if TYPE_CHECKING:

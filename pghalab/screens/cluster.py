@@ -9,7 +9,7 @@ from textual.binding import BindingType
 
 from pghalab.screens.base import ActivityLine, on_session_event
 from pghalab.screens.pane_screen import PaneScreen
-from pghalab.session.events import ClusterSeen, LabErrorChanged, LabOpened
+from pghalab.session.events import ClusterUpdated, LabErrorChanged, LabOpened
 from pghalab.widgets.headline import Headline
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.live_pane import LivePane, PaneColumn
@@ -42,7 +42,7 @@ class ClusterScreen(PaneScreen):
         """Show the current condition."""
         self._show_condition()
 
-    @on_session_event(ClusterSeen, LabOpened, LabErrorChanged)
+    @on_session_event(ClusterUpdated, LabOpened, LabErrorChanged)
     def _show_condition(self) -> None:
         self.query_one(Headline).show(self.build_headline())
 

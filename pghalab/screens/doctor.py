@@ -11,9 +11,9 @@ from textual.content import Content
 from textual.widgets import OptionList, Static
 from textual.widgets.option_list import Option
 
-from pghalab.lab.types import Finding, LabError
+from pghalab.lab.types import DoctorFinding, LabError
 from pghalab.screens.base import ActivityLine, ConsoleScreen, on_session_event
-from pghalab.session.events import ClusterSeen, LabErrorChanged, NoticesChanged, StatesChanged
+from pghalab.session.events import ClusterUpdated, LabErrorChanged, NoticesChanged, StatesChanged
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
 from pghalab.widgets.common import KeyScroll
 from pghalab.widgets.diagnosis import render_advice
@@ -36,7 +36,7 @@ class DoctorScreen(ConsoleScreen):
 
     def __init__(self) -> None:
         super().__init__()
-        self._findings: list[Finding] = []
+        self._findings: list[DoctorFinding] = []
         self._is_checking = True
         self._has_failed = False
         self._examined: frozenset[str] = frozenset()
@@ -106,7 +106,7 @@ class DoctorScreen(ConsoleScreen):
         lines += [_render_text(f"✗ {line}", f"bold {BAD}") for line in problems if line not in self._examined]
         return lines + [_render_text(f"! {line}", WARN) for line in state.notices]
 
-    @on_session_event(NoticesChanged, StatesChanged, LabErrorChanged, ClusterSeen)
+    @on_session_event(NoticesChanged, StatesChanged, LabErrorChanged, ClusterUpdated)
     def _show_notices(self) -> None:
         lines = self._list_lab_problems()
         if self.console.session.state.in_exercise:
@@ -139,7 +139,7 @@ def _render_text(text: str, style: str = "") -> Content:
     return content.stylize_before(style) if style else content
 
 
-def _describe_finding(finding: Finding) -> Content:
+def _describe_finding(finding: DoctorFinding) -> Content:
     sign = ("✓ ok  ", OK) if finding.ok else ("✗ no  ", BAD)
     parts = [Content.assemble(sign, plain(f"{finding.check:<14}", "bold"), _render_text(finding.found))]
     if finding.todo:

@@ -16,16 +16,16 @@ from textual.widgets import OptionList, Static
 
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Course, Step
-from pghalab.course.parsing.selection import list_other_courses
+from pghalab.course.parsing.discovery import list_other_courses
 from pghalab.course.parsing.titles import read_titles
 from pghalab.course.progress.course_progress import has_begun, next_step
 from pghalab.lab.host.paths import lab_folder
 from pghalab.oncall.listing import list_playable_nights
 from pghalab.screens.base import FREQUENT, ActivityLine, ConsoleScreen, SessionMessage, on_session_event
-from pghalab.screens.own_cluster import offer_own_cluster
+from pghalab.screens.rebuild_dialog import offer_own_cluster
 from pghalab.screens.routes import ask_for_route, follow_route
 from pghalab.session.events import (
-    ClusterSeen,
+    ClusterUpdated,
     ControlChanged,
     CourseRead,
     LabCommandFinished,
@@ -134,8 +134,8 @@ class HomeScreen(ConsoleScreen):
             if postponed is not None:
                 postponed()
 
-    @on_session_event(ClusterSeen)
-    def _seen(self, _: SessionMessage[ClusterSeen]) -> None:
+    @on_session_event(ClusterUpdated)
+    def _seen(self, _: SessionMessage[ClusterUpdated]) -> None:
         self._show_condition()
         state = self.console.state
         if (self._repair, self._without_engine) != (find_repair(state), state.without_engine):

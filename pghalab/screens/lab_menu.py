@@ -17,7 +17,7 @@ from pghalab.screens.dialogs import SettingsDialog
 from pghalab.screens.menu_entries import MENU_ENTRIES, MenuEntry, find_entry, start_entry
 from pghalab.screens.snapshots import SNAPSHOT_DIALOGS
 from pghalab.session.events import (
-    ClusterSeen,
+    ClusterUpdated,
     LabCommandFinished,
     LabCommandProgressed,
     LabErrorChanged,
@@ -71,7 +71,7 @@ class LabMenuScreen(ConsoleScreen):
         self.set_interval(1.0, self._show)
         self._show()
 
-    @on_session_event(LabCommandProgressed, LabCommandFinished, ClusterSeen, LabOpened, LabErrorChanged)
+    @on_session_event(LabCommandProgressed, LabCommandFinished, ClusterUpdated, LabOpened, LabErrorChanged)
     def _changed(self, _: SessionMessage[SessionEvent]) -> None:
         self._show()
 

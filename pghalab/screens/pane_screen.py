@@ -10,7 +10,7 @@ from pghalab.cluster.models import ClusterState
 from pghalab.cluster.story.entries import has_recent_entry
 from pghalab.cluster.story.situation import is_failing
 from pghalab.screens.base import ConsoleScreen, SessionMessage, on_session_event
-from pghalab.session.events import ClusterSeen
+from pghalab.session.events import ClusterUpdated
 from pghalab.widgets.live_pane import LivePane, PaneColumn
 from pghalab.widgets.outline import Outline
 from pghalab.widgets.story import StoryView
@@ -40,8 +40,8 @@ class PaneScreen(ConsoleScreen):
         self.apply_layout()
         self._update_panes(self.console.session.state.cluster)
 
-    @on_session_event(ClusterSeen)
-    def _cluster_seen(self, message: SessionMessage[ClusterSeen]) -> None:
+    @on_session_event(ClusterUpdated)
+    def _cluster_seen(self, message: SessionMessage[ClusterUpdated]) -> None:
         self._update_panes(message.event.cluster)
 
     def _update_panes(self, cluster: ClusterState) -> None:

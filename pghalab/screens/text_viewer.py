@@ -117,7 +117,7 @@ def _read_page(path: Path, page: int) -> tuple[str, int, int]:
 
 
 @dataclass(frozen=True, slots=True)
-class Page:
+class TextPage:
     """A titled text whose lines can still change."""
 
     title: str
@@ -134,7 +134,7 @@ class WideScreen(ConsoleScreen):
     """
     BINDINGS: ClassVar[list[BindingType]] = bindings("wide")
 
-    def __init__(self, title: str, pages: Sequence[Page]) -> None:
+    def __init__(self, title: str, pages: Sequence[TextPage]) -> None:
         super().__init__()
         self._title = title
         self._pages = pages

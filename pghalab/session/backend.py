@@ -61,7 +61,7 @@ class SessionLab(Lab, Protocol):
         """Return the snapshots, oldest first; raises LabError."""
 
 
-class Watcher(Protocol):
+class ClusterStateSource(Protocol):
     """Publishes the state of the cluster: the monitor, or a recording."""
 
     async def run(self) -> None:
@@ -94,7 +94,7 @@ class Backend:
 
     lab: SessionLab
     runner: Runner
-    monitor: Callable[[Publish, ClusterState, Callable[[], bool]], Watcher]
+    monitor: Callable[[Publish, ClusterState, Callable[[], bool]], ClusterStateSource]
     """Creates the monitor, given the function that publishes its data, the last known state, and `is_user_active`."""
     folder: Path | None = None
     """The lab's state folder, where the user's other programs find the controlling console."""

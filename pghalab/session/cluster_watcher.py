@@ -10,8 +10,15 @@ from functools import partial
 from pghalab.cluster.models import Change, ClusterEvent, ClusterState
 from pghalab.cluster.polling import SERVICES
 from pghalab.course.journal.reader import read_recent_events
-from pghalab.session.backend import Backend, Watcher
-from pghalab.session.events import ClusterSeen, QuestionHidden, QuestionShown, SessionEvent, StatesChanged, StepOpened
+from pghalab.session.backend import Backend, ClusterStateSource
+from pghalab.session.events import (
+    ClusterUpdated,
+    QuestionHidden,
+    QuestionShown,
+    SessionEvent,
+    StatesChanged,
+    StepOpened,
+)
 from pghalab.session.state import SessionState
 from pghalab.session.steps.fault_concealment import hide_causes, hide_story
 from pghalab.session.steps.lesson_writers import hide_other_writers
@@ -24,7 +31,7 @@ class ClusterWatcher:
     def __init__(self, state: SessionState, is_user_active: Callable[[], bool]) -> None:
         self._state = state
         self._is_user_active = is_user_active
-        self._monitor: Watcher | None = None
+        self._monitor: ClusterStateSource | None = None
         self._observed: ClusterState | None = None
         """The last state of the cluster, with nothing hidden."""
         self._is_audience_asked = False
@@ -55,7 +62,7 @@ class ClusterWatcher:
         self._state.paused = paused
         if self._monitor is not None:
             self._monitor.pause(paused)
-        self._state.bus.publish(ClusterSeen(self._state.cluster, None))
+        self._state.bus.publish(ClusterUpdated(self._state.cluster, None))
 
     def _processes_listed(self, node: str, processes: Mapping[str, int]) -> None:
         """Pass a check's list of processes on to the monitor, so that the panes agree with it."""
@@ -70,7 +77,7 @@ class ClusterWatcher:
         if shown.hides_story and isinstance(change, ClusterEvent) and change.kind == "decision":
             return
         self._state.publish_notices()
-        self._state.bus.publish(ClusterSeen(shown, change))
+        self._state.bus.publish(ClusterUpdated(shown, change))
 
     def _store(self, backend: Backend, cluster: ClusterState) -> None:
         """Give the session the part of the cluster's state that the user may see."""
@@ -103,4 +110,4 @@ class ClusterWatcher:
         if state.backend is None or self._observed is None or self._is_story_secret == state.cluster.hides_story:
             return
         self._store(state.backend, self._observed)
-        state.bus.publish(ClusterSeen(state.cluster, None))
+        state.bus.publish(ClusterUpdated(state.cluster, None))

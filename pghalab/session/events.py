@@ -75,7 +75,7 @@ class NoticesChanged(SessionEvent):
 
 
 @dataclass(frozen=True, slots=True)
-class ClusterSeen(SessionEvent):
+class ClusterUpdated(SessionEvent):
     """There is new data about the cluster."""
 
     cluster: ClusterState
@@ -102,7 +102,7 @@ class RunFinished(SessionEvent):
     outcome: Outcome
 
 
-class StageWorkChanged(SessionEvent):
+class SetupProgressChanged(SessionEvent):
     """Stage work on the way to a page was queued, began or ended."""
 
 
@@ -213,7 +213,7 @@ class EstimatesReceived(SessionEvent):
 
 
 @dataclass(frozen=True, slots=True)
-class Noticed(SessionEvent):
+class NoticePosted(SessionEvent):
     """A short message for the user."""
 
     text: str
@@ -250,4 +250,4 @@ class Bus:
 
     def notice(self, text: str, severity: Severity = "information") -> None:
         """Show the user a short message."""
-        self.publish(Noticed(text, severity))
+        self.publish(NoticePosted(text, severity))

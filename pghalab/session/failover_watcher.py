@@ -12,7 +12,7 @@ from pghalab.course.running.preparation import find_built_condition
 from pghalab.course.running.rejoin import find_lockout
 from pghalab.lab.polling import rest_after
 from pghalab.session.backend import Backend
-from pghalab.session.events import ClusterSeen, ObstacleChanged, SessionEvent, StepOpened, TaskStarted
+from pghalab.session.events import ClusterUpdated, ObstacleChanged, SessionEvent, StepOpened, TaskStarted
 from pghalab.session.state import SessionState
 from pghalab.session.task_runner import TaskRunner
 
@@ -35,7 +35,7 @@ class FailoverWatcher:
 
     def _on_event(self, event: SessionEvent) -> None:
         match event:
-            case ClusterSeen() if not self._state.recorded:
+            case ClusterUpdated() if not self._state.recorded:
                 self._note_leader()
                 self._note_members()
             case StepOpened(step=step) if not self._page:

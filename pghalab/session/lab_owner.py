@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from pghalab.advice import complete_commands
 from pghalab.lab.deploy.lifecycle import join_names
 from pghalab.lab.host.files import write_atomic
 from pghalab.lab.host.paths import state_dir
@@ -20,6 +19,7 @@ from pghalab.lab.settings import USER_PURPOSE
 from pghalab.lab.snapshots.store import unused_name
 from pghalab.lab.types import LabError, Report
 from pghalab.session.snapshots import read_position
+from pghalab.suggested_commands import complete_commands
 
 REMOVE_ADVICE = "Remove that lab: pghalab down -f"
 """For an owner that cannot use another lab."""

@@ -13,11 +13,11 @@ from pghalab.course.definition import to_local_id
 from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.node_files import list_course_files
-from pghalab.course.running.cause_watch import watch_causes
 from pghalab.course.running.preparation import find_building_steps, find_condition
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
+from pghalab.course.running.stall_diagnosis import watch_causes
 from pghalab.course.running.waiting import STOPS_CLUSTER, STOPS_LEADER, select_obstacle
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.local_lab import LocalLab

@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING, Literal
 
 from pghalab.course.events import (
     CommandEnded,
-    Compared,
     ConfirmNeeded,
     Outcome,
-    Printed,
+    OutputCompared,
+    OutputPrinted,
     RunEvent,
     StepEnded,
-    StepSeen,
     StepStarted,
+    StepStateChanged,
 )
 from pghalab.course.models import Step
 from pghalab.course.progress.step_status import StepStatus
@@ -27,7 +27,7 @@ from pghalab.session.shells.shell_commands import ShellCommand
 from pghalab.text import clean, truncate
 
 if TYPE_CHECKING:
-    from pghalab.course.output_diff.models import Comparison
+    from pghalab.course.output_diff.models import OutputComparison
 
 
 LONG_CHECK_SECONDS = 1.0
@@ -53,7 +53,7 @@ class LiveRun(Run):
         self.buffer = OutputBuffer()
         self.progress: ProgressLine | None = None
         """Its progress, if it reports any."""
-        self.comparison: Comparison | None = None
+        self.comparison: OutputComparison | None = None
         """The comparison with the expected output, once the command has ended."""
         self.waits_for_confirmation = False
         self.diff = ""
@@ -75,7 +75,7 @@ class LiveRun(Run):
         live.buffer.close()
         return live
 
-    def apply(self, event: RunEvent | Compared | StepSeen, at: float | None = None) -> None:
+    def apply(self, event: RunEvent | OutputCompared | StepStateChanged, at: float | None = None) -> None:
         """Add what an event reports."""
         super().apply(event, at)
         self.waits_for_confirmation = isinstance(event, ConfirmNeeded)
@@ -85,7 +85,7 @@ class LiveRun(Run):
                 self._started = self._clock()
             case ConfirmNeeded():
                 self.diff = event.diff
-            case Printed():
+            case OutputPrinted():
                 self.buffer.feed(event.output.text)
                 self.progress = event.output.progress or self.progress
             case CommandEnded() | StepEnded():

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from pghalab.course.node_files import NodeFiles
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import LESSONS_FOLDER
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab

@@ -25,7 +25,7 @@ from pghalab.course.steps import CommandTarget
 from pghalab.lab.doctor import check_machine
 from pghalab.lab.host.files import disk_full_error
 from pghalab.lab.settings import load_settings
-from pghalab.lab.types import Finding, LabError, Report, User
+from pghalab.lab.types import DoctorFinding, LabError, Report, User
 from pghalab.session.backend import Backend, Connect
 from pghalab.session.cluster_watcher import ClusterWatcher
 from pghalab.session.connection import connect as connect_lab
@@ -46,7 +46,7 @@ from pghalab.session.shells.open_shells import Shells
 from pghalab.session.snapshots import AutoSnapshots, SnapshotController
 from pghalab.session.state import SessionState
 from pghalab.session.steps.progress_actions import ProgressActions
-from pghalab.session.steps.stage_work import StageWork
+from pghalab.session.steps.setup_steps import SetupStepQueue
 from pghalab.session.steps.step_command import StepCommand, find_command, find_shell_location
 from pghalab.session.steps.step_watcher import StepWatcher
 from pghalab.session.task_runner import Background, TaskRunner
@@ -87,7 +87,7 @@ class Session:
             self.state, self.task_runner, self.step_watcher, self._background, self.cluster_watcher
         )
         self.progress_actions = ProgressActions(self.state, self.task_runner, self.step_watcher, self.command_tracker)
-        self.stage_work = StageWork(self.state, self.task_runner, self.progress_actions.open_step)
+        self.setup_steps = SetupStepQueue(self.state, self.task_runner, self.progress_actions.open_step)
         self.snapshot_controller = SnapshotController(
             self.state, self.task_runner, self.auto_snapshots, self.progress_actions
         )
@@ -420,7 +420,7 @@ class Session:
         causes = await find_causes(backend.runner, step_id)
         return (*self.command_tracker.find_misplaced(step_id), *self.command_tracker.find_mistyped(step_id), *causes)
 
-    async def run_doctor(self, *, with_machine: bool = True) -> list[Finding]:
+    async def run_doctor(self, *, with_machine: bool = True) -> list[DoctorFinding]:
         """Return the doctor's findings about the open lab and, if wanted, this machine; raises LabError.
 
         There are none about the lab while the user looks for a fault.

@@ -15,8 +15,8 @@ from pghalab.course.definition import CourseDefinition
 from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import record_lab_command
 from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.parsing.discovery import read_chosen_definition
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import read_chosen_definition
 from pghalab.course.progress.lesson_progress import restore_progress as restore_saved_progress
 from pghalab.course.progress.progress import Progress
 from pghalab.lab.host.paths import lab_folder
@@ -59,8 +59,8 @@ async def restore(
 def _select_pages(course: Course, step_ids: Sequence[str]) -> list[str]:
     """Return the steps without the course's stage work, which the user neither sees nor counts."""
     pages = {page.id for lesson in course.lessons for page in lesson.pages}
-    stage_work = {step.id for step in course.steps} - pages
-    return [step_id for step_id in step_ids if step_id not in stage_work]
+    setup_ids = {step.id for step in course.steps} - pages
+    return [step_id for step_id in step_ids if step_id not in setup_ids]
 
 
 async def save_without_console(

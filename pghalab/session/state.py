@@ -10,10 +10,10 @@ from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.render.headline import build_headline
 from pghalab.cluster.tables import Line
+from pghalab.course.captured_values import describe_unknown_value, fill_without_lab, name_unknown_values
 from pghalab.course.estimates import Prediction, find_repeated_estimate, list_predictions
 from pghalab.course.failures import MeasuredFailure, list_failures
 from pghalab.course.figures import Figures
-from pghalab.course.kept_values import describe_unknown_value, fill_without_lab, name_unknown_values
 from pghalab.course.models import Course, Lesson, Step, StepState
 from pghalab.course.predictions import find_experiment
 from pghalab.course.progress.concealment import Concealment, get_concealment, get_setup_concealment, has_concealed_fault

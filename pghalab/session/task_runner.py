@@ -11,8 +11,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from pghalab.cluster.models import ClusterState
-from pghalab.course.events import ChecksSeen, CommandEnded, Printed
-from pghalab.course.journal.journal import VerbRan
+from pghalab.course.events import ChecksEvaluated, CommandEnded, OutputPrinted
+from pghalab.course.journal.journal import LabCommandRan
 from pghalab.course.output_diff.compare import compare_step
 from pghalab.course.run import Run
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
@@ -36,7 +36,7 @@ from pghalab.session.output_buffer import OutputBuffer
 from pghalab.session.state import SessionState
 
 if TYPE_CHECKING:
-    from pghalab.course.output_diff.models import Comparison
+    from pghalab.course.output_diff.models import OutputComparison
     from pghalab.course.running.runner import Runner
 
 _log = logging.getLogger(__name__)
@@ -80,7 +80,7 @@ class Background:
             self._bus.notice(f"{name}: {type(error).__name__}: {error}; more in the log.", "error")
 
 
-def compare_output(runner: Runner, run: LiveRun, cluster: ClusterState) -> Comparison | None:
+def compare_output(runner: Runner, run: LiveRun, cluster: ClusterState) -> OutputComparison | None:
     """Compare a run's output with the expected output.
 
     None if the command did not finish, or the step expects no output.
@@ -279,11 +279,11 @@ class TaskRunner:
                             backend.runner.journal.record_comparison(run.step, run.comparison)
                         self._cluster_watcher.refresh()
                         updates.now()
-                    elif isinstance(event, ChecksSeen):
+                    elif isinstance(event, ChecksEvaluated):
                         # Refresh the panes, which must not contradict the checks.
                         self._cluster_watcher.refresh()
                         updates.now()
-                    is_printing = isinstance(event, Printed)
+                    is_printing = isinstance(event, OutputPrinted)
                     throttle = output_updates if was_printing and is_printing else updates
                     was_printing = is_printing
                     if throttle.soon() or not run.buffer.total % 64:
@@ -363,7 +363,7 @@ class TaskRunner:
         self.lab_output.close()
         self.lab_result = result
         _, has_failed = self.lab_outcome()
-        backend.runner.journal.append(VerbRan(self.lab_command, not has_failed, result.seconds))
+        backend.runner.journal.append(LabCommandRan(self.lab_command, not has_failed, result.seconds))
         for step in [step for step, run in self.runs.items() if run.outcome == "refused"]:
             # The lab command may have removed the reason for the refusal.
             del self.runs[step]

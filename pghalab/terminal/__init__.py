@@ -17,7 +17,7 @@ def _ignore(data: bytes) -> None:
     """Drop the replies of a terminal that has no program."""
 
 
-class Terminal:
+class TerminalEmulator:
     """A screen, its selection, and the encoder of the user's input. Raises NoEngineError."""
 
     def __init__(self, columns: int, rows: int, reply: Callable[[bytes], None] = _ignore) -> None:
@@ -39,7 +39,7 @@ def warm_up() -> None:
 
     Takes about 0.3 s.
     """
-    terminal = Terminal(MIN_SIZE_CELLS, MIN_SIZE_CELLS)
+    terminal = TerminalEmulator(MIN_SIZE_CELLS, MIN_SIZE_CELLS)
     terminal.encoder.key("a")
     terminal.screen.feed(b"a\x1b[1mb")
     terminal.screen.update()

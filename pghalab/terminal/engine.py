@@ -27,7 +27,7 @@ class Field:
 
 
 @dataclass(frozen=True, slots=True)
-class Engine:
+class TerminalEngine:
     """The loaded library, and the layout of its cells, which are read without a call for each cell."""
 
     pyghostty: Any
@@ -46,7 +46,7 @@ class Engine:
 
 
 @functools.cache
-def load_engine() -> Engine:
+def load_engine() -> TerminalEngine:
     """Return the engine; raises NoEngineError. The first call takes about 0.25 s."""
     try:
         import pyghostty  # slow, since it parses the interface of the library
@@ -54,7 +54,7 @@ def load_engine() -> Engine:
         raise NoEngineError(f"this machine has no terminal engine ({error})") from error
     ffi = pyghostty.ffi
     lib = pyghostty.lib
-    return Engine(
+    return TerminalEngine(
         pyghostty,
         ffi,
         lib,

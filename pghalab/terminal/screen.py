@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from pghalab.terminal.engine import CELL_BITS, Engine, InputFilter, load_engine
+from pghalab.terminal.engine import CELL_BITS, InputFilter, TerminalEngine, load_engine
 from pghalab.text import remove_control_characters
 
 Color = None | int | tuple[int, int, int]
@@ -36,7 +36,7 @@ class Style(NamedTuple):
 PLAIN = Style()
 
 
-class Run(NamedTuple):
+class CellRun(NamedTuple):
     """Neighbouring cells of one style: characters of one cell each, or one character that is `width` cells wide."""
 
     text: str
@@ -44,14 +44,14 @@ class Run(NamedTuple):
     style: Style = PLAIN
 
 
-Row = tuple[Run, ...]
+Row = tuple[CellRun, ...]
 """A row from its left edge. The rest up to the right edge is blank."""
 
 
 class RowDecoder:
     """Reads rows from the engine. Each terminal needs its own, since it uses memory of the engine."""
 
-    def __init__(self, engine: Engine) -> None:
+    def __init__(self, engine: TerminalEngine) -> None:
         self._engine = engine
         self._lib = engine.lib
         new = engine.ffi.new
@@ -71,7 +71,7 @@ class RowDecoder:
         """Return the current row of the engine's iterator."""
         cells = self._read_cells(iterator)
         self._lib.ghostty_render_state_row_get(iterator, self._lib.GHOSTTY_RENDER_STATE_ROW_DATA_CELLS, self._cells)
-        runs: list[Run] = []
+        runs: list[CellRun] = []
         start = 0
         while start < len(cells):
             is_special = cells[start] & self._special_bits
@@ -94,7 +94,7 @@ class RowDecoder:
             cells.pop()
         return cells
 
-    def _read_text_run(self, cells: list[int], start: int) -> Run:
+    def _read_text_run(self, cells: list[int], start: int) -> CellRun:
         """Return the run of characters with the same style that begins at a column."""
         style = cells[start] & self._style_bits
         other_bits = self._style_bits | self._special_bits
@@ -106,9 +106,9 @@ class RowDecoder:
         text = "".join([chr(cell >> shift & mask or 32) for cell in cells[start:stop]])
         if not text.isprintable():
             text = "".join([remove_control_characters(letter) or " " for letter in text])
-        return Run(text, stop - start, self._style_at(start) if style else PLAIN)
+        return CellRun(text, stop - start, self._style_at(start) if style else PLAIN)
 
-    def _read_special_run(self, cells: list[int], start: int) -> Run:
+    def _read_special_run(self, cells: list[int], start: int) -> CellRun:
         """Return the cluster, the wide character or the cells with only a background colour that begin at a column."""
         wide = self._engine.wide
         tail = self._lib.GHOSTTY_CELL_WIDE_SPACER_TAIL
@@ -121,25 +121,25 @@ class RowDecoder:
             stop += 1
         return run._replace(text=" " * (stop - start), width=stop - start)
 
-    def _read_special_cell(self, column: int, cell: int, has_tail: bool) -> Run:
+    def _read_special_cell(self, column: int, cell: int, has_tail: bool) -> CellRun:
         """Return the run for a special cell; `has_tail`: the next cell is the second half of a wide character."""
         lib = self._lib
         content = self._engine.content.of(cell)
         if content == lib.GHOSTTY_CELL_CONTENT_BG_COLOR_PALETTE:
             lib.ghostty_cell_get(cell, lib.GHOSTTY_CELL_DATA_COLOR_PALETTE, self._index)
-            return Run(" ", 1, Style(background=int(self._index[0])))
+            return CellRun(" ", 1, Style(background=int(self._index[0])))
         if content == lib.GHOSTTY_CELL_CONTENT_BG_COLOR_RGB:
             lib.ghostty_cell_get(cell, lib.GHOSTTY_CELL_DATA_COLOR_RGB, self._rgb)
-            return Run(" ", 1, Style(background=(self._rgb.r, self._rgb.g, self._rgb.b)))
+            return CellRun(" ", 1, Style(background=(self._rgb.r, self._rgb.g, self._rgb.b)))
         style = self._style_at(column)
         wide = self._engine.wide.of(cell)
         if wide in (lib.GHOSTTY_CELL_WIDE_SPACER_TAIL, lib.GHOSTTY_CELL_WIDE_SPACER_HEAD):
-            return Run(" ", 1, style)
+            return CellRun(" ", 1, style)
         text = chr(self._engine.codepoint.of(cell) or 32)
         if content == lib.GHOSTTY_CELL_CONTENT_CODEPOINT_GRAPHEME:
             text = self._read_grapheme() or text
         width = 2 if has_tail and wide == lib.GHOSTTY_CELL_WIDE_WIDE else 1
-        return Run(remove_control_characters(text).strip() or " " * width, width, style)
+        return CellRun(remove_control_characters(text).strip() or " " * width, width, style)
 
     def _read_grapheme(self) -> str:
         """Return the cluster in the cell that `_style_at` selected; empty if it is too long."""
@@ -184,7 +184,7 @@ def _unpack_style(packed: bytes) -> Style:
     )
 
 
-def _unpack_color(engine: Engine, color: Any) -> Color:
+def _unpack_color(engine: TerminalEngine, color: Any) -> Color:
     if color.tag == engine.lib.GHOSTTY_STYLE_COLOR_PALETTE:
         return int(color.value.palette)
     if color.tag == engine.lib.GHOSTTY_STYLE_COLOR_RGB:

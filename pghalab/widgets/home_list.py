@@ -10,7 +10,7 @@ from textual.content import Content
 from textual.widget import Widget
 from textual.widgets.option_list import Option
 
-from pghalab.session.home.home_menu import START, Entry
+from pghalab.session.home.home_menu import START, HomeEntry
 from pghalab.text import format_count
 from pghalab.theme import ACCENT, OK, QUIET, WARN, state_symbol
 from pghalab.widgets.columns import GAP, arrange_in_columns
@@ -24,7 +24,7 @@ BAR_WIDTH = 14
 
 
 class _Row(NamedTuple):
-    entry: Entry | None
+    entry: HomeEntry | None
     """None for the empty line between two sections."""
     text: Content
 
@@ -34,24 +34,24 @@ class HomeList(Choices):
 
     def __init__(self) -> None:
         super().__init__(markup=False)
-        self._sections: Sequence[Sequence[Entry]] = ()
+        self._sections: Sequence[Sequence[HomeEntry]] = ()
         self._toggled: set[str] = set()
         """The groups that the user has folded or unfolded."""
         self._rows: dict[str, _Row] = {}
         """The lines by id. A lesson can stand in two groups, so the id has the keys of the groups around it."""
 
     @property
-    def selected(self) -> Entry | None:
+    def selected(self) -> HomeEntry | None:
         """The entry at the cursor."""
         option = self.highlighted_option
         return self.get_entry(option) if option is not None else None
 
-    def get_entry(self, option: Option) -> Entry | None:
+    def get_entry(self, option: Option) -> HomeEntry | None:
         """Return the entry of a line; None if it is no longer listed."""
         row = self._rows.get(option.id or "")
         return row.entry if row is not None else None
 
-    def show(self, sections: Sequence[Sequence[Entry]]) -> None:
+    def show(self, sections: Sequence[Sequence[HomeEntry]]) -> None:
         """Show these entries. The cursor stays on its line, or else goes to the first one."""
         self._sections = sections
         rows: dict[str, _Row] = {}
@@ -85,7 +85,7 @@ class HomeList(Choices):
             if not (isinstance(option.prompt, Content) and prompt.is_same(option.prompt)):
                 self.replace_option_prompt_at_index(index, prompt)
 
-    def _list_rows(self, entries: Sequence[Entry], groups: tuple[str, ...]) -> Iterator[tuple[str, _Row]]:
+    def _list_rows(self, entries: Sequence[HomeEntry], groups: tuple[str, ...]) -> Iterator[tuple[str, _Row]]:
         titles = [self._render_title(entry, len(groups)) for entry in entries]
         width = max([MIN_TITLE_COLUMNS, *(title.cell_length for title in titles)])
         for entry, title in zip(entries, titles, strict=True):
@@ -94,10 +94,10 @@ class HomeList(Choices):
             if self._is_unfolded(entry):
                 yield from self._list_rows(entry.contents, path)
 
-    def _is_unfolded(self, entry: Entry) -> bool:
+    def _is_unfolded(self, entry: HomeEntry) -> bool:
         return entry.is_group and entry.is_unfolded != (entry.key in self._toggled)
 
-    def _render_title(self, entry: Entry, depth: int) -> Content:
+    def _render_title(self, entry: HomeEntry, depth: int) -> Content:
         title = plain(entry.title, f"bold {ACCENT}" if entry.key == START else "")
         if entry.is_group:
             title += Content.styled(" ▾" if self._is_unfolded(entry) else " ›", QUIET)
@@ -106,12 +106,12 @@ class HomeList(Choices):
         return Content("  " * depth) + title
 
 
-def _render_symbol(entry: Entry) -> Content:
+def _render_symbol(entry: HomeEntry) -> Content:
     symbol, style = state_symbol(entry.state if entry.state not in ("", "todo") else "unseen")
     return Content.styled(f"{symbol} ", style)
 
 
-def _render_line(entry: Entry, title: Content, width: int) -> Content:
+def _render_line(entry: HomeEntry, title: Content, width: int) -> Content:
     if entry.key == START and not entry.time:
         return Content.assemble(title, "   ", plain(entry.summary))
     number = f"#{entry.number:<3} " if entry.number is not None else ""
@@ -131,9 +131,9 @@ def _render_progress(done: int, total: int) -> Content:
 class Preview(Widget):
     """What the selected line of the home screen contains, as much of it as fits."""
 
-    _entry: Entry | None = None
+    _entry: HomeEntry | None = None
 
-    def show(self, entry: Entry | None) -> None:
+    def show(self, entry: HomeEntry | None) -> None:
         """Show an entry's introduction and contents."""
         if entry != self._entry:
             self._entry = entry
@@ -154,13 +154,13 @@ class Preview(Widget):
         return Content("\n").join([*lines, *_render_contents(entry.contents, width, height - len(lines))])
 
 
-def _describe_contents(entry: Entry) -> str:
+def _describe_contents(entry: HomeEntry) -> str:
     kind = entry.contents[0].key.partition(":")[0] if entry.contents else ""
     subject = entry.subject or entry.title
     return f"{subject} · {format_count(len(entry.contents), kind)}" if kind in ("step", "lesson") else subject
 
 
-def _render_contents(contents: Sequence[Entry], width: int, height: int) -> list[Content]:
+def _render_contents(contents: Sequence[HomeEntry], width: int, height: int) -> list[Content]:
     """Return at most `height` lines, in two columns if needed. What does not fit is counted, first what is done."""
     if height <= 0:
         return []

@@ -10,7 +10,7 @@ from textual.content import Content
 from textual.screen import Screen
 
 from pghalab.actions import ACTIONS, PLACES
-from pghalab.actions.purposes import PLACES_WITH_SHELL, PURPOSES
+from pghalab.actions.help_groups import PLACES_WITH_SHELL, PURPOSES
 from pghalab.keymap import format_key
 from pghalab.policy import ConsolePolicy
 from pghalab.theme import ACCENT, QUIET

@@ -17,8 +17,8 @@ from textual.widget import Widget
 
 from pghalab import keymap
 from pghalab.actions import ACTIONS, PLACES
-from pghalab.advice import add_lab_option
 from pghalab.keymap import Keymap
+from pghalab.suggested_commands import add_lab_option
 from pghalab.widgets.text import plain
 
 _NAMED = re.compile(r"\{([a-z-]+\.[a-z0-9-]+)\}")

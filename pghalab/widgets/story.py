@@ -12,7 +12,7 @@ from textual.widget import Widget
 from pghalab import theme
 from pghalab.cluster.models import ClusterEvent, ClusterState
 from pghalab.cluster.story.drawing import Block, draw_story, fit_blocks, mark_omission, omit_minor_blocks
-from pghalab.cluster.story.entries import Entry, list_entries
+from pghalab.cluster.story.entries import StoryEntry, list_entries
 from pghalab.cluster.story.situation import Situation, explain_situation
 
 MAX_ENTRIES = 100
@@ -27,7 +27,7 @@ class StoryView(Widget, can_focus=False):
 
     def __init__(self, *, id: str | None = None, classes: str | None = None) -> None:  # noqa: A002
         super().__init__(id=id, classes=classes)
-        self._entries: list[Entry] = []
+        self._entries: list[StoryEntry] = []
         self._now: Situation | None = None
         self._since: float | None = None
         self._blocks_by_width: dict[int, list[Block]] = {}

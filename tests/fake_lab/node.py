@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from pghalab.course.checks.probe import build_file_command
 from pghalab.course.diagnostics.nodes import FOLDERS
 from pghalab.lab.speed import SpeedMeter
-from pghalab.lab.ssh.tunnel import Connection, Tunnel, Tunnels
+from pghalab.lab.ssh.tunnel import Connection, SshTunnel, Tunnels
 from pghalab.lab.types import CommandOutput, CommandResult, CommandStream, LabError, LinkState, Output, User
 from tests.fake_lab.recording import SERVICES, Line, recording
 from tests.fake_lab.shell import FakeTerminal
@@ -138,7 +138,7 @@ class FakeNode:
         self.shells.append(self.opens(user, self.name, size, len(self.shells) + 1))
         return self.shells[-1]
 
-    async def tunnel(self, port: int, host: str = "localhost", *, tls: bool = False) -> Tunnel:
+    async def tunnel(self, port: int, host: str = "localhost", *, tls: bool = False) -> SshTunnel:
         """Open a tunnel to a port of the node."""
         if self.link != "up":
             raise LabError(self.link_reason, node=self.name)

@@ -14,7 +14,6 @@ from typing import get_args
 
 import pytest
 
-from pghalab.advice import DEFAULT_LAB
 from pghalab.classroom.labs import clones
 from pghalab.lab.deploy import lifecycle, planning, subnets
 from pghalab.lab.docker.client import Engine
@@ -23,6 +22,7 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import DEFAULT_IMAGE, LabSettings, default_settings, load_settings, save_settings
 from pghalab.lab.types import LabError
 from pghalab.session.snapshots import DISABLE_VARIABLE
+from pghalab.suggested_commands import DEFAULT_LAB
 from tests.live.course_lab import CourseLab
 from tests.live.gate import Gate
 from tests.live.past import Past, add_past

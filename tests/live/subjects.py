@@ -2,8 +2,8 @@
 
 import yaml
 
+from pghalab.course.parsing.discovery import LESSONS_FOLDER, NIGHTS_FOLDER
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import LESSONS_FOLDER, NIGHTS_FOLDER
 from pghalab.oncall.night import list_nights
 from tests.paths import ROOT
 

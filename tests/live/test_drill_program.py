@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.drill.models import Probe, Socket, Target
+from pghalab.drill.models import ConnectionTarget, Probe, Socket
 from pghalab.drill.output_file import OutputFile
 from pghalab.drill.packet_filter import admit
 from pghalab.drill.program import check_program, find_obstacle, open_program, remove_leftovers
@@ -43,7 +43,7 @@ async def start_node(lab):
     for port in (ADMITTED, OTHER):
         await node.run(f"setsid -f python3 -m http.server {port} -d /var/empty </dev/null >/dev/null 2>&1")
         await node.run(f"until ss -Hltn 'sport = {port}' | grep -q .; do sleep 0.1; done")
-    return Target(tuple(lab.settings.addresses.values()), ADMITTED, "shop", "app", "Xk29fjq81LmZ")
+    return ConnectionTarget(tuple(lab.settings.addresses.values()), ADMITTED, "shop", "app", "Xk29fjq81LmZ")
 
 
 async def run_client(program, target):

@@ -6,8 +6,8 @@ from contextlib import aclosing
 
 import pytest
 
-from pghalab.course.diagnostics.origins import HBA_FILE
 from pghalab.course.diagnostics.server_state import PATRONI_LOG
+from pghalab.course.diagnostics.setting_sources import HBA_FILE
 from pghalab.lab.polling import rest_after
 from pghalab.lab.settings import save_settings
 from pghalab.session.lab_tasks import rewind_old_leader

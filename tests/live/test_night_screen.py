@@ -4,7 +4,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from pghalab.course.parsing.selection import NIGHTS_FOLDER, use_course
+from pghalab.course.parsing.discovery import NIGHTS_FOLDER, use_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.screens.oncall.app import NightApp

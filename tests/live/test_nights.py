@@ -9,16 +9,16 @@ from itertools import pairwise
 
 import pytest
 
-from pghalab.advice import NIGHT_LAB
+from pghalab.course.parsing.discovery import NIGHTS_FOLDER, use_course
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import NIGHTS_FOLDER, use_course
 from pghalab.lab.deploy import planning
-from pghalab.oncall.attempt import Attempt
+from pghalab.oncall.attempt import NightAttempt
 from pghalab.oncall.debrief import format_report
-from pghalab.oncall.lab import return_to_evening
+from pghalab.oncall.lab import restore_initial_state
 from pghalab.oncall.night import list_nights
 from pghalab.oncall.phases import play, run_night_step
 from pghalab.oncall.proof import prove_night
+from pghalab.suggested_commands import NIGHT_LAB
 from tests.live.course_lab import PGHALAB
 from tests.live.night_plans import SOLUTION, TRICKS, VALID, WRECKS
 from tests.live.subjects import NIGHT_COURSE, NIGHTS
@@ -32,7 +32,7 @@ CLOCKS_DIFFER = 4
 async def assert_proven(cluster, folder, course, night):
     with use_course(str(folder)):
         async with cluster.open_runner(course) as runner:
-            go_back = partial(return_to_evening, runner.lab, runner, night, print)
+            go_back = partial(restore_initial_state, runner.lab, runner, night, print)
             proofs = [proof async for proof in prove_night(runner, night, go_back)]
             print(*(proof.title for proof in proofs), sep="\n")
             assert [proof.faults for proof in proofs] == [(), ()], [proof.title for proof in proofs]
@@ -62,7 +62,7 @@ async def test_only_a_valid_plan_wins(cluster, name):
         async with cluster.open_runner(NIGHT_COURSE) as runner:
             adapt = runner.names.adapt_text
             assert (await run_night_step(runner, night.prepare)).ok
-            attempt = await play(runner, Attempt(night), partial(type_plan, runner, plan))
+            attempt = await play(runner, NightAttempt(night), partial(type_plan, runner, plan))
             ended = time.time()
             debrief = "\n".join([*format_report(attempt), *(mark.text for mark in attempt.marks)])
             print(attempt.ending, debrief, sep="\n")

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from pghalab.course.events import Printed, StepEnded, explain
+from pghalab.course.events import OutputPrinted, StepEnded, explain
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.templating import fill_placeholders
 
@@ -107,7 +107,7 @@ START_TIME = "psql -Atc 'select pg_postmaster_start_time()'"
 async def run_step(runner, step_id, command=None):
     """Run a step, and return its end and its output."""
     events = [event async for event in runner.run(step_id, RunOptions(command=command))]
-    output = "".join(event.output.text for event in events if isinstance(event, Printed))
+    output = "".join(event.output.text for event in events if isinstance(event, OutputPrinted))
     (end,) = [event for event in events if isinstance(event, StepEnded)]
     print(output, end)
     return end, output

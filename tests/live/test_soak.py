@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from pghalab.course.events import Printed, StepEnded
+from pghalab.course.events import OutputPrinted, StepEnded
 from pghalab.course.journal import Journal
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.running.run_options import RunOptions
@@ -217,7 +217,7 @@ class Interfered:
             if interfere is not None and after == 0:
                 await interfere()
             async for event in events:
-                if isinstance(event, Printed):
+                if isinstance(event, OutputPrinted):
                     rows = [line for line in event.output.text.splitlines() if line.startswith("row ")]
                     self.acknowledged.update(row.removeprefix("row ") for row in rows)
                     seen += len(rows)

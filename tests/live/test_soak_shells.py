@@ -20,7 +20,7 @@ from pghalab.app import PghalabApp
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import save_settings
 from pghalab.screens.lesson.shells import ShellArea
-from pghalab.session.events import CommandTyped, Noticed
+from pghalab.session.events import CommandTyped, NoticePosted
 from tests.live.cluster import START_PATRONI, start_cluster
 from tests.live.conftest import MAX_PROOF_SECONDS
 from tests.waiting import until
@@ -59,7 +59,7 @@ class ConsoleTester:
         # The memory of the console is measured, and the event of a command has its whole output.
         if isinstance(event, CommandTyped):
             self.typed.append((event.run.node, event.run.command))
-        elif isinstance(event, Noticed) and event.severity == "error":
+        elif isinstance(event, NoticePosted) and event.severity == "error":
             self.errors.append(event.text)
 
     @property

@@ -57,7 +57,7 @@ def type_lessons(settings, lessons, columns, rows):
     finally:
         typist.close()
     # The console runs stage work, and a command for all nodes.
-    not_typed = {step.id for step in steps_of(lessons) if step.kind.stage_work or step.kind.target.node == EVERY_NODE}
+    not_typed = {step.id for step in steps_of(lessons) if step.kind.is_setup or step.kind.target.node == EVERY_NODE}
     started = [entry for entry in read_journal(settings)[before:] if entry["event"] == "CommandStarted"]
     commands = [entry for entry in started if entry["step"] not in not_typed]
     assert commands and all(entry.get("typed") for entry in commands), "the console ran a command itself"

@@ -36,7 +36,7 @@ async def test_two_wrong_lines_are_named_and_corrected(runner):
 
 async def test_working_file_is_the_reference_also_in_a_clone(cluster, make_settings, engine):
     async def list_differing_nodes(runner):
-        return [lead.nodes[0] for lead in (await runner.diagnose_lab()).leads]
+        return [drift.nodes[0] for drift in (await runner.diagnose_lab()).drifts]
 
     async with cluster.open_runner() as runner:
         trial = WrongLineTrial(runner)

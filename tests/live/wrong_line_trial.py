@@ -13,10 +13,10 @@ from pghalab.cluster.patroni import PREFIX
 from pghalab.commands.status import examine_lab
 from pghalab.course.config_files.reference import PATHS, SAVED_FOLDER
 from pghalab.course.config_files.setup_scripts import render_etcd_yaml, render_patroni_yaml
+from pghalab.course.diagnostics.config_drift import FILE_DIFFERS
 from pghalab.course.diagnostics.lab_diagnosis import to_findings
-from pghalab.course.diagnostics.leads import FILE_DIFFERS
-from pghalab.course.running.cause_watch import SILENT_SECONDS
 from pghalab.course.running.reporting import TextReporter, run_step
+from pghalab.course.running.stall_diagnosis import SILENT_SECONDS
 from pghalab.lab.polling import rest_after
 from pghalab.redact import MARK
 from tests.wrong_lines import WrongLine, list_wrong_lines
@@ -69,7 +69,7 @@ class Reader(TextReporter):
         super().show_cause(cause)
         if cause is not None:
             self.has_seen_problem |= cause.name != FILE_DIFFERS
-            if cause.has_lead:
+            if cause.has_drift:
                 patience = 0 if self.has_seen_problem else HARM_SECONDS - SILENT_SECONDS
                 self.limit.reschedule(asyncio.get_running_loop().time() + patience)
 
@@ -161,7 +161,7 @@ class WrongLineTrial:
             findings = to_findings(diagnosis, find_alerts(cluster))
             if judge_health(cluster) == "healthy" and all(finding.ok for finding in findings):
                 return ""
-            if began > until or any(mistake.has_lead for mistake in diagnosis.diagnoses):
+            if began > until or any(mistake.has_drift for mistake in diagnosis.diagnoses):
                 return "\n".join(f"{finding.found}\n{finding.todo}" for finding in findings)
             await rest_after(began, 2)
 

@@ -14,13 +14,13 @@ from playwright.sync_api import expect, sync_playwright
 
 from pghalab.cluster.models import ClusterState
 from pghalab.course.audience_answers import ValueCount
-from pghalab.course.conclusion import Conclusion, OwnFigure
+from pghalab.course.conclusion import Conclusion, LearnerFigure
 from pghalab.presenter.audience import server
 from pghalab.presenter.audience.address import open_socket
 from pghalab.presenter.audience.entries import PageEntry, PageEstimate, PageMeasurement, PagePrediction, PageQuestion
 from pghalab.presenter.audience.feed import PageStatus
 from pghalab.presenter.audience.page_map import build_map
-from pghalab.presenter.audience.page_state import WAITING, Ballot, PageState
+from pghalab.presenter.audience.page_state import WAITING, AudiencePageState, Ballot
 from pghalab.presenter.audience.redaction import AudienceRedactor
 from pghalab.presenter.audience.server import PageServer
 from tests.browser import chromium
@@ -116,7 +116,7 @@ def test_audience_follows_copies_and_votes(console, url):
 @pytest.fixture
 async def served():
     """The page's content, its ballot and its address."""
-    content = PageState()
+    content = AudiencePageState()
     ballot = Ballot()
     page_server = PageServer(content, ballot, "abcd2345")
     listening = open_socket("127.0.0.1", 0)
@@ -153,8 +153,8 @@ async def test_map_stays_large_beside_the_current_step(served):
             assert (await drawing.get_by_text("pgha2").first.bounding_box())["height"] >= 12
             assert await page.evaluate("document.documentElement.scrollWidth") == size["width"]
         await drawing.evaluate("(svg) => { svg.dataset.first = 'yes' }")
-        content.set_status(replace(status, stage_work="◐ Open the shop…"))
-        await async_api.expect(page.locator("#stage-work")).to_have_text("◐ Open the shop…")
+        content.set_status(replace(status, setup_progress="◐ Open the shop…"))
+        await async_api.expect(page.locator("#setup-progress")).to_have_text("◐ Open the shop…")
         assert await drawing.get_attribute("data-first") == "yes", "the same map is not drawn again"
         await browser.close()
 
@@ -164,7 +164,7 @@ async def test_answer_follows_the_experiment_and_the_conclusion_ends_the_lesson(
     manual = "https://example.org/docs/17/warm-standby.html#SYNCHRONOUS-REPLICATION"
     question = PageQuestion("How long?", ("A moment.", "Half a minute."), votes=(7, 2))
     answer = PagePrediction("ask", replace(question, right=1), "That is the `ttl`.")
-    conclusion = Conclusion("Wait for `ttl`.", (OwnFigure("The leader crashes:", "27.2 s outage"),), manual)
+    conclusion = Conclusion("Wait for `ttl`.", (LearnerFigure("The leader crashes:", "27.2 s outage"),), manual)
     content.set_status(PageStatus("pgha", "up", "measure"))
     content.set_entry(PageEntry("ask", 0, "A crash", "Predict", "", question=replace(question, note="It is noted.")))
     content.set_entry(PageEntry("measure", 1, "A crash", "Measure", "", predictions=(answer,), conclusion=conclusion))
@@ -186,7 +186,7 @@ async def test_answer_follows_the_experiment_and_the_conclusion_ends_the_lesson(
 async def test_page_stops_asking_for_an_old_address():
     listening = open_socket("127.0.0.1", 0)
     port = listening.getsockname()[1]
-    old_server = PageServer(PageState(), Ballot(), "abcd2345")
+    old_server = PageServer(AudiencePageState(), Ballot(), "abcd2345")
     await old_server.start(listening)
     async with async_api.async_playwright() as playwright:
         browser = await playwright.chromium.launch(executable_path=chromium(), args=["--no-sandbox"])
@@ -195,7 +195,7 @@ async def test_page_stops_asking_for_an_old_address():
         await phone.goto(f"http://127.0.0.1:{port}/abcd2345/")
         await async_api.expect(phone.locator("#notice")).to_have_text(WAITING)
         await old_server.stop()
-        new_server = PageServer(PageState(), Ballot(), "abcd2346")
+        new_server = PageServer(AudiencePageState(), Ballot(), "abcd2346")
         await new_server.start(open_socket("127.0.0.1", port))
         requests = []
         phone.on("request", lambda request: requests.append(request.url))

@@ -7,9 +7,9 @@ import tempfile
 from pathlib import Path
 
 from pghalab.commands.lab_context import run_until_signal
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import LESSONS_FOLDER
-from pghalab.course.places import find_lesson
+from pghalab.course.step_lookup import find_lesson
 from pghalab.lab.types import LabError
 from tests.paths import ROOT
 from tests.recorders.course import list_recordable, record_course

@@ -151,7 +151,7 @@ async def run_step(runner, step):
     report = await reporting.run_step(runner, step, reporting.SilentReporter())
     if not report.ok:
         raise RecordingFailed(describe_failure([report]))
-    if step.kind.stage_work and "writer start" in step.kind.target.command:
+    if step.kind.is_setup and "writer start" in step.kind.target.command:
         await asyncio.sleep(READING_SECONDS)
 
 

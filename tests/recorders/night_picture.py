@@ -2,12 +2,12 @@
 
 from contextlib import asynccontextmanager
 
-from pghalab.advice import NIGHT_LAB, use_lab
 from pghalab.commands.lab_context import open_lab_for_course
 from pghalab.commands.night_launcher import find_night, use_nights
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.screens.oncall.app import NightApp
+from pghalab.suggested_commands import NIGHT_LAB, use_lab
 from tests.recorders.drawing import to_png
 from tests.recorders.labs import Labs
 from tests.recorders.screens import MAX_WAIT_SECONDS, enter_command, settle

@@ -2,7 +2,7 @@
 
 import time
 
-from pghalab.advice import DEFAULT_LAB
+from pghalab.suggested_commands import DEFAULT_LAB
 from tests.recorders.class_pictures import take_board, take_participant
 from tests.recorders.console_pictures import take_console, take_doctor, take_home
 from tests.recorders.labs import Labs

@@ -5,10 +5,10 @@ import time
 from functools import partial
 from itertools import pairwise
 
-from pghalab.advice import PLAY_LAB
 from pghalab.commands.lab_context import open_lab
 from pghalab.play.observation import find_shop
 from pghalab.screens.play.app import PlayApp
+from pghalab.suggested_commands import PLAY_LAB
 from tests.recorders.drawing import to_gif
 from tests.recorders.labs import Labs, RecordingFailed
 from tests.recorders.screens import MAX_WAIT_SECONDS

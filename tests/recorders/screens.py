@@ -4,7 +4,7 @@ import asyncio
 
 from textual import events
 
-from pghalab.advice import DEFAULT_LAB
+from pghalab.suggested_commands import DEFAULT_LAB
 from tests.ui.night import read_screen
 
 MAX_WAIT_SECONDS = 120.0

@@ -6,7 +6,6 @@ from string import ascii_lowercase
 
 import pytest
 
-from pghalab.advice import REPLAY_LAB
 from pghalab.app import PghalabApp
 from pghalab.course.steps import QuestionStep
 from pghalab.presenter.playlist import Playlist
@@ -15,6 +14,7 @@ from pghalab.replay.lab import PlaybackPosition
 from pghalab.replay.runner import recorded_backend
 from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.session.steps.conclusion import read_conclusion
+from pghalab.suggested_commands import REPLAY_LAB
 from pghalab.widgets.lesson.output import OutputView
 from tests.shipped import shipped_course, shipped_recording
 from tests.ui.console import until

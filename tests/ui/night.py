@@ -98,14 +98,14 @@ class Player:
             sources.dcs.clear()
             yield self.lab
 
-        async def return_to_evening(lab, runner, night, report, *, wipe):
+        async def restore_initial_state(lab, runner, night, report, *, wipe):
             report(ProgressLine("", 1, 4, "starting the nodes"))
             report("pgha2 is behind\n")
             report(ProgressLine("", 4, 4, ""))
             await self.evening.wait()
             self.is_built = True
 
-        async def has_evening(lab, runner, night):
+        async def has_initial_snapshot(lab, runner, night):
             return self.is_built
 
         async def stop_slowly():
@@ -120,8 +120,8 @@ class Player:
 
         self.lab.stop = stop_slowly
         monkeypatch.setattr(night_launcher, "open_lab_for_course", open_lab)
-        monkeypatch.setattr(session, "return_to_evening", return_to_evening)
-        monkeypatch.setattr(session, "has_evening", has_evening)
+        monkeypatch.setattr(session, "restore_initial_state", restore_initial_state)
+        monkeypatch.setattr(session, "has_initial_snapshot", has_initial_snapshot)
         monkeypatch.setattr(asyncio, "timeout", note_limit)
         self.app = NightApp(*list_nights(course), partial(night_launcher.open_night_lab, course))
 

@@ -6,7 +6,7 @@ from textual.command import CommandPalette
 from textual.events import Paste
 from textual.widgets import Input, OptionList
 
-from pghalab.course.parsing.selection import LESSONS_FOLDER
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.course.search import CourseSearch
 from pghalab.screens.answer import AnswerScreen
 from pghalab.screens.home import HomeScreen

@@ -1,6 +1,6 @@
 """The console while a learner builds the cluster: the early build of the image, and no alarm about what is missing."""
 
-from pghalab.course.parsing.selection import LESSONS_FOLDER
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.session import repair
 from tests.ui import views
 from tests.ui.console import Console, at_step, shown, until

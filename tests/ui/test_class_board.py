@@ -11,7 +11,7 @@ from rich.cells import cell_len
 from textual.widgets import Input
 
 from pghalab.classroom.board import Board, BoardRow, LessonCount, Poll, PollOption
-from pghalab.classroom.board_server import BoardServer, Command
+from pghalab.classroom.board_server import BoardCommand, BoardServer
 from pghalab.classroom.screens.board import ENDED, NOT_RUNNING, BoardApp
 from pghalab.classroom.screens.board_widgets import Columns, render_row
 from pghalab.course.audience_answers import ValueCount
@@ -134,16 +134,16 @@ async def test_board_lists_participants_and_runs_commands(folder):
         for text in (ADDRESS, "6 participants, 9 free places", "asked for help 3 min ago", "etcd has no quorum"):
             assert text in shown(app), text
         await pilot.press("down", "h")
-        await until(pilot, lambda: server.done == [Command("helped", (2,))])
+        await until(pilot, lambda: server.done == [BoardCommand("helped", (2,))])
         # The selection follows the participant, not the line.
         server.board = replace(BOARD, rows=(BoardRow(9, "New", "class-a9", waiting=0), *ROWS))
         await until(pilot, lambda: "New" in shown(app))
         await pilot.press("p", "y")
-        await until(pilot, lambda: server.done[-1] == Command("pause", (2,)))
+        await until(pilot, lambda: server.done[-1] == BoardCommand("pause", (2,)))
         await pilot.press("m")
         await until(pilot, lambda: bool(app.screen.query(Input)))
         await pilot.press(*"Lunch", "enter")
-        await until(pilot, lambda: server.done[-1] == Command("notice", (), "Lunch"))
+        await until(pilot, lambda: server.done[-1] == BoardCommand("notice", (), "Lunch"))
         await pilot.press("a")
         await until(pilot, lambda: "Move all participants" in shown_on_app(app))
         await pilot.press("enter")
@@ -153,11 +153,11 @@ async def test_board_lists_participants_and_runs_commands(folder):
         assert server.done[-1].action == "notice", "No is the default"
         await pilot.press("enter", "y")
         first = shipped_course().lessons[0].id
-        await until(pilot, lambda: server.done[-1] == Command("lesson", (), first))
+        await until(pilot, lambda: server.done[-1] == BoardCommand("lesson", (), first))
         await pilot.press("x")
         await until(pilot, lambda: "Remove Team Malmö from the class?" in shown_on_app(app))
         await pilot.press("enter", "x", "y")
-        await until(pilot, lambda: server.done[-1] == Command("remove", (2,)))
+        await until(pilot, lambda: server.done[-1] == BoardCommand("remove", (2,)))
         await pilot.press("enter")
         await until(pilot, lambda: "diagnose: done" in shown_on_app(app))
         await pilot.press("escape", "v")
@@ -193,7 +193,7 @@ async def test_pause_warns_first_and_resume_does_not(folder, key, numbers):
         server.board = replace(BOARD, rows=tuple(replace(row, paused=True) for row in ROWS))
         await until(pilot, lambda: "paused" in shown(app))
         await pilot.press(key)
-        await until(pilot, lambda: server.done == [Command("pause", numbers), Command("resume", numbers)])
+        await until(pilot, lambda: server.done == [BoardCommand("pause", numbers), BoardCommand("resume", numbers)])
 
 
 async def test_ended_class_is_not_started_again(folder):

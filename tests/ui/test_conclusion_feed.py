@@ -4,7 +4,7 @@ import json
 
 from pghalab.presenter.audience.entries import RECAP
 from pghalab.presenter.audience.feed import PageFeed
-from pghalab.presenter.audience.page_state import PageState
+from pghalab.presenter.audience.page_state import AudiencePageState
 from pghalab.presenter.status import build_status
 from tests.fake_lab.experiment_lesson import NOTED, RULE, URL
 from tests.ui.test_conclusion import ANSWER, create_console
@@ -16,7 +16,7 @@ __all__ = ["create_console"]
 def read_stream(feed):
     """Return all that a new viewer receives."""
     feed.update()
-    page = PageState()
+    page = AudiencePageState()
     for entry in feed._entries.values():
         page.set_entry(entry)
     return page.changes_since(0)[1].decode()

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from pghalab.classroom.screens.participant import PARTICIPANT
-from pghalab.course.parsing.selection import LESSONS_FOLDER
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.screens.course_end import CourseEndScreen
 from pghalab.screens.dialogs import Confirm
 from pghalab.screens.next_app import OpenNight

@@ -5,13 +5,13 @@ import asyncio
 import pytest
 
 from pghalab.course.diagrams import MAX_COLUMNS, MAX_ROWS, find_diagrams
-from pghalab.course.parsing.selection import LESSONS_FOLDER
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.course.templating import LabNames
 from pghalab.presenter.history import PresentationHistory
-from pghalab.presenter.moment import capture_moment
+from pghalab.presenter.page_capture import capture_moment
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from pghalab.session.steps.step_watcher import StepWatcher
-from pghalab.widgets.lesson.task_text import TaskText
+from pghalab.widgets.lesson.compact_text import CompactText
 from tests.diagrams import PREFIXES, fence, list_course_diagrams, shows_diagram
 from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.shop_lesson import write_shop
@@ -150,8 +150,8 @@ async def test_projector_shows_a_diagram_whole_or_not_at_all(folder, tmp_path, s
 
 def test_task_has_a_diagram_whole_or_not_at_all():
     prose = f"Before.\n\n{fence(*LARGEST)}\n\nAfter."
-    text = TaskText("", prose, None, 80)
+    text = CompactText("", prose, None, 80)
     assert text.min_rows == 2
     assert [row.plain for row in text.draw_prose(MAX_ROWS + 2)] == ["Before.", *LARGEST, "After."]
     assert [row.plain for row in text.draw_prose(MAX_ROWS + 1)] == ["Before.", "After."]
-    assert [row.plain for row in TaskText("", prose, None, 52).draw_prose(40)] == ["Before.", "", "After.", ""]
+    assert [row.plain for row in CompactText("", prose, None, 52).draw_prose(40)] == ["Before.", "", "After.", ""]

@@ -9,7 +9,6 @@ from dataclasses import replace
 from textual.screen import ModalScreen
 
 from pghalab.actions import ACTIONS
-from pghalab.advice import REPLAY_LAB
 from pghalab.app import PghalabApp
 from pghalab.commands.console import console as open_console
 from pghalab.policy import ConsolePolicy
@@ -23,6 +22,7 @@ from pghalab.screens.history import HistoryScreen
 from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.screens.next_app import OpenRecording
 from pghalab.screens.text_viewer import LogScreen
+from pghalab.suggested_commands import REPLAY_LAB
 from pghalab.widgets.banner import RecordedMark
 from pghalab.widgets.live_pane import EtcdPane
 from tests.fake_lab.updates import apply

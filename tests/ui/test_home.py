@@ -13,9 +13,9 @@ from textual.widgets import Button, OptionList
 from pghalab.classroom.screens.participant import ParticipantApp
 from pghalab.cluster.models import NodeHealth, Reading
 from pghalab.course.models import FIRST_FAILURE
-from pghalab.course.parsing.selection import LESSONS_FOLDER
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.course.progress.lesson_progress import find_building_lessons
-from pghalab.lab.doctor import Finding
+from pghalab.lab.doctor import DoctorFinding
 from pghalab.lab.types import LabError
 from pghalab.screens.dialogs import Choose, Confirm
 from pghalab.screens.doctor import DoctorScreen
@@ -192,8 +192,8 @@ async def test_second_console_is_read_only_until_the_first_one_closes(folder, mo
 
 
 async def test_doctor_lists_problems_of_the_machine_and_the_lab(folder, monkeypatch):
-    engine = Finding("engine", False, "no answer on [the socket]", "Install `it`.", "apt install docker.io")
-    findings = [Finding("memory", True, "7.7 GiB"), engine]
+    engine = DoctorFinding("engine", False, "no answer on [the socket]", "Install `it`.", "apt install docker.io")
+    findings = [DoctorFinding("memory", True, "7.7 GiB"), engine]
 
     async def examine(self, *, with_machine):
         if not findings:
@@ -218,7 +218,7 @@ async def test_doctor_lists_problems_of_the_machine_and_the_lab(folder, monkeypa
         findings.remove(engine)
         await pilot.press("u")
         await until(pilot, lambda: "this machine is ready; the lab was not checked" in shown(console))
-        findings.append(Finding("lab", True, "no common mistakes found on pgha1"))
+        findings.append(DoctorFinding("lab", True, "no common mistakes found on pgha1"))
         await pilot.press("u")
         await until(pilot, lambda: "no problems" in shown(console))
         console.feed(two_writers())

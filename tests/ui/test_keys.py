@@ -11,7 +11,7 @@ from textual.command import CommandList
 from textual.events import AppBlur, AppFocus
 
 from pghalab.actions import ACTIONS, PLACES
-from pghalab.actions.purposes import PURPOSES
+from pghalab.actions.help_groups import PURPOSES
 from pghalab.app import PghalabApp
 from pghalab.keymap import format_key
 from pghalab.lab.host.paths import user_settings_file

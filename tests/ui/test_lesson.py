@@ -10,7 +10,7 @@ import pytest
 from textual.widgets import Button, Collapsible, OptionList
 
 from pghalab.course.diagnostics import Diagnosis
-from pghalab.course.parsing.selection import LESSONS_FOLDER
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.course.steps.types import EDIT
 from pghalab.lab.host.paths import layout_file
 from pghalab.lab.types import CommandResult, LabError, Output

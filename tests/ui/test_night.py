@@ -12,13 +12,13 @@ import pytest
 from pghalab.app import PghalabApp
 from pghalab.classroom.screens.participant import ParticipantApp
 from pghalab.cluster.models import WriterStatus
-from pghalab.course.parsing.selection import LESSONS_FOLDER
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.lab.types import CauseLine, LabError
 from pghalab.oncall import session
-from pghalab.oncall.results import Result, read_results, save_results
+from pghalab.oncall.results import NightResult, read_results, save_results
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.next_app import OpenNight
-from pghalab.screens.oncall import desk
+from pghalab.screens.oncall import incident
 from pghalab.session.shells.screen_programs import LIST_PROCESSES
 from pghalab.terminal.engine import NoEngineError
 from pghalab.widgets.shell import terminal
@@ -156,7 +156,7 @@ async def test_player_wins_with_hints_and_tries_the_solution(player):
         assert "new best" not in read_screen(app)
         await pilot.press("q")
         await waiting.until(lambda: app.return_code == 0)
-    assert read_results() == {"acme/dark": Result("0 orders lost, 31 s without the shop", seconds=31, hints=2)}
+    assert read_results() == {"acme/dark": NightResult("0 orders lost, 31 s without the shop", seconds=31, hints=2)}
     assert app.finished.attempt.after_solution and player.lab.acted == ["stop", "stop"] and app.error is None
 
 
@@ -189,7 +189,7 @@ async def test_time_runs_out_and_the_phone_rings_again(player):
 
 
 async def test_headline_says_that_something_is_still_broken(player):
-    save_results({"acme/dark": Result("0 orders lost", broken=2)})
+    save_results({"acme/dark": NightResult("0 orders lost", broken=2)})
     async with player.app.run_test(size=(80, 24)) as pilot:
         await player.wake()
         del player.lab.nodes["pgha3"].processes["patroni"]
@@ -254,13 +254,13 @@ async def test_error_ends_the_night_and_stops_the_nodes(player, monkeypatch):
     async def fail(*arguments, **options):
         raise LabError("etcd does not start.")
 
-    monkeypatch.setattr(session, "return_to_evening", fail)
+    monkeypatch.setattr(session, "restore_initial_state", fail)
     await player.app.run_async(headless=True)
     assert str(player.app.error) == "etcd does not start." and player.lab.acted == ["stop"]
 
 
 async def test_nodes_stop_if_the_screen_fails(player, monkeypatch):
-    monkeypatch.setattr(desk.DeskScreen, "show", lambda self: 1 / 0)
+    monkeypatch.setattr(incident.IncidentScreen, "show", lambda self: 1 / 0)
     player.is_built = True
     player.evening.set()
     await player.app.run_async(headless=True)
@@ -296,7 +296,7 @@ async def test_class_has_no_nights(folder, monkeypatch):
 @pytest.mark.parametrize("size", [(80, 24), (120, 40)], ids=["80", "120"])
 @pytest.mark.parametrize("phase", ["awake", "ending"])
 def test_picture(player, snap_compare, monkeypatch, size, phase):
-    monkeypatch.setattr(desk, "time", SimpleNamespace(time=lambda: player.attempt.deadline - 312))
+    monkeypatch.setattr(incident, "time", SimpleNamespace(time=lambda: player.attempt.deadline - 312))
 
     async def run(pilot):
         await player.wake()
@@ -325,7 +325,7 @@ async def test_machine_without_a_terminal_engine_gets_a_shell_on_the_whole_scree
         await shell.listen(parser.feed)
 
     monkeypatch.setattr(terminal, "warm_up", fail)
-    monkeypatch.setattr(desk, "run_shell", run_shell)
+    monkeypatch.setattr(incident, "run_shell", run_shell)
     monkeypatch.setattr(player.app, "suspend", nullcontext)
     player.is_built = True
     player.evening.set()
@@ -343,7 +343,7 @@ async def test_screen_is_not_updated_while_the_app_closes(player, monkeypatch):
         close_all = player.app._close_all
 
         async def update_and_close():
-            monkeypatch.setattr(desk.DeskScreen, "show", lambda self: updates.append(self))
+            monkeypatch.setattr(incident.IncidentScreen, "show", lambda self: updates.append(self))
             player.app._update()
             await close_all()
 

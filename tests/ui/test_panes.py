@@ -22,7 +22,7 @@ from pghalab.cluster.render.headline import build_headline
 from pghalab.cluster.render.status import build_tables
 from pghalab.cluster.tables import format_table
 from pghalab.screens.base import to_message
-from pghalab.session.events import ClusterSeen, RunFinished
+from pghalab.session.events import ClusterUpdated, RunFinished
 from pghalab.widgets.live_pane import (
     EtcdPane,
     EventsPane,
@@ -255,7 +255,9 @@ def test_headline_summarizes_the_lab():
 
 
 def test_only_the_newest_state_of_the_cluster_is_shown():
-    older, newer = (to_message(ClusterSeen(ClusterState(etcd=views.etcd(alive=alive)[1]), "etcd")) for alive in (5, 4))
+    older, newer = (
+        to_message(ClusterUpdated(ClusterState(etcd=views.etcd(alive=alive)[1]), "etcd")) for alive in (5, 4)
+    )
     assert older.can_replace(newer)
     ended = [to_message(RunFinished(step, "done")) for step in ("first", "second")]
     assert not ended[0].can_replace(ended[1]) and not older.can_replace(ended[0])

@@ -6,13 +6,13 @@ from functools import partial
 
 import pytest
 
-from pghalab.advice import NIGHT_LAB
 from pghalab.app import PghalabApp
 from pghalab.classroom.screens.participant import ParticipantApp
-from pghalab.course.parsing.selection import LESSONS_FOLDER
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.presenter import play_process
 from pghalab.presenter.presentation import AWAY
 from pghalab.screens.next_app import OpenPlayground
+from pghalab.suggested_commands import NIGHT_LAB
 from tests.ui.console import Console, opened, until
 from tests.ui.night import read_screen, see
 from tests.ui.test_home import select

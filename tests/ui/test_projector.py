@@ -319,4 +319,4 @@ def test_no_built_in_page_has_only_a_title():
             assert has_text, step.id
         elif step.kind.acts and not step.kind.exercise:
             assert playlist.has_text_page(step) == has_text, step.id
-            assert has_text or step.prose or step.has_goals or not step.kind.stage_work, step.id
+            assert has_text or step.prose or step.has_goals or not step.kind.is_setup, step.id

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from pghalab.lab.types import CommandResult, Output
-from pghalab.session.steps.stage_work import ENTER_PAUSE_SECONDS
+from pghalab.session.steps.setup_steps import ENTER_PAUSE_SECONDS
 from tests.fake_lab.shop_lesson import SHOP, write_shop
 from tests.fake_lab.staged_lesson import LESSON, play_on
 from tests.ui.console import Console, alerts, at_step, held_back, notified, painted, shown, until
@@ -79,7 +79,7 @@ async def test_enter_by_habit_does_not_run_the_next_command(shop):
         await at_step(shop, pilot, "shop-begin")
         session = shop.app.session
         now = [0.0]
-        session.stage_work._clock = lambda: now[0]
+        session.setup_steps._clock = lambda: now[0]
         gate, shop.runner.recognise_cluster = held_back(shop.runner.recognise_cluster)
         await pilot.press("enter")
         await at_page(shop, pilot, "kill")
@@ -171,7 +171,7 @@ async def test_stage_work_waits_for_the_preparation(shop):
         assert session.task_runner.run_lab_command("Prepare lesson 1", lambda backend, report: prepared.wait())
         await pilot.press("enter")
         await until(
-            pilot, lambda: alerts(shop).startswith("◐ Prepare lesson 1") and shop.app.session.stage_work.is_busy
+            pilot, lambda: alerts(shop).startswith("◐ Prepare lesson 1") and shop.app.session.setup_steps.is_busy
         )
         assert not ran(shop)
         prepared.set()

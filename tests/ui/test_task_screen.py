@@ -7,11 +7,11 @@ import pytest
 
 from pghalab.course.by_heart import list_practised
 from pghalab.course.events import CheckResult
-from pghalab.course.parsing.selection import LESSONS_FOLDER
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from pghalab.session.steps.step_watcher import StepWatcher
-from pghalab.widgets.lesson.task import TaskView
+from pghalab.widgets.lesson.compact_step import CompactStepView
 from tests.fake_lab.board import BashTerminal
 from tests.lesson_screen import squeeze
 from tests.shipped import shipped_course
@@ -65,7 +65,7 @@ async def fail(console, pilot, step):
 async def check_screen(console, pilot, step):
     """Check the task and the goals, and return the number of screens that the task takes."""
     state = console.app.state
-    task = console.app.screen.query_one(TaskView)
+    task = console.app.screen.query_one(CompactStepView)
     screens = [painted(console)]
     while task.has_rows_below:
         await pilot.press("ctrl+o")
@@ -102,7 +102,7 @@ def finish(console, step):
     """Save a step as a learner leaves it who has typed its command."""
     progress = console.runner.progress
     progress.set_output(step, step.expect)
-    if not step.kind.stage_work:
+    if not step.kind.is_setup:
         by_heart = shipped_course().definition.by_heart
         progress.record(step.id).by_heart = sorted(list_practised(by_heart, step.kind.target.command))
     progress.mark_done(step.id)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pghalab.course.events import (
     CheckResult,
-    ChecksSeen,
+    ChecksEvaluated,
     CommandEnded,
     CommandStarted,
     RunEvent,
@@ -42,7 +42,7 @@ def ran(
         CommandStarted(step, node, "postgres" if node else "", command, log.path, prepares=prepares),
         CommandEnded(step, CommandResult("exited", status, 1.5)),
     ]
-    events += [ChecksSeen(step, checks, True)] if checks else []
+    events += [ChecksEvaluated(step, checks, True)] if checks else []
     for event in (*events, StepEnded(step, outcome, 2.0, "" if outcome == "done" else "it is not so")):
         journal.append(event)
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import sys
 
-from pghalab import advice
+from pghalab import suggested_commands
 from pghalab.course.templating import LabNames
-from pghalab.lab.doctor import Finding
+from pghalab.lab.doctor import DoctorFinding
 from pghalab.lab.types import LabError
 
 
@@ -15,23 +15,23 @@ def test_default_lab_is_not_named():
 
 
 def test_advice_names_another_lab():
-    with advice.use_lab("show"):
+    with suggested_commands.use_lab("show"):
         error = LabError("No nodes.", todo="Create them: pghalab up -n 3, or `pghalab down`; pghalab did not make it.")
         assert error.todo == (
             "Create them: pghalab --lab show up -n 3, or `pghalab --lab show down`; pghalab did not make it."
         )
         assert LabError("", todo=error.todo).todo == error.todo, "an error that is raised again"
-        assert Finding("image", False, "none", "Build it.", "pghalab build").command == "pghalab --lab show build"
+        assert DoctorFinding("image", False, "none", "Build it.", "pghalab build").command == "pghalab --lab show build"
         assert LabNames().adapt_text("`pghalab stop` stops it") == "`pghalab --lab show stop` stops it"
-        assert advice.complete_commands("pghalab --lab other restore x") == "pghalab --lab other restore x"
-    assert advice.complete_commands("pghalab up") == "pghalab up"
+        assert suggested_commands.complete_commands("pghalab --lab other restore x") == "pghalab --lab other restore x"
+    assert suggested_commands.complete_commands("pghalab up") == "pghalab up"
 
 
 def test_advice_names_only_the_lab_and_the_course_that_a_command_uses():
-    with advice.use_lab("show", course="./acme"):
-        assert advice.complete_commands("pghalab goto 8") == "pghalab --lab show --course ./acme goto 8"
-        assert advice.complete_commands("pghalab snapshots") == "pghalab --lab show snapshots"
-        assert advice.complete_commands("pghalab play") == "pghalab play"
+    with suggested_commands.use_lab("show", course="./acme"):
+        assert suggested_commands.complete_commands("pghalab goto 8") == "pghalab --lab show --course ./acme goto 8"
+        assert suggested_commands.complete_commands("pghalab snapshots") == "pghalab --lab show snapshots"
+        assert suggested_commands.complete_commands("pghalab play") == "pghalab play"
 
 
 def test_program_outside_the_path_is_named_by_its_path(monkeypatch, tmp_path):
@@ -40,16 +40,19 @@ def test_program_outside_the_path_is_named_by_its_path(monkeypatch, tmp_path):
     (folder / "pghalab").touch(mode=0o755)
     monkeypatch.setattr(sys, "executable", str(folder / "python"))
     monkeypatch.setenv("PATH", "/usr/bin")
-    assert advice.find_program() == str(folder / "pghalab")
+    assert suggested_commands.find_program() == str(folder / "pghalab")
     monkeypatch.chdir("/")
-    assert advice.find_program() == str(folder / "pghalab")
+    assert suggested_commands.find_program() == str(folder / "pghalab")
     monkeypatch.chdir(tmp_path)
-    assert advice.find_program() == ".venv/bin/pghalab"
-    with advice.use_lab("show", advice.find_program()):
-        assert advice.complete_commands(advice.complete_commands("pghalab up")) == ".venv/bin/pghalab --lab show up"
-        assert advice.add_lab_option("pghalab up") == "pghalab --lab show up", "lessons keep the short name"
+    assert suggested_commands.find_program() == ".venv/bin/pghalab"
+    with suggested_commands.use_lab("show", suggested_commands.find_program()):
+        assert (
+            suggested_commands.complete_commands(suggested_commands.complete_commands("pghalab up"))
+            == ".venv/bin/pghalab --lab show up"
+        )
+        assert suggested_commands.add_lab_option("pghalab up") == "pghalab --lab show up", "lessons keep the short name"
     monkeypatch.setenv("PATH", str(folder))
-    assert advice.find_program() == "pghalab"
+    assert suggested_commands.find_program() == "pghalab"
 
 
 def test_program_is_found_from_a_deleted_folder(monkeypatch, tmp_path):
@@ -59,4 +62,4 @@ def test_program_is_found_from_a_deleted_folder(monkeypatch, tmp_path):
     (tmp_path / "gone").mkdir()
     monkeypatch.chdir(tmp_path / "gone")
     (tmp_path / "gone").rmdir()
-    assert advice.find_program() == str(tmp_path / "pghalab")
+    assert suggested_commands.find_program() == str(tmp_path / "pghalab")

@@ -14,18 +14,18 @@ from pghalab import codec
 from pghalab.cluster.models import FailoverObstacle
 from pghalab.course import events as run
 from pghalab.course.events import CheckResult
-from pghalab.course.figures import Figures, Outage
+from pghalab.course.figures import Figures, ShopOutage
 from pghalab.lab.types import CommandResult, Output, ProgressLine
 
 RESULTS = (CheckResult("etcd runs", False, "stopped", "running", "pgha1"),)
 RUN = [
     run.StepStarted("start", "Start etcd"),
     run.CommandStarted("start", "pgha1", "postgres", "etcd", Path("/logs/1.log"), typed=True),
-    run.Printed("start", Output("stderr", "line\n")),
+    run.OutputPrinted("start", Output("stderr", "line\n")),
     run.CommandEnded("start", CommandResult("timeout", None, 1.5)),
-    run.Measured("start", Figures(8.0, 0, (Outage(-1.5, 7.6, 8, "pgha2"),))),
+    run.FiguresMeasured("start", Figures(8.0, 0, (ShopOutage(-1.5, 7.6, 8, "pgha2"),))),
     run.ConfirmNeeded("start", "-a\n+b"),
-    run.ChecksSeen("start", RESULTS, True),
+    run.ChecksEvaluated("start", RESULTS, True),
     run.StepEnded("start", "failed", 2.0, "nothing runs"),
 ]
 

@@ -17,9 +17,9 @@ from pghalab.course import patterns
 from pghalab.course.checks.output import search_text
 from pghalab.course.events import StepStarted
 from pghalab.course.journal import Journal, storage
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.course.parsing.lesson_file import MAX_LESSONS
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import LESSONS_FOLDER
 from pghalab.course.patterns import PatternError
 from pghalab.course.progress.progress import Progress
 from pghalab.lab.host import files, log_file, paths

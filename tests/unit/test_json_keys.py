@@ -6,14 +6,14 @@ from typing import get_args, get_type_hints
 import pytest
 
 from pghalab.classroom.board import Board, ClassSnapshot
-from pghalab.classroom.board_server import Command
+from pghalab.classroom.board_server import BoardCommand
 from pghalab.classroom.models import Classroom
 from pghalab.classroom.status.messages import LabProblem, ParticipantStatus
 from pghalab.classroom.store import ClassAnswers
 from pghalab.cluster.models import ClusterAlert, ClusterEvent, EtcdView, NodeHealth, PatroniView, WriterStatus
 from pghalab.codec import get_json_keys
 from pghalab.course import events
-from pghalab.course.journal.journal import Answered, Estimated, VerbRan, Versions
+from pghalab.course.journal.journal import Answered, Estimated, LabCommandRan, Versions
 from pghalab.course.journal.reader import GivenAnswer, GivenEstimate, LabCommandRun
 from pghalab.course.progress.progress import Record
 from pghalab.course.recording import RecordingHeader
@@ -24,9 +24,9 @@ from pghalab.lab.deploy.config_export.options import ExportOptions
 from pghalab.lab.host.process import ProcessIdentity
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.snapshots.store import SnapshotInfo
-from pghalab.lab.types import Finding
-from pghalab.oncall.results import Result
-from pghalab.play.shop import Measurement
+from pghalab.lab.types import DoctorFinding
+from pghalab.oncall.results import NightResult
+from pghalab.play.shop import WriterMeasurement
 from pghalab.presenter.audience.address import Address
 from pghalab.presenter.audience.entries import PageEntry
 from pghalab.presenter.audience.feed import Estimates, PageStatus, Votes
@@ -45,7 +45,7 @@ FORMATS = {
     "class": Classroom,
     "class-answers": ClassAnswers,
     "class-board": Board,
-    "class-command": Command,
+    "class-command": BoardCommand,
     "class-machine": ClassSnapshot,
     "class-participant": ParticipantStatus,
     "class-problem": LabProblem,
@@ -55,37 +55,37 @@ FORMATS = {
     "cluster-node": NodeHealth,
     "cluster-patroni": PatroniView,
     "cluster-writer": WriterStatus,
-    "doctor": Finding,
+    "doctor": DoctorFinding,
     "drill-processes": ProcessTree,
     "drill-settings": SettingsResult,
     "export-options": ExportOptions,
     "journal-answer": Answered,
-    "journal-checks": events.ChecksSeen,
+    "journal-checks": events.ChecksEvaluated,
     "journal-command-end": events.CommandEnded,
     "journal-command-start": events.CommandStarted,
-    "journal-comparison": events.Compared,
+    "journal-comparison": events.OutputCompared,
     "journal-confirmation": events.ConfirmNeeded,
     "journal-estimate": Estimated,
     "journal-export-answer": GivenAnswer,
     "journal-export-estimate": GivenEstimate,
     "journal-export-lab-command": LabCommandRun,
-    "journal-lab-command": VerbRan,
-    "journal-measurement": events.Measured,
-    "journal-output": events.Printed,
+    "journal-lab-command": LabCommandRan,
+    "journal-measurement": events.FiguresMeasured,
+    "journal-output": events.OutputPrinted,
     "journal-step-end": events.StepEnded,
     "journal-step-start": events.StepStarted,
-    "journal-step-state": events.StepSeen,
+    "journal-step-state": events.StepStateChanged,
     "journal-versions": Versions,
     "lab-settings": LabSettings,
     "lock-holder": ProcessIdentity,
-    "night-result": Result,
+    "night-result": NightResult,
     "presentation-position": SavedPlace,
     "presentation-status": PresentationStatus,
     "progress": Record,
     "recording-header": RecordingHeader,
     "recording-run": Run,
     "snapshot": SnapshotInfo,
-    "writer-measurement": Measurement,
+    "writer-measurement": WriterMeasurement,
 }
 
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from pghalab.course.events import CommandStarted, Printed
+from pghalab.course.events import CommandStarted, OutputPrinted
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.settings import default_settings
 from pghalab.lab.types import Output, ProgressLine, ProgressReporter
@@ -62,8 +62,8 @@ def test_running_step_shows_its_progress():
     run = LiveRun("image", clock=lambda: 0.0)
     run.apply(CommandStarted("image", "", "", "pghalab build", Path("log")))
     progress = ProgressLine("step 3 of 9\n", 3, 9, "RUN " + "x" * 80)
-    run.apply(Printed("image", Output("stdout", progress.text, progress)))
-    run.apply(Printed("image", Output("stdout", "a line\n")))
+    run.apply(OutputPrinted("image", Output("stdout", progress.text, progress)))
+    run.apply(OutputPrinted("image", Output("stdout", "a line\n")))
     assert run.activity == f"running 0 s · 3 of 9: RUN {'x' * 45}…"
     assert run.buffer.lines == ["step 3 of 9", "a line"]
 

@@ -17,7 +17,7 @@ COURSE = shipped_course()
 LESSON = COURSE.first_failure
 COUNT = len(LESSON.pages)
 KEYS = [f"step:{page.id}" for page in LESSON.pages]
-STAGE_WORK = next(step for step in LESSON.steps if step not in LESSON.pages)
+SETUP_STEP = next(step for step in LESSON.steps if step not in LESSON.pages)
 
 
 @pytest.fixture
@@ -40,8 +40,8 @@ async def test_outline_lists_stage_work_only_while_it_is_open():
         await pilot.app.mount(outline)
         outline.show(COURSE, {}, LESSON.pages[0])
         assert [option.id for option in outline.options if option.id.startswith("step:")] == KEYS
-        outline.show(COURSE, {}, STAGE_WORK)
-        assert f"step:{STAGE_WORK.id}" in [option.id for option in outline.options]
+        outline.show(COURSE, {}, SETUP_STEP)
+        assert f"step:{SETUP_STEP.id}" in [option.id for option in outline.options]
 
 
 def test_skipped_stage_work_is_not_counted():

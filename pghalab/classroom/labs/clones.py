@@ -12,15 +12,14 @@ import time
 from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
 from dataclasses import replace
 
-from pghalab.advice import DEFAULT_LAB
 from pghalab.classroom.labs.capacity import PARALLEL, choose_limits, measure_capacity
 from pghalab.course.definition import CourseDefinition
 from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import record_lab_command
 from pghalab.course.models import Course
+from pghalab.course.parsing.discovery import read_chosen_definition
 from pghalab.course.parsing.lab_settings import fit_settings
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import read_chosen_definition
 from pghalab.course.progress.lesson_progress import (
     credit_own_steps,
     forget_cluster,
@@ -42,6 +41,7 @@ from pghalab.lab.snapshots.store import SnapshotInfo, find, restoring
 from pghalab.lab.types import LabError, Report, ReportLine
 from pghalab.session.lesson_start import wait_for_replicas
 from pghalab.session.snapshots import restore, restore_without_console
+from pghalab.suggested_commands import DEFAULT_LAB
 
 log = logging.getLogger(__name__)
 

@@ -21,8 +21,8 @@ from pghalab.classroom.models import FIRST_GROUP
 from pghalab.classroom.store import class_folder
 from pghalab.course.models import Course, Lesson
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.places import find_lesson
 from pghalab.course.running.runner import Runner
+from pghalab.course.step_lookup import find_lesson
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host.paths import create_folder, state_dir
 from pghalab.lab.lab_lock import COURSE

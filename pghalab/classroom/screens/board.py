@@ -16,7 +16,7 @@ from textual.widgets.option_list import Option
 from textual.worker import Worker
 
 from pghalab.classroom.board import Board, BoardRow
-from pghalab.classroom.board_server import Action, BoardClient, Command
+from pghalab.classroom.board_server import Action, BoardClient, BoardCommand
 from pghalab.classroom.screens.board_widgets import (
     Columns,
     render_columns,
@@ -177,7 +177,7 @@ class BoardScreen(Screen[None]):
     @work(exit_on_error=False)
     async def _do(self, action: Action, participants: tuple[int, ...] = (), text: str = "") -> None:
         try:
-            answer = await self._client.do(Command(action, participants, text))
+            answer = await self._client.do(BoardCommand(action, participants, text))
         except LabError as error:
             self.notify(str(error), severity="error", markup=False)
         else:
@@ -187,7 +187,7 @@ class BoardScreen(Screen[None]):
     def action_diagnose(self) -> None:
         """Show the problems of the selected participant's lab."""
         if (row := self._choose()) is not None:
-            problems = self._client.do(Command("diagnose", (row.number,)))
+            problems = self._client.do(BoardCommand("diagnose", (row.number,)))
             self.app.push_screen(ClassText(f"{row.name} · {row.lab}", problems))
 
     @work(exclusive=True, group="watch", exit_on_error=False)
@@ -232,7 +232,7 @@ class BoardScreen(Screen[None]):
             if lesson and everyone:
                 # The list begins with the first lesson, and Enter may be pressed once too often.
                 question = f"Move all participants to the start of lesson {titles[lesson]}?"
-                self._ask_and_do(question, "Move", Command("lesson", (), lesson))
+                self._ask_and_do(question, "Move", BoardCommand("lesson", (), lesson))
             elif lesson:
                 self._do("lesson", numbers, lesson)
 
@@ -254,7 +254,7 @@ class BoardScreen(Screen[None]):
         if all(row.paused for row in self._board.rows if everyone or row.number in numbers):
             self._do("resume", numbers)
         else:
-            self._ask_and_do(f"Pause the lab of {name}? {PAUSE_WARNING}", "Pause", Command("pause", numbers))
+            self._ask_and_do(f"Pause the lab of {name}? {PAUSE_WARNING}", "Pause", BoardCommand("pause", numbers))
 
     def action_reset(self) -> None:
         """Replace the selected participant's lab by a new one, after confirmation."""
@@ -269,9 +269,9 @@ class BoardScreen(Screen[None]):
         if selection is None:
             return
         numbers, name = selection
-        self._ask_and_do(question.format(name), yes, Command(action, numbers))
+        self._ask_and_do(question.format(name), yes, BoardCommand(action, numbers))
 
-    def _ask_and_do(self, question: str, yes: str, command: Command) -> None:
+    def _ask_and_do(self, question: str, yes: str, command: BoardCommand) -> None:
         def answered(confirmed: bool | None) -> None:
             if confirmed:
                 self._do(command.action, command.participants, command.text)
@@ -294,7 +294,7 @@ class BoardScreen(Screen[None]):
         """Show the address that opens the selected participant's lab in any browser, after confirmation."""
         row = self._choose()
         if row is not None and await self._confirm_secret(f"The personal address of {row.name} opens their lab."):
-            address = self._client.do(Command("address", (row.number,)))
+            address = self._client.do(BoardCommand("address", (row.number,)))
             self.app.push_screen(ClassText(f"Personal address of {row.name}", address))
 
     @work(exit_on_error=False)

@@ -28,7 +28,7 @@ class LabProblem:
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class ParticipantAnswer:
     """A participant's answer to one question of the course."""
 
     step: str
@@ -81,7 +81,7 @@ class ParticipantStatus:
     """The open lesson has broken something on purpose."""
     help_since: float = 0.0
     """When the participant asked for help, as `time.time`; 0 if they need none."""
-    answers: tuple[Answer, ...] = ()
+    answers: tuple[ParticipantAnswer, ...] = ()
     """To all questions so far, in the order of the course."""
     undone: tuple[UndoneStep, ...] = ()
     """In the class so far, in the order of the course, without the open step."""

@@ -9,18 +9,24 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from pghalab.classroom.status.messages import MAX_TEXT_CHARACTERS, Answer, LabProblem, ParticipantStatus, UndoneStep
+from pghalab.classroom.status.messages import (
+    MAX_TEXT_CHARACTERS,
+    LabProblem,
+    ParticipantAnswer,
+    ParticipantStatus,
+    UndoneStep,
+)
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.health import Health, judge_health
 from pghalab.codec import from_json, to_json
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.parsing.timing import plan_times
+from pghalab.course.parsing.step_durations import plan_times
 from pghalab.course.progress.lesson_progress import list_required_commands
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.lab.host.json_lines import JsonLines
 from pghalab.lab.types import LabError
 from pghalab.presenter.status import cluster_line
-from pghalab.session.events import HintShown, Noticed, RunFinished, SessionEvent, StepAttempted, StepOpened
+from pghalab.session.events import HintShown, NoticePosted, RunFinished, SessionEvent, StepAttempted, StepOpened
 from pghalab.text import clean
 
 if TYPE_CHECKING:
@@ -57,7 +63,7 @@ class StatusReporter:
         self._step = ""
         self._planned: Mapping[str, float] = {}
         """Planned seconds of each step of one lesson."""
-        self._answers: dict[str, Answer] = {}
+        self._answers: dict[str, ParticipantAnswer] = {}
         self._all_answers_read = False
         self._opened_lessons: list[str] = []
         """The first one is the lesson to which the class has brought the participant."""
@@ -138,7 +144,7 @@ class StatusReporter:
             problems += [LabProblem(diagnosis.problem, diagnosis.advice) for diagnosis in survey.diagnoses]
             problems += [LabProblem(f"not checked: {reason}") for reason in survey.unchecked]
             if problems:
-                problems += [LabProblem(lead.problem, lead.advice) for lead in survey.leads]
+                problems += [LabProblem(drift.problem, drift.advice) for drift in survey.drifts]
         # The step and the lab may have the same problem. The lab's advice has what an exercise hides from the learner.
         return tuple({problem.text: problem for problem in problems}.values())
 
@@ -150,7 +156,7 @@ class StatusReporter:
                 self._has_served = True
             case {"notice": str(text)} if text:
                 notice = f"Message from the instructor:\n{clean(text)[:MAX_NOTICE_CHARACTERS]}"
-                self._session.bus.publish(Noticed(notice, seconds=NOTICE_SECONDS))
+                self._session.bus.publish(NoticePosted(notice, seconds=NOTICE_SECONDS))
             case {"help": True}:
                 self.ask_for_help()
             case {"helped": True}:
@@ -285,7 +291,7 @@ class StatusReporter:
             self._planned = {step: float(round(seconds)) for step, seconds in plan_times(lesson).items()}
         return self._planned
 
-    def _read_answers(self, lesson: Lesson) -> tuple[Answer, ...]:
+    def _read_answers(self, lesson: Lesson) -> tuple[ParticipantAnswer, ...]:
         """Return all answers. Since the last call, only answers in the open lesson can have changed."""
         state = self._session.state
         if state.backend is None:
@@ -298,15 +304,15 @@ class StatusReporter:
                 answer = self._read_choice(step)
                 if isinstance(step.kind, EstimateStep):
                     prediction = predictions[step.id]
-                    answer = Answer(step.id, estimate=prediction.estimate, measured=prediction.measured)
-                if answer != Answer(step.id):
+                    answer = ParticipantAnswer(step.id, estimate=prediction.estimate, measured=prediction.measured)
+                if answer != ParticipantAnswer(step.id):
                     self._answers[step.id] = answer
                 else:
                     self._answers.pop(step.id, None)
         return tuple(self._answers[step.id] for step in state.course.steps if step.id in self._answers)
 
-    def _read_choice(self, step: Step) -> Answer:
+    def _read_choice(self, step: Step) -> ParticipantAnswer:
         """Return the first answer to a question: many learners then choose until they are right."""
         if not isinstance(step.kind, QuestionStep):
-            return Answer(step.id)
-        return Answer(step.id, self._session.state.get_record(step.id).first_answer)
+            return ParticipantAnswer(step.id)
+        return ParticipantAnswer(step.id, self._session.state.get_record(step.id).first_answer)

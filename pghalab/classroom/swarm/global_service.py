@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from pghalab.classroom.models import Classroom, Machine, Participant, find_group
+from pghalab.classroom.models import Classroom, Participant, SwarmMachine, find_group
 from pghalab.classroom.swarm.image import IMAGE, STATE_FOLDER
 from pghalab.codec import from_json, to_json
 from pghalab.lab.docker.client import Engine
@@ -188,7 +188,7 @@ def _read_task(task: Mapping[str, Any]) -> ServerTask:
     return ServerTask(status["State"], status.get("Err", ""), labels.get(IMAGES_LABEL, IMAGE))
 
 
-async def find_problem(engine: Engine, machine: Machine, port: int) -> LabError:
+async def find_problem(engine: Engine, machine: SwarmMachine, port: int) -> LabError:
     """Return why the server on a machine does not answer, and how to fix that; raises LabError."""
     node = await engine.query(f"Checking {machine.name}", engine.api.inspect_node, machine.node)
     if node["Status"]["State"] != "ready":
@@ -208,7 +208,7 @@ async def find_problem(engine: Engine, machine: Machine, port: int) -> LabError:
     return explain_task(machine, tasks.get(machine.node), port)
 
 
-def explain_task(machine: Machine, task: ServerTask | None, port: int) -> LabError:
+def explain_task(machine: SwarmMachine, task: ServerTask | None, port: int) -> LabError:
     """Return why the server on a machine that is up does not answer, and how to fix that."""
     name = machine.name
     if task is not None and "No such image" in task.error:

@@ -12,7 +12,7 @@ from typing import Any
 
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.tasks import Cancellation, open_client, run_in_thread
-from pghalab.lab.host.litter import is_litter
+from pghalab.lab.host.junk_files import is_junk_file
 from pghalab.lab.image.base_image import find_image, labels_of, require_own
 from pghalab.lab.image.build import remove_replaced_image
 from pghalab.lab.image.builder import build_with_network, pack
@@ -88,6 +88,6 @@ def _list_files(course: Path | None) -> dict[str, bytes]:
         folders["source/course"] = course
     for target, folder in folders.items():
         for path in sorted(folder.rglob("*")):
-            if path.is_file() and path.suffix != ".pyc" and ".git" not in path.parts and not is_litter(path):
+            if path.is_file() and path.suffix != ".pyc" and ".git" not in path.parts and not is_junk_file(path):
                 files[f"{target}/{path.relative_to(folder).as_posix()}"] = path.read_bytes()
     return files

@@ -12,8 +12,8 @@ import aiohttp
 
 from pghalab.classroom.address import machine_address
 from pghalab.classroom.board import ClassSnapshot
-from pghalab.classroom.board_server import MAX_TEXT_CHARACTERS, Command
-from pghalab.classroom.models import Classroom, Machine, Participant
+from pghalab.classroom.board_server import MAX_TEXT_CHARACTERS, BoardCommand
+from pghalab.classroom.models import Classroom, Participant, SwarmMachine
 from pghalab.codec import from_json, to_json
 from pghalab.lab.types import LabError
 
@@ -32,7 +32,7 @@ class MachineClient:
     """Follows the class on another machine, and sends it commands."""
 
     def __init__(
-        self, classroom: Classroom, machine: Machine, on_lost: Callable[[Machine], object] = lambda _: None
+        self, classroom: Classroom, machine: SwarmMachine, on_lost: Callable[[SwarmMachine], object] = lambda _: None
     ) -> None:
         """`on_lost` is called after each failed attempt to connect."""
         self.machine = machine
@@ -78,7 +78,7 @@ class MachineClient:
         place = await self._post("join", {"name": name})
         return from_json(Participant, place) if place is not None else None
 
-    async def run_command(self, command: Command) -> str:
+    async def run_command(self, command: BoardCommand) -> str:
         """Run a command of the instructor, and return the answer; raises LabError."""
         return str(await self._post("order", to_json(command)))
 

@@ -9,12 +9,12 @@ from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
-from pghalab.classroom.board_server import Command
+from pghalab.classroom.board_server import BoardCommand
 from pghalab.classroom.handouts import save_handout
 from pghalab.classroom.labs.capacity import PARALLEL, estimate_capacity, measure_capacity
 from pghalab.classroom.labs.engine_labs import EngineLabs, list_class_labs
 from pghalab.classroom.labs.lesson_snapshots import build_nodes_image, name_lab
-from pghalab.classroom.models import Classroom, Machine
+from pghalab.classroom.models import Classroom, SwarmMachine
 from pghalab.classroom.server import serve_class
 from pghalab.classroom.server_process import lock_server
 from pghalab.classroom.store import delete_classroom, load_classroom, save_classroom
@@ -22,8 +22,8 @@ from pghalab.classroom.swarm import global_service
 from pghalab.classroom.swarm.image import COURSE_FOLDER, build_class_image
 from pghalab.classroom.swarm.machine_client import MachineClient
 from pghalab.course.definition import BUILTIN
+from pghalab.course.parsing.discovery import use_course
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import use_course
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.types import LabError, ReportLine
 from pghalab.out import ProgressBar, say, say_error
@@ -49,7 +49,7 @@ async def share_places(classroom: Classroom, *, force: bool) -> Classroom:
         )
         first, *others = global_service.share_places(classroom.participants, capacities)
         machines = tuple(
-            Machine(node.id, node.name, node.address, places)
+            SwarmMachine(node.id, node.name, node.address, places)
             for node, places in zip(nodes, others, strict=True)
             if places
         )
@@ -142,7 +142,7 @@ async def _serve(assigned: Classroom) -> int:
 
 async def end_machines(classroom: Classroom, handouts: Path) -> None:
     """Save the handouts of the other machines, let these delete their labs, and remove the service."""
-    ending: dict[str, Machine] = {}
+    ending: dict[str, SwarmMachine] = {}
     for machine in classroom.machines:
         client = MachineClient(classroom, machine)
         try:
@@ -151,7 +151,7 @@ async def end_machines(classroom: Classroom, handouts: Path) -> None:
         except LabError as error:
             say_error(f"Some handouts of {machine.name} are missing. {error}")
         try:
-            await client.run_command(Command("end"))
+            await client.run_command(BoardCommand("end"))
             ending[machine.node] = machine
         except LabError:
             _report_remaining(machine)
@@ -168,7 +168,7 @@ async def end_machines(classroom: Classroom, handouts: Path) -> None:
         say_error(f"If the service remains, remove it on a manager: docker service rm {global_service.SERVICE}")
 
 
-async def _wait_for_end(engine: Engine, ending: dict[str, Machine]) -> Iterable[Machine]:
+async def _wait_for_end(engine: Engine, ending: dict[str, SwarmMachine]) -> Iterable[SwarmMachine]:
     """Wait until the machines have deleted their labs, and return those that have not; raises LabError."""
     deadline = time.monotonic() + END_SECONDS
     while ending and time.monotonic() < deadline:
@@ -180,7 +180,7 @@ async def _wait_for_end(engine: Engine, ending: dict[str, Machine]) -> Iterable[
     return ending.values()
 
 
-def _report_remaining(machine: Machine) -> None:
+def _report_remaining(machine: SwarmMachine) -> None:
     say_error(f"Labs may remain on {machine.name}. The next class on that machine deletes them.")
 
 

@@ -10,8 +10,8 @@ from operator import attrgetter
 from typing import Any
 
 from pghalab.classroom.board import ClassSnapshot, LabState
-from pghalab.classroom.board_server import Command
-from pghalab.classroom.models import Machine, Participant
+from pghalab.classroom.board_server import BoardCommand
+from pghalab.classroom.models import Participant, SwarmMachine
 from pghalab.classroom.service import ClassService
 from pghalab.classroom.status.messages import ParticipantStatus
 from pghalab.classroom.swarm.global_service import find_problem
@@ -43,11 +43,11 @@ class SwarmService(ClassService):
                 task.cancel()
             await asyncio.gather(*following, return_exceptions=True)
 
-    def _explain_lost(self, machine: Machine) -> None:
+    def _explain_lost(self, machine: SwarmMachine) -> None:
         if self._explaining is None or self._explaining.done():
             self._explaining = asyncio.create_task(self._explain(machine), name="checking the machines")
 
-    async def _explain(self, machine: Machine) -> None:
+    async def _explain(self, machine: SwarmMachine) -> None:
         try:
             with closing(await asyncio.to_thread(Engine.connect)) as engine:
                 problem = await find_problem(engine, machine, self.classroom.port)
@@ -102,7 +102,7 @@ class SwarmService(ClassService):
                     self._problems[other.machine.name] = str(error)
         return await super().join(name)
 
-    async def run_command(self, command: Command) -> str:
+    async def run_command(self, command: BoardCommand) -> str:
         """Run a command on the machines whose participants it concerns; raises LabError if it fails on all of them."""
         if command.action in ("add", "end", "address"):
             return await super().run_command(command)

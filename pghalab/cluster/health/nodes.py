@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from pghalab.advice import complete_commands
 from pghalab.cluster.health.verdict import Verdict, get_current_view
 from pghalab.cluster.models import ClusterAlert, ClusterState, NodeHealth, PatroniMember, PatroniView
 from pghalab.cluster.primaries import find_primaries
+from pghalab.suggested_commands import complete_commands
 from pghalab.text import join_words
 
 _DOWN: Final = ("paused", "exited", "created", "absent", "foreign")

@@ -14,7 +14,7 @@ from pghalab.cluster.map.machines import (
     POWER_OFF,
     SHORT_TEXTS,
     Link,
-    Machine,
+    MapNode,
     list_links,
     list_rows,
 )
@@ -111,7 +111,7 @@ def shorten_name(name: str, width: int) -> str:
 class _Drawing:
     """Draws one map, from top to bottom."""
 
-    def __init__(self, cluster: ClusterState, rows: list[list[Machine]], size: _Size, width: int) -> None:
+    def __init__(self, cluster: ClusterState, rows: list[list[MapNode]], size: _Size, width: int) -> None:
         self.areas: list[Area] = []
         self._cluster = cluster
         self._size = size
@@ -162,7 +162,7 @@ class _Drawing:
             self._canvas.write(0, row, *line)
         return y + len(lines)
 
-    def _draw_box(self, machine: Machine, top: int) -> None:
+    def _draw_box(self, machine: MapNode, top: int) -> None:
         size = self._size
         left = self._left[machine.name]
         is_dashed = machine.is_cut_off or machine.role == NO_MACHINE
@@ -185,7 +185,7 @@ class _Drawing:
             self._canvas.write(left + indent, y, Cell(text, cell.tone, bold=cell.bold))
         self._canvas.write(left + size.width - 3, first, machine.star)
 
-    def _describe_details(self, machine: Machine) -> list[Cell]:
+    def _describe_details(self, machine: MapNode) -> list[Cell]:
         source = next((link.source for link in self._links if link.target == machine.name), "")
         return [
             Cell(f"copies from {shorten_name(source, self._size.width - 16)}" if source else "", "quiet"),
@@ -304,7 +304,7 @@ class _OverlaidDrawing(_Drawing):
         for row in self._rows:
             for machine in row:
                 if machine.name in self._overlay.powered_off:
-                    machine = Machine(machine.name, POWER_OFF, star=machine.star)
+                    machine = MapNode(machine.name, POWER_OFF, star=machine.star)
                 self._draw_box(machine, top)
                 self._mark_box(machine.name, top)
         for source, lane in lanes.items():

@@ -42,7 +42,7 @@ _ROLES: Final = {
 
 
 @dataclass(frozen=True, slots=True)
-class Machine:
+class MapNode:
     """A node, as its box shows it."""
 
     name: str
@@ -75,7 +75,7 @@ class Link:
     """`copying`: a base backup; `stalled`: no WAL arrives; `doubtful`: one end reports it, the other is silent."""
 
 
-def list_rows(cluster: ClusterState) -> list[list[Machine]]:
+def list_rows(cluster: ClusterState) -> list[list[MapNode]]:
     """Return the rows of machines: the servers, and the other nodes while they have a database or no server has one."""
     rows = cluster.nodes.value or ()
     servers = rows[: min(cluster.data_nodes, MAX_FIRST_ROW_MACHINES)]
@@ -137,7 +137,7 @@ def _has_database(row: NodeHealth, cluster: ClusterState) -> bool:
     return runs or is_known or bool(row.other_scope) or _find_member(row.name, cluster)[1] is not None
 
 
-def _describe_machine(row: NodeHealth, cluster: ClusterState) -> Machine:
+def _describe_machine(row: NodeHealth, cluster: ClusterState) -> MapNode:
     scope, member = _find_member(row.name, cluster)
     if cells := _describe_node(row, cluster):
         role, database = cells
@@ -148,7 +148,7 @@ def _describe_machine(row: NodeHealth, cluster: ClusterState) -> Machine:
     if cluster.nodes.error:
         role, database, star = (replace(cell, tone="quiet", bold=False) for cell in (role, database, star))
     timeline = member.timeline if member is not None and member.answers else None
-    return Machine(row.name, role, database, star, scope or row.other_scope, timeline, bool(row.firewall))
+    return MapNode(row.name, role, database, star, scope or row.other_scope, timeline, bool(row.firewall))
 
 
 def _draw_star(name: str, other: PatroniMember | None, cluster: ClusterState) -> Cell:

@@ -8,7 +8,7 @@ from dataclasses import replace
 from pghalab.cluster.map import legend
 from pghalab.cluster.map.canvas import Canvas
 from pghalab.cluster.map.drawing import describe_missing, shorten_name
-from pghalab.cluster.map.machines import MAX_FIRST_ROW_MACHINES, SHORT_TEXTS, Link, Machine, list_links, list_rows
+from pghalab.cluster.map.machines import MAX_FIRST_ROW_MACHINES, SHORT_TEXTS, Link, MapNode, list_links, list_rows
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.tables import Cell, Line, measure_line
 
@@ -54,7 +54,7 @@ def draw_strip(cluster: ClusterState, width: int, *, has_line_per_writer: bool =
     return canvas.lines
 
 
-def _describe_machine(machine: Machine, link: Link | None, width: int) -> Line:
+def _describe_machine(machine: MapNode, link: Link | None, width: int) -> Line:
     """Return `pgha1 ★ leader` or `pgha2 ← pgha1 replica`. A problem of the database comes before the role."""
     words = [Cell(shorten_name(machine.name, MAX_NAME_CHARACTERS), bold=True), machine.star]
     if link is not None:

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from pghalab.cluster.map import legend
 from pghalab.cluster.map.drawing import shorten_name
-from pghalab.cluster.map.machines import NO_DATABASE, NO_MACHINE, Machine, list_rows
+from pghalab.cluster.map.machines import NO_DATABASE, NO_MACHINE, MapNode, list_rows
 from pghalab.cluster.models import ClusterState, NodeHealth
 from pghalab.cluster.tables import Cell, Line, fit_line, join_cells, measure_line
 from pghalab.cluster.write_status import describe_writes
@@ -47,14 +47,14 @@ def draw_changes(cluster: ClusterState, width: int) -> list[Line]:
     return lines
 
 
-def _list_servers(cluster: ClusterState) -> list[Machine]:
+def _list_servers(cluster: ClusterState) -> list[MapNode]:
     """Return the machines that have a database, or are meant to get one."""
     rows = cluster.nodes.value or ()
     names = {row.name for row in rows[: cluster.data_nodes]} | {row.name for row in rows if row.postgres != "none"}
     return [machine for row in list_rows(cluster) for machine in row if machine.name in names]
 
 
-def _mark(machine: Machine) -> Cell:
+def _mark(machine: MapNode) -> Cell:
     if machine.database == NO_DATABASE:
         return Cell("○", "quiet")
     if machine.tone == "bad":

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from pghalab.cluster.models import ClusterEvent
-from pghalab.cluster.story.entries import Entry
+from pghalab.cluster.story.entries import StoryEntry
 from pghalab.cluster.story.situation import Situation
 from pghalab.cluster.tables import Cell, Line, Tone, measure_line
 from pghalab.text import join_words, one_line, truncate
@@ -40,7 +40,7 @@ _MINOR: Final = (
 """The decisions that give up their rows to the reasons of a failover, in this order. An error does not."""
 
 
-def draw_story(entries: Sequence[Entry], now: Situation | None, since: float | None, width: int) -> list[Block]:
+def draw_story(entries: Sequence[StoryEntry], now: Situation | None, since: float | None, width: int) -> list[Block]:
     """Return a block for each entry, and one for the present. Without `since`, entries have the time of day."""
     times = [_format_time(entry.event, since) for entry in entries]
     time_width = max(map(len, times), default=0)
@@ -57,7 +57,7 @@ def draw_story(entries: Sequence[Entry], now: Situation | None, since: float | N
     return blocks
 
 
-def omit_minor_blocks(entries: Sequence[Entry], blocks: Sequence[Block], height: int) -> list[Block]:
+def omit_minor_blocks(entries: Sequence[StoryEntry], blocks: Sequence[Block], height: int) -> list[Block]:
     """Return the blocks of `draw_story` without the minor ones that do not fit. The newest entry always stays."""
     kept = dict(enumerate(blocks))
     rows = sum(map(len, blocks))
@@ -102,7 +102,7 @@ def _format_time(event: ClusterEvent, since: float | None) -> str:
     return f"{round(event.at - since):2} s"
 
 
-def _draw_entry(entry: Entry, head: Line, width: int) -> Block:
+def _draw_entry(entry: StoryEntry, head: Line, width: int) -> Block:
     event = entry.event
     text = event.text
     if event.kind == "leader":
@@ -122,7 +122,7 @@ def _draw_entry(entry: Entry, head: Line, width: int) -> Block:
     return (*sentence, *((Cell(" " * indent + row, "quiet"),) for row in rows))
 
 
-def _wrap_evidence(entry: Entry, width: int) -> list[str]:
+def _wrap_evidence(entry: StoryEntry, width: int) -> list[str]:
     event = entry.event
     if event.kind == "action":
         return [row for line in event.evidence.splitlines() for row in _wrap(line, width)]

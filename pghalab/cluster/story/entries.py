@@ -35,7 +35,7 @@ _SHARED: Final = frozenset(
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class StoryEntry:
     """An event of the story."""
 
     event: ClusterEvent
@@ -43,7 +43,9 @@ class Entry:
     """The nodes that came to the same decision afterwards."""
 
 
-def list_entries(cluster: ClusterState, since: float | None = None, own: Sequence[ClusterEvent] = ()) -> list[Entry]:
+def list_entries(
+    cluster: ClusterState, since: float | None = None, own: Sequence[ClusterEvent] = ()
+) -> list[StoryEntry]:
     """Return the story, oldest first: from `since`, or else from its last long pause. All of `own` are in it."""
     events = sorted(filter(_is_in_story, cluster.events), key=lambda event: event.at)
     if since is None and is_failing(cluster) and _has_single_leader(cluster) and not has_recent_entry(cluster):
@@ -79,8 +81,8 @@ def _find_start(events: Sequence[ClusterEvent]) -> float:
     return start
 
 
-def _merge(events: Iterable[ClusterEvent]) -> list[Entry]:
-    entries: list[Entry] = []
+def _merge(events: Iterable[ClusterEvent]) -> list[StoryEntry]:
+    entries: list[StoryEntry] = []
     places_by_text: dict[str, int] = {}
     for event in events:
         place = places_by_text.get(event.text)
@@ -92,9 +94,9 @@ def _merge(events: Iterable[ClusterEvent]) -> list[Entry]:
         else:
             # A decision must not move in front of its cause.
             places_by_text.clear()
-        entries.append(Entry(event))
+        entries.append(StoryEntry(event))
     return entries
 
 
-def _can_join(entry: Entry, event: ClusterEvent) -> bool:
+def _can_join(entry: StoryEntry, event: ClusterEvent) -> bool:
     return event.node not in (entry.event.node, *entry.others) and event.at - entry.event.at <= MAX_MERGE_SECONDS

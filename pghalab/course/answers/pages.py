@@ -8,7 +8,7 @@ from functools import lru_cache
 from typing import Final, Literal, NamedTuple
 
 from pghalab.course.models import Answer, Course
-from pghalab.course.places import find_practice_lesson
+from pghalab.course.step_lookup import find_practice_lesson
 from pghalab.markdown import create_block_parser
 
 WARNING: Final = "**Danger:**"

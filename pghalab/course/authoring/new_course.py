@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from pghalab.course.definition import BUILTIN
-from pghalab.lab.host.litter import is_litter
+from pghalab.lab.host.junk_files import is_junk_file
 
 TEMPLATE: Final = Path(__file__).resolve().parents[2] / "template"
 
@@ -24,7 +24,7 @@ def write_course(folder: Path) -> list[Path]:
     folder.mkdir(parents=True, exist_ok=True)
     written = []
     for source in sorted(TEMPLATE.iterdir()):
-        if source.suffix in (".md", ".yaml") and not is_litter(source):
+        if source.suffix in (".md", ".yaml") and not is_junk_file(source):
             text = source.read_text(encoding="utf-8")
             text = text.replace("id: my-course\ntitle: My course", f"id: {course_id}\ntitle: {_to_title(name)}")
             target = folder / source.name

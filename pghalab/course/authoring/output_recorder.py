@@ -14,7 +14,7 @@ from pghalab.course.journal import Journal
 from pghalab.course.journal.reader import read_commands
 from pghalab.course.models import Course, Problem, Step
 from pghalab.course.output_diff.compare import MEMBER_LINE, compare, describe_differences
-from pghalab.course.output_diff.models import Comparison
+from pghalab.course.output_diff.models import OutputComparison
 from pghalab.course.output_diff.rules import AUTOMATIC, TYPES, mask_values
 from pghalab.course.recording import command_pattern
 from pghalab.course.run import Run
@@ -35,7 +35,7 @@ class RecordedOutput:
     text: str
 
     @property
-    def comparison(self) -> Comparison:
+    def comparison(self) -> OutputComparison:
         """The output compared with the expected one."""
         return compare(self.step.expect, self.text, self.step.match, LabNames())
 
@@ -160,7 +160,7 @@ def describe_changes(recording: RecordedOutput) -> list[str]:
     return messages + [f"possible rule: - {rule}" for rule in suggest_rules(comparison)]
 
 
-def suggest_rules(comparison: Comparison) -> list[str]:
+def suggest_rules(comparison: OutputComparison) -> list[str]:
     """Return rules that would allow the differences of an output."""
     suggestions: dict[str, None] = {}
     differences = [difference for row in comparison.rows for difference in row.differences if not difference.type]

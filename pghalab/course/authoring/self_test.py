@@ -10,9 +10,9 @@ import time
 from collections.abc import AsyncGenerator, Sequence
 from dataclasses import dataclass, replace
 
+from pghalab.course.captured_values import name_unknown_values
 from pghalab.course.events import SUCCESSFUL, CheckResult, CommandStarted, StepEnded, explain
 from pghalab.course.goals import list_goals
-from pghalab.course.kept_values import name_unknown_values
 from pghalab.course.models import Lesson, Step
 from pghalab.course.output_diff.compare import describe_differences
 from pghalab.course.progress.step_status import StepStatus

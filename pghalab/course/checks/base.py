@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.events import CheckResult
-from pghalab.course.known_names import suggest_node
+from pghalab.course.name_suggestions import suggest_node
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import LabError, Node
 

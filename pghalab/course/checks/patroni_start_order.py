@@ -40,7 +40,7 @@ class MemberData:
 
 
 @dataclass(frozen=True, slots=True)
-class Situation:
+class StartContext:
     """The state of the cluster before a Patroni is started."""
 
     members: tuple[MemberData, ...]
@@ -53,7 +53,7 @@ class Situation:
 
 
 @dataclass(frozen=True, slots=True)
-class Decision:
+class StartDecision:
     """Whether a Patroni may start, and if not, why."""
 
     verdict: Literal["start", "first", "wait", "refuse"]
@@ -65,10 +65,10 @@ class Decision:
     """The unreachable nodes, if they are the reason for `refuse`."""
 
 
-START = Decision("start")
+START = StartDecision("start")
 
 
-def decide_start_order(situation: Situation, node: str, without: Collection[str] = ()) -> Decision:
+def decide_start_order(situation: StartContext, node: str, without: Collection[str] = ()) -> StartDecision:
     """Decide whether Patroni may start on a node, based on the data of all members, running or not.
 
     Members in `without` are ignored if they are unreachable: the caller accepts the loss of rows that exist only there.
@@ -111,10 +111,10 @@ def _has_all_data(member: MemberData, last: MemberData) -> bool:
     return last.shut_down or last.data == "replica"
 
 
-def _require_other_first(target: MemberData, last: MemberData) -> Decision:
+def _require_other_first(target: MemberData, last: MemberData) -> StartDecision:
     if last.patroni_runs:
         reason = f"{last.name} was the last leader. Patroni is running there, but is not the leader yet."
-        return Decision("wait", last.name, reason)
+        return StartDecision("wait", last.name, reason)
     if target.data == "empty":
         data = f"{target.name} has no data yet"
         risk = f"If {target.name} started first, it would have nothing to copy and could create a new cluster."
@@ -122,29 +122,29 @@ def _require_other_first(target: MemberData, last: MemberData) -> Decision:
         data = f"the data on {target.name} {_describe_position(target)}"
         risk = f"If {target.name} started first, it would become the leader with older data, and you would lose rows."
     role = "was the last leader" if last.data == "primary" else "has the newest data"
-    return Decision("first", last.name, f"{last.name} {role}: its data {_describe_position(last)}, {data}. {risk}")
+    return StartDecision("first", last.name, f"{last.name} {role}: its data {_describe_position(last)}, {data}. {risk}")
 
 
 def _describe_position(member: MemberData) -> str:
     return f"is on timeline {member.timeline} at {format_lsn(member.position)}"
 
 
-def _refuse_unknown(members: Sequence[MemberData]) -> Decision:
+def _refuse_unknown(members: Sequence[MemberData]) -> StartDecision:
     reasons = "; ".join(member.reason or f"{member.name} is unreachable" for member in members)
     names = tuple(member.name for member in members)
-    return Decision("refuse", reason=f"Cannot determine the last leader: {reasons}.", unreachable=names)
+    return StartDecision("refuse", reason=f"Cannot determine the last leader: {reasons}.", unreachable=names)
 
 
-def _refuse_two_clusters(members: Sequence[MemberData]) -> Decision:
+def _refuse_two_clusters(members: Sequence[MemberData]) -> StartDecision:
     systems = ", ".join(f"{member.name} ({member.system_id})" for member in members)
     todo = f"Open a shell on the node whose data you do not need, and remove {PGDATA}."
-    return Decision("refuse", reason=f"The nodes have data of different clusters: {systems}. {todo}")
+    return StartDecision("refuse", reason=f"The nodes have data of different clusters: {systems}. {todo}")
 
 
-def _refuse_two_leaders(members: Sequence[MemberData]) -> Decision:
+def _refuse_two_leaders(members: Sequence[MemberData]) -> StartDecision:
     leaders = " and ".join(f"{member.name} ({format_lsn(member.position)})" for member in members)
     todo = "Open a shell on the node whose rows you want to keep, and start Patroni there. The other is copied from it."
-    return Decision("refuse", reason=f"{leaders} were both leaders on timeline {members[0].timeline}. {todo}")
+    return StartDecision("refuse", reason=f"{leaders} were both leaders on timeline {members[0].timeline}. {todo}")
 
 
 def parse_lsn(text: str) -> int:
@@ -181,7 +181,7 @@ class _NodeData:
     writes: bool = False
 
 
-async def read_situation(probe: ClusterProbe) -> Situation:
+async def read_situation(probe: ClusterProbe) -> StartContext:
     """Query the nodes and etcd for all that `decide_start_order` needs."""
     nodes = probe.data_nodes()
     nodes_data, keys = await asyncio.gather(
@@ -191,7 +191,7 @@ async def read_situation(probe: ClusterProbe) -> Situation:
     initialize = values.get("initialize", "")
     writers = {node_data.member.name for node_data in nodes_data if node_data.writes}
     leader = values.get("leader", "")
-    return Situation(
+    return StartContext(
         tuple(_ignore_unmanaged_data(node_data, initialize) for node_data in nodes_data),
         leader if leader in writers else "",
         keys is not None,

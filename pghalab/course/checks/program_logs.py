@@ -61,7 +61,7 @@ _REFUSED_LOGIN = re.compile(r"host=(?:127\.0\.0\.1|::1) FATAL:  (?!the database 
 
 
 @dataclass(frozen=True, slots=True)
-class Log:
+class LogTail:
     """The end of a log file."""
 
     path: str
@@ -91,7 +91,7 @@ class _Entry:
     at: float | None = None
 
 
-async def fetch_logs(probe: ClusterProbe, node: Node, paths: Sequence[str], patterns: str = "") -> list[Log]:
+async def fetch_logs(probe: ClusterProbe, node: Node, paths: Sequence[str], patterns: str = "") -> list[LogTail]:
     """Return the logs that exist, the newest first. The shell expands `patterns`."""
     if not paths and not patterns:
         return []
@@ -105,7 +105,7 @@ async def fetch_logs(probe: ClusterProbe, node: Node, paths: Sequence[str], patt
         head, _, text = part.partition("\n")
         age, _, path = head.partition(" ")
         if re.fullmatch("-?[0-9]{1,12}", age):
-            logs.append(Log(path, max(0, int(age)), text))
+            logs.append(LogTail(path, max(0, int(age)), text))
     return sorted(logs, key=lambda log: log.age)
 
 
@@ -157,7 +157,7 @@ async def _read_server_log(probe: ClusterProbe, node: Node, max_age: int) -> str
     return logs[0].text if logs and logs[0].age <= max_age else ""
 
 
-def _find_exit(logs: Sequence[Log]) -> Exit | None:
+def _find_exit(logs: Sequence[LogTail]) -> Exit | None:
     # An older log belongs to an earlier start.
     current = [log for log in logs if log.age <= logs[0].age + _SAME_MOMENT_SECONDS]
     for log in current:
@@ -172,7 +172,7 @@ def _find_exit(logs: Sequence[Log]) -> Exit | None:
     return None
 
 
-def _measure_start(logs: Sequence[Log]) -> int | None:
+def _measure_start(logs: Sequence[LogTail]) -> int | None:
     for log in logs:
         entries = _parse_last_start(log.text)
         times = [entry.at for entry in entries if entry.at is not None]
@@ -181,7 +181,7 @@ def _measure_start(logs: Sequence[Log]) -> int | None:
     return None
 
 
-def _find_bootstrap_error(logs: Sequence[Log], server_log: str) -> str:
+def _find_bootstrap_error(logs: Sequence[LogTail], server_log: str) -> str:
     """Return the error of initdb, else that of the new server, else that of Patroni."""
     current = [log for log in logs if log.age <= logs[0].age + _MAX_START_SECONDS]
     if tool_errors := _list_tool_errors(current):
@@ -192,11 +192,11 @@ def _find_bootstrap_error(logs: Sequence[Log], server_log: str) -> str:
     return errors[-1] if errors else ""
 
 
-def _list_tool_errors(logs: Sequence[Log]) -> list[str]:
+def _list_tool_errors(logs: Sequence[LogTail]) -> list[str]:
     return [entry.text for log in logs for entry in _parse_last_start(log.text) if _TOOL_ERROR.match(entry.text)]
 
 
-def _list_repeated_errors(log: Log) -> list[str]:
+def _list_repeated_errors(log: LogTail) -> list[str]:
     """Return the errors that came again in the last seconds, with no quiet loop since. The most frequent is first."""
     timed = [(entry.at, entry) for entry in _parse_last_start(log.text) if entry.at is not None]
     times_by_error: dict[str, list[float]] = {}

@@ -14,7 +14,7 @@ from difflib import get_close_matches
 from functools import lru_cache
 from itertools import islice
 
-from pghalab.course.config_files.values import Key, Value, read_values
+from pghalab.course.config_files.values import Key, YamlValue, read_values
 from pghalab.course.yaml_lines import YamlError
 
 MAX_FILE_CHARACTERS = 20_000
@@ -28,7 +28,7 @@ _LINE_END = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
 
 
 @dataclass(frozen=True, slots=True)
-class Difference:
+class ConfigDifference:
     """Lines of a file, and those that the reference has instead."""
 
     key: Key
@@ -83,7 +83,7 @@ class _Distance:
 
 
 @lru_cache(maxsize=16)
-def compare(path: str, text: str, reference: str) -> tuple[Difference, ...]:
+def compare(path: str, text: str, reference: str) -> tuple[ConfigDifference, ...]:
     """Return the differences in the order of their lines; none if the reference is unusable or a file too large."""
     if text == reference or max(len(text), len(reference)) > MAX_FILE_CHARACTERS:
         return ()
@@ -104,7 +104,7 @@ class _Comparison:
         self._values = read_values(path, reference)
         self._keys_by_index = {value.lines.start: key for key, value in self._values.items()}
 
-    def find_differences(self, lines: Sequence[_Line]) -> Iterator[Difference]:
+    def find_differences(self, lines: Sequence[_Line]) -> Iterator[ConfigDifference]:
         for _ in range(MAX_CORRECTIONS):
             distance = self._measure(lines)
             trial = self._find_correction(lines, distance)
@@ -112,20 +112,20 @@ class _Comparison:
                 break
             own = tuple(line.text for line in lines[trial.start : trial.stop])
             key = trial.key if trial.key or distance.unread_lines else self._find_key(lines, trial.start)
-            yield Difference(key, trial.get_number(lines), own, trial.texts, distance.unread_lines > 0)
+            yield ConfigDifference(key, trial.get_number(lines), own, trial.texts, distance.unread_lines > 0)
             lines = trial.apply(lines)
         if unread := self._measure(lines).unread_lines:
-            yield Difference((), lines[-unread].number, (lines[-unread].text,), (), is_invalid=True)
+            yield ConfigDifference((), lines[-unread].number, (lines[-unread].text,), (), is_invalid=True)
         else:
             yield from self._compare_values(lines)
 
-    def _read(self, lines: Sequence[_Line]) -> dict[Key, Value]:
+    def _read(self, lines: Sequence[_Line]) -> dict[Key, YamlValue]:
         return read_values(self._path, "\n".join(line.text for line in lines))
 
     def _find_key(self, lines: Sequence[_Line], index: int) -> Key:
         return next((key for key, value in self._read(lines).items() if value.lines.start == index), ())
 
-    def _list_differing(self, values: Mapping[Key, Value]) -> list[Key]:
+    def _list_differing(self, values: Mapping[Key, YamlValue]) -> list[Key]:
         common = values.keys() & self._values.keys()
         equal = {key for key in common if values[key].text == self._values[key].text}
         return [key for key in {**self._values, **values} if key not in equal]
@@ -193,7 +193,7 @@ class _Comparison:
         if content not in contents.values():
             yield _Trial(index, index + 1, ())
 
-    def _compare_values(self, lines: Sequence[_Line]) -> Iterator[Difference]:
+    def _compare_values(self, lines: Sequence[_Line]) -> Iterator[ConfigDifference]:
         values = self._read(lines)
         differing = self._list_differing(values)
         for key in differing:
@@ -202,13 +202,13 @@ class _Comparison:
             expected = [self._texts[index] for index in self._values[key].lines] if key in self._values else []
             if key in values:
                 own = tuple(lines[index].text for index in values[key].lines)
-                yield Difference(key, lines[values[key].lines.start].number, own, _indent_like(own[0], expected))
+                yield ConfigDifference(key, lines[values[key].lines.start].number, own, _indent_like(own[0], expected))
             else:
                 yield self._place_missing(key, expected, values, lines)
 
     def _place_missing(
-        self, key: Key, expected: Sequence[str], values: Mapping[Key, Value], lines: Sequence[_Line]
-    ) -> Difference:
+        self, key: Key, expected: Sequence[str], values: Mapping[Key, YamlValue], lines: Sequence[_Line]
+    ) -> ConfigDifference:
         """Return a missing value, with its place after the one that precedes it in the reference."""
         parent = key[:-1]
         siblings = [other for other in self._values if other[:-1] == parent and other in values]
@@ -220,7 +220,7 @@ class _Comparison:
         else:
             number = 0
         model = lines[values[siblings[0]].lines.start].text if siblings else expected[0]
-        return Difference(key, number, (), _indent_like(model, expected))
+        return ConfigDifference(key, number, (), _indent_like(model, expected))
 
 
 def _list_unmatched(texts: Sequence[str], others: Sequence[str]) -> list[int]:

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from difflib import get_close_matches
 
 from pghalab.course.checks.node_files import list_file_secrets
-from pghalab.course.config_files.comparison import Difference, get_indentation
+from pghalab.course.config_files.comparison import ConfigDifference, get_indentation
 from pghalab.course.config_files.reference import ConfigFile
 from pghalab.course.config_files.values import Key
 from pghalab.redact import MARK, Secrets, is_secret_key
@@ -24,7 +24,7 @@ _AROUND_VALUE = "'\" \t"
 _MIN_WORD_CHARACTERS = 4
 
 
-def is_named(difference: Difference, error: str) -> bool:
+def is_named(difference: ConfigDifference, error: str) -> bool:
     """Return whether a program's error points to a difference: it quotes the key, or has the wrong value."""
     if difference.is_invalid:
         return True
@@ -41,20 +41,20 @@ def _list_words(lines: Sequence[str]) -> set[str]:
     return {word for word in words if len(word) >= _MIN_WORD_CHARACTERS}
 
 
-def rank(differences: Sequence[Difference], error: str, sections: Sequence[Key] = ()) -> list[Difference]:
+def rank(differences: Sequence[ConfigDifference], error: str, sections: Sequence[Key] = ()) -> list[ConfigDifference]:
     """Return the likeliest difference first: one that the error names, then one in a section that can cause it.
 
     Added keys, and sections that rarely stop a program, come last.
     """
 
-    def weigh(difference: Difference) -> tuple[bool, bool, bool, bool]:
+    def weigh(difference: ConfigDifference) -> tuple[bool, bool, bool, bool]:
         is_minor = difference.key[:1] in (("bootstrap",), ("log",), ("tags",))
         return not is_named(difference, error), not difference.concerns(sections), is_minor, not difference.expected
 
     return sorted(differences, key=weigh)
 
 
-def format_differences(file: ConfigFile, differences: Sequence[Difference], password: str) -> list[str]:
+def format_differences(file: ConfigFile, differences: Sequence[ConfigDifference], password: str) -> list[str]:
     """Return the lines that show each difference with its place and both versions, without passwords."""
     versions = (file.text or "", file.reference or "")
     parsed = [secret for text in versions for secret in list_file_secrets(file.path, text)]
@@ -78,7 +78,7 @@ def format_differences(file: ConfigFile, differences: Sequence[Difference], pass
     return lines
 
 
-def _describe_place(difference: Difference) -> str:
+def _describe_place(difference: ConfigDifference) -> str:
     if difference.own:
         return f"line {difference.line}"
     *section, name = difference.key
@@ -124,7 +124,7 @@ def _list_written_secrets(lines: Sequence[str]) -> list[str]:
     return [value for secret in secrets if (value := secret.strip(_AROUND_VALUE))]
 
 
-def _may_have_password(difference: Difference, differences: Sequence[Difference]) -> bool:
+def _may_have_password(difference: ConfigDifference, differences: Sequence[ConfigDifference]) -> bool:
     """Return whether the user's lines are in the place of a password, whatever they look like."""
     if difference.expected:
         return _is_password(difference.expected[0])

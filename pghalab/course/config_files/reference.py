@@ -13,7 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
-from pghalab.cluster.file_load import FileLoad, build_load_command, parse_load
+from pghalab.cluster.config_load import ConfigLoad, build_load_command, parse_load
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.program_logs import PROGRAMS, Program
 from pghalab.course.config_files.setup_scripts import render_etcd_yaml, render_patroni_yaml
@@ -80,7 +80,7 @@ async def _read_node(probe: ClusterProbe, node: Node) -> list[ConfigFile]:
     ]
 
 
-async def read_load(probe: ClusterProbe, node: Node, program: Program) -> FileLoad | None:
+async def read_load(probe: ClusterProbe, node: Node, program: Program) -> ConfigLoad | None:
     """Return when a program has loaded its file; None if it is not running. Raises LabError."""
     _, output = await probe.command(node, build_load_command(program, PATHS[program]))
     return parse_load(node, output)

@@ -24,7 +24,7 @@ _SWITCH_TAGS = ("nofailover", "noloadbalance", "clonefrom", "nosync")
 
 
 @dataclass(frozen=True, slots=True)
-class Value:
+class YamlValue:
     """A value, or the heading of a section."""
 
     text: str
@@ -33,13 +33,13 @@ class Value:
     """The indexes of its key's line and of the lines below that key."""
 
 
-def read_values(path: str, text: str) -> dict[Key, Value]:
+def read_values(path: str, text: str) -> dict[Key, YamlValue]:
     """Return all values and sections of a file, each section before its values; raises YamlError."""
     root = compose_node_yaml(path, text)
     return {} if root is None else dict(_walk(root, ()))
 
 
-def _walk(node: yaml.Node, parent: Key) -> Iterator[tuple[Key, Value]]:
+def _walk(node: yaml.Node, parent: Key) -> Iterator[tuple[Key, YamlValue]]:
     # As in the programs, the last of two equal keys counts.
     children = {name: (first, child) for name, first, child in _list_children(node)}
     for name, (first, child) in children.items():
@@ -52,7 +52,7 @@ def _walk(node: yaml.Node, parent: Key) -> Iterator[tuple[Key, Value]]:
         else:
             text = ""
             end = max((value.lines.stop for _, value in below), default=0)
-        yield key, Value(text, range(first, max(end, first + 1)))
+        yield key, YamlValue(text, range(first, max(end, first + 1)))
         yield from below
 
 

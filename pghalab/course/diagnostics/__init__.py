@@ -2,7 +2,7 @@
 
 A fix is printed only if that evidence shows the cause. Otherwise, a diagnosis says where to look next.
 
-Most mistakes need no detector: `programs` quotes the error, and `leads` shows the line that differs. Add an entry to
+Most mistakes need no detector: `programs` quotes the error, and `drifts` shows the line that differs. Add an entry to
 `MISTAKES` only for a mistake that needs advice of its own.
 """
 
@@ -17,21 +17,21 @@ from pghalab.course.diagnostics import (
     dynamic_config,
     etcd,
     hba,
-    machine,
+    leftover_settings,
+    node_resources,
     nodes,
     patroni,
     patroni_yaml,
     postgres,
-    programs,
     rewind,
     server_start,
-    settings,
-    unapplied,
+    service_errors,
+    unapplied_settings,
     writes,
 )
 from pghalab.course.diagnostics.base import Detection, Diagnosis, MistakeType, detect_mistake
 from pghalab.course.diagnostics.causes import find_effects, find_possible_causes, select_causes
-from pghalab.course.diagnostics.leads import Lead, add_evidence
+from pghalab.course.diagnostics.config_drift import ConfigDrift, add_evidence
 from pghalab.course.diagnostics.nodes import OUTDATED
 from pghalab.course.models import Step
 from pghalab.course.templating import LabNames
@@ -40,20 +40,20 @@ from pghalab.lab.types import Node
 __all__ = ["MISTAKES", "Diagnosis", "diagnose", "find_step_nodes"]
 
 MISTAKES: Mapping[str, MistakeType] = {
-    **machine.MISTAKES,
+    **node_resources.MISTAKES,
     **nodes.MISTAKES,
     **patroni_yaml.MISTAKES,
     **etcd.MISTAKES,
     **patroni.MISTAKES,
     **rewind.MISTAKES,
-    **programs.MISTAKES,
+    **service_errors.MISTAKES,
     **server_start.MISTAKES,
     **postgres.MISTAKES,
     **hba.MISTAKES,
     **writes.MISTAKES,
     **dynamic_config.MISTAKES,
-    **unapplied.MISTAKES,
-    **settings.MISTAKES,
+    **unapplied_settings.MISTAKES,
+    **leftover_settings.MISTAKES,
 }
 
 
@@ -63,7 +63,7 @@ async def diagnose(
     nodes: Sequence[Node],
     names: LabNames,
     mistake_types: Mapping[str, MistakeType] = MISTAKES,
-    leads: Sequence[Lead] = (),
+    drifts: Sequence[ConfigDrift] = (),
 ) -> tuple[Diagnosis, ...]:
     """Return the diagnoses of these mistakes in their order; `nodes` are the nodes of the current step.
 
@@ -84,7 +84,7 @@ async def diagnose(
         if any(effect in detections for effect in find_effects(detection, [*detections, *others]))
     ]
     describe = partial(Detection.describe, nodes=nodes, names=names, step=True)
-    return add_evidence(select_causes(detections), detections, leads, describe)
+    return add_evidence(select_causes(detections), detections, drifts, describe)
 
 
 def find_step_nodes(step: Step, probe: ClusterProbe, names: LabNames) -> list[Node]:

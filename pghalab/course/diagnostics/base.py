@@ -11,7 +11,6 @@ from enum import Enum
 from functools import partial
 from typing import Any, Final, NoReturn, TypeVar
 
-from pghalab.advice import complete_commands
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.models import Severity
 from pghalab.course.checks.node_files import parse_node_yaml
@@ -23,6 +22,7 @@ from pghalab.course.templating import LabNames
 from pghalab.course.yaml_lines import YamlError
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
+from pghalab.suggested_commands import complete_commands
 from pghalab.text import join_words
 
 T = TypeVar("T")
@@ -80,7 +80,7 @@ class Diagnosis:
     """The mistakes and the kinds of alerts that report the same problem, or one that follows from it."""
     evidence: tuple[str, ...] = ()
     """Lines to show as they are: the program's own error, or the lines in which its file differs."""
-    has_lead: bool = False
+    has_drift: bool = False
     """Whether a file differs."""
 
     @property

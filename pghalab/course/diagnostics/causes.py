@@ -10,7 +10,7 @@ from pghalab.cluster.alerts import RANK
 from pghalab.course.diagnostics.base import Detection, MistakeType
 
 
-class Cause(Protocol):
+class DetectedMistake(Protocol):
     """A detected mistake, with or without its texts."""
 
     @property
@@ -22,7 +22,7 @@ class Cause(Protocol):
         """The mistakes and alerts that follow from it."""
 
 
-def find_unexplained(name: str, nodes: tuple[str, ...], causes: Iterable[Cause]) -> tuple[str, ...] | None:
+def find_unexplained(name: str, nodes: tuple[str, ...], causes: Iterable[DetectedMistake]) -> tuple[str, ...] | None:
     """Return the nodes on which no cause explains a problem, or None if it is explained completely.
 
     A problem or a cause without nodes concerns the whole cluster.

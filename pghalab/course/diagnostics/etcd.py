@@ -37,7 +37,7 @@ from pghalab.course.diagnostics.base import (
 )
 from pghalab.course.diagnostics.etcd_repair import describe_replacement, find_member
 from pghalab.course.diagnostics.fixes import format_commands
-from pghalab.course.diagnostics.programs import exited_with
+from pghalab.course.diagnostics.service_errors import exited_with
 from pghalab.lab.types import Node
 from pghalab.text import join_words
 

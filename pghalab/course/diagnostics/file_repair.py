@@ -8,19 +8,19 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 
-from pghalab.advice import complete_commands
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
 from pghalab.cluster.patroni import PREFIX
 from pghalab.course.checks.node_files import get_value
-from pghalab.course.checks.patroni_start_order import MemberData, Situation, decide_start_order, read_situation
+from pghalab.course.checks.patroni_start_order import MemberData, StartContext, decide_start_order, read_situation
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.config_files.comparison import Difference
+from pghalab.course.config_files.comparison import ConfigDifference
 from pghalab.course.config_files.reference import ConfigFile, is_running_with
 from pghalab.course.config_files.values import Key
 from pghalab.course.diagnostics.base import cluster_config, find_process_user
 from pghalab.course.diagnostics.fixes import MOVE_DATABASE, MOVE_ETCD_DATA, RELOAD_PATRONI, format_commands
-from pghalab.course.diagnostics.programs import is_working
+from pghalab.course.diagnostics.service_errors import is_working
 from pghalab.image.node_programs.paths import PGDATA
+from pghalab.suggested_commands import complete_commands
 
 _IN_ETCD_DATA: Sequence[Key] = (("initial-cluster",), ("initial-cluster-token",), ("initial-advertise-peer-urls",))
 _IN_DATABASE: Sequence[Key] = (("bootstrap",), ("postgresql", "authentication"))
@@ -35,7 +35,7 @@ _RELOADABLE: Sequence[Key] = (
 """The settings for which a working Patroni needs no restart."""
 
 
-async def describe_repair(probe: ClusterProbe, file: ConfigFile, differences: Sequence[Difference]) -> str:
+async def describe_repair(probe: ClusterProbe, file: ConfigFile, differences: Sequence[ConfigDifference]) -> str:
     """Return what to do once the file is corrected, each command in a line of its own; raises LabError."""
     if await is_working(probe, file.node, file.program) and not await is_running_with(probe, file):
         if file.program == "etcd":
@@ -46,7 +46,7 @@ async def describe_repair(probe: ClusterProbe, file: ConfigFile, differences: Se
     return await _repair_patroni(probe, file, differences)
 
 
-async def _repair_etcd(probe: ClusterProbe, file: ConfigFile, differences: Sequence[Difference]) -> str:
+async def _repair_etcd(probe: ClusterProbe, file: ConfigFile, differences: Sequence[ConfigDifference]) -> str:
     if not await find_process_user(probe, file.node, "etcd"):
         return _describe(file, "Then", "sudo systemctl start etcd")
     if await probe.file(file.node, ETCD_MEMBER_DIR) is None and (folder := await _find_etcd_data(probe, file)):
@@ -68,7 +68,7 @@ async def _find_etcd_data(probe: ClusterProbe, file: ConfigFile) -> str:
     return next((path.removesuffix("/snap/db") for path in output.splitlines() if path.endswith("/snap/db")), "")
 
 
-async def _repair_patroni(probe: ClusterProbe, file: ConfigFile, differences: Sequence[Difference]) -> str:
+async def _repair_patroni(probe: ClusterProbe, file: ConfigFile, differences: Sequence[ConfigDifference]) -> str:
     name = file.node.name
     runs = await find_process_user(probe, file.node, "patroni")
     start = "sudo systemctl restart patroni" if runs else "sudo systemctl start patroni"
@@ -109,7 +109,12 @@ async def _repair_patroni(probe: ClusterProbe, file: ConfigFile, differences: Se
 
 
 async def _has_created_cluster(
-    probe: ClusterProbe, file: ConfigFile, differences: Sequence[Difference], situation: Situation, *, has_data: bool
+    probe: ClusterProbe,
+    file: ConfigFile,
+    differences: Sequence[ConfigDifference],
+    situation: StartContext,
+    *,
+    has_data: bool,
 ) -> bool:
     """Return whether the wrong lines are part of a new cluster that no other server has joined."""
     is_alone = all(member.data == "empty" for member in situation.members if member.name != file.node.name)
@@ -121,7 +126,7 @@ async def _has_created_cluster(
 
 
 async def _repair_created_cluster(
-    probe: ClusterProbe, file: ConfigFile, differences: Sequence[Difference], situation: Situation
+    probe: ClusterProbe, file: ConfigFile, differences: Sequence[ConfigDifference], situation: StartContext
 ) -> str:
     """Return how a cluster that replicas have joined gets what its section `bootstrap` lacked."""
     reason = "Patroni reads `bootstrap` only when it creates a cluster"
@@ -152,7 +157,7 @@ def list_new_cluster_commands(others: Sequence[MemberData], moves: Sequence[str]
     return commands
 
 
-def _concern(differences: Sequence[Difference], sections: Sequence[Key]) -> bool:
+def _concern(differences: Sequence[ConfigDifference], sections: Sequence[Key]) -> bool:
     return any(difference.key[: len(section)] == section for difference in differences for section in sections)
 
 

@@ -23,14 +23,14 @@ from pghalab.course.diagnostics.base import (
     read_config,
 )
 from pghalab.course.diagnostics.fixes import EDIT_CONFIG, RELOAD_PATRONI, format_commands
-from pghalab.course.diagnostics.origins import (
-    Origin,
+from pghalab.course.diagnostics.server_state import find_activity, is_server_running
+from pghalab.course.diagnostics.setting_sources import (
+    SettingSource,
     find_rules_origin,
     get_rules,
     read_applied_config,
     read_file_rules,
 )
-from pghalab.course.diagnostics.server_state import find_activity, is_server_running
 from pghalab.lab.types import Node
 
 _ERRORS = "select rule_number, line_number, error from pg_hba_file_rules where error is not null order by line_number"
@@ -40,9 +40,9 @@ _LOCAL_NAMES = ("localhost", "samehost", "samenet", "all")
 async def describe_rule_change(probe: ClusterProbe, node: Node) -> str:
     """Return where and how to change the rules that a server is using."""
     origin = await find_rules_origin(probe, node)
-    if origin is Origin.SHARED:
+    if origin is SettingSource.SHARED:
         return EDIT_CONFIG
-    reload = RELOAD_PATRONI if origin is Origin.LOCAL else "pg_ctl reload"
+    reload = RELOAD_PATRONI if origin is SettingSource.LOCAL else "pg_ctl reload"
     return format_commands(f"The rules are in {origin.describe(node)}. After a change,", node.name, reload)
 
 

@@ -10,7 +10,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from pghalab.advice import complete_commands
 from pghalab.cluster.alerts import RANK
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.http import ServiceNotRunning
@@ -21,7 +20,13 @@ from pghalab.course.config_files import reference
 from pghalab.course.diagnostics import MISTAKES
 from pghalab.course.diagnostics.base import TRACES, Detection, Diagnosis, detect_mistake, nodes_with_patroni
 from pghalab.course.diagnostics.causes import find_unexplained, select_causes
-from pghalab.course.diagnostics.leads import DifferenceFilter, add_evidence, describe_other_leads, find_leads, show_all
+from pghalab.course.diagnostics.config_drift import (
+    DifferenceFilter,
+    add_evidence,
+    describe_other_drift,
+    find_config_drift,
+    show_all,
+)
 from pghalab.course.diagnostics.nodes import (
     CREATE_ROLES,
     ETCD_CONF,
@@ -30,10 +35,11 @@ from pghalab.course.diagnostics.nodes import (
     PG_VERSION_FILE,
     PROFILE,
 )
-from pghalab.course.diagnostics.origins import HBA_FILE
+from pghalab.course.diagnostics.setting_sources import HBA_FILE
 from pghalab.course.templating import LabNames
 from pghalab.lab.speed import Deadline
-from pghalab.lab.types import Finding, LabError, Node
+from pghalab.lab.types import DoctorFinding, LabError, Node
+from pghalab.suggested_commands import complete_commands
 from pghalab.text import join_words
 
 TIMEOUT_SECONDS = 8.0
@@ -70,7 +76,7 @@ class LabDiagnosis:
     """The nodes that were checked."""
     all_diagnoses: tuple[Diagnosis, ...] = ()
     """All detected mistakes, also those that follow from others."""
-    leads: tuple[Diagnosis, ...] = ()
+    drifts: tuple[Diagnosis, ...] = ()
     """The files that differ from their reference, apart from those in `diagnoses`. Show them only beside a problem."""
 
     def select_alerts(self, alerts: Sequence[ClusterAlert]) -> list[ClusterAlert]:
@@ -145,7 +151,7 @@ async def diagnose_lab(
     faulty: list[str] = []
     tasks = {name: asyncio.ensure_future(_detect_in_scope(name, probe, faulty)) for name in mistakes}
     keys = asyncio.ensure_future(_describe_unread_keys(probe))
-    comparing = asyncio.ensure_future(find_leads(probe, shows))
+    comparing = asyncio.ensure_future(find_config_drift(probe, shows))
     deadline = Deadline(TIMEOUT_SECONDS, probe.lab.speed)
     try:
         with suppress(TimeoutError):
@@ -153,7 +159,7 @@ async def diagnose_lab(
         late = [name for name, task in tasks.items() if not task.done()]
         detections = [detection for task in tasks.values() if task.done() for detection in task.result()]
         unread_keys = keys.result() if keys.done() else ""
-        leads = comparing.result() if comparing.done() else []
+        drifts = comparing.result() if comparing.done() else []
     finally:
         for task in (*tasks.values(), keys, comparing):
             task.cancel()
@@ -169,11 +175,11 @@ async def diagnose_lab(
     causes = sorted(select_causes(detections), key=lambda cause: RANK[cause.mistake.severity])
     describe = partial(Detection.describe, nodes=step_nodes or nodes, names=names, step=bool(step_nodes))
     return LabDiagnosis(
-        add_evidence(causes, detections, leads, describe),
+        add_evidence(causes, detections, drifts, describe),
         tuple(unchecked),
         tuple(node.name for node in checked),
         tuple(map(describe, detections)),
-        describe_other_leads(causes, leads),
+        describe_other_drift(causes, drifts),
     )
 
 
@@ -222,7 +228,7 @@ async def _detect_in_scope(name: str, probe: ClusterProbe, faulty: list[str]) ->
     return await detect_mistake(name, mistake, probe, nodes, faulty) if nodes else []
 
 
-def to_findings(lab_diagnosis: LabDiagnosis, alerts: Sequence[ClusterAlert]) -> list[Finding]:
+def to_findings(lab_diagnosis: LabDiagnosis, alerts: Sequence[ClusterAlert]) -> list[DoctorFinding]:
     """Return the doctor's findings about a lab, the most severe first: the mistakes, and the alerts without a cause.
 
     Mistakes with the same fix are one finding.
@@ -234,9 +240,9 @@ def to_findings(lab_diagnosis: LabDiagnosis, alerts: Sequence[ClusterAlert]) -> 
     for todo, group in by_fix.items():
         severity = min((diagnosis.severity for diagnosis in group), key=RANK.__getitem__)
         problem = " ".join(diagnosis.problem for diagnosis in group)
-        ranked.append((RANK[severity], Finding("lab", severity == "notice", problem, todo)))
+        ranked.append((RANK[severity], DoctorFinding("lab", severity == "notice", problem, todo)))
     ranked += [
-        (RANK[alert.severity], Finding("lab", alert.severity == "notice" and alert.kind != "unseen", alert.text))
+        (RANK[alert.severity], DoctorFinding("lab", alert.severity == "notice" and alert.kind != "unseen", alert.text))
         for alert in lab_diagnosis.select_alerts(alerts)
         # The diagnosis has listed the processes of its nodes, so it knows whether Patroni is running there.
         if not (alert.kind == "unseen" and alert.nodes and {*alert.nodes} <= {*lab_diagnosis.nodes})
@@ -244,16 +250,16 @@ def to_findings(lab_diagnosis: LabDiagnosis, alerts: Sequence[ClusterAlert]) -> 
     findings = [finding for _, finding in sorted(ranked, key=lambda entry: entry[0])]
     findings += map(to_unchecked_finding, lab_diagnosis.unchecked)
     if not all(finding.ok for finding in findings):
-        findings += [Finding("lab", True, lead.problem, lead.advice) for lead in lab_diagnosis.leads]
+        findings += [DoctorFinding("lab", True, drift.problem, drift.advice) for drift in lab_diagnosis.drifts]
     if findings:
         return findings
     if not lab_diagnosis.nodes:
-        return [Finding("lab", True, "no node is running")]
-    return [Finding("lab", True, f"no common mistakes found on {join_words(lab_diagnosis.nodes)}")]
+        return [DoctorFinding("lab", True, "no node is running")]
+    return [DoctorFinding("lab", True, f"no common mistakes found on {join_words(lab_diagnosis.nodes)}")]
 
 
-def to_unchecked_finding(reason: str) -> Finding:
+def to_unchecked_finding(reason: str) -> DoctorFinding:
     """Return the doctor's finding about a part of the lab that could not be checked."""
-    return Finding(
+    return DoctorFinding(
         "lab", False, f"not checked: {reason}", complete_commands("For the state of the lab: pghalab status")
     )

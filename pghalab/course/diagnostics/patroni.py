@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
+from pghalab.cluster.config_load import parse_log_time
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
-from pghalab.cluster.file_load import parse_log_time
 from pghalab.cluster.patroni import get_state
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.patroni_start_order import decide_start_order, read_situation
@@ -40,7 +40,6 @@ from pghalab.course.diagnostics.fixes import AS_POSTGRES, PATRONICTL, RELOAD_PAT
 from pghalab.course.diagnostics.hba import describe_rule_change
 from pghalab.course.diagnostics.patroni_yaml import START_PATRONI
 from pghalab.course.diagnostics.postgres import describe_changed_rows, writes_beside_leader
-from pghalab.course.diagnostics.programs import exited_with, has_changed_since_exit, is_working
 from pghalab.course.diagnostics.rewind import FORKED, LOGGED_IN, REWIND_FAILED, find_refusing_host
 from pghalab.course.diagnostics.server_state import (
     PATRONI_LOG,
@@ -50,6 +49,7 @@ from pghalab.course.diagnostics.server_state import (
     read_patroni_log,
     read_server_log,
 )
+from pghalab.course.diagnostics.service_errors import exited_with, has_changed_since_exit, is_working
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words

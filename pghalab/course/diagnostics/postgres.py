@@ -22,10 +22,10 @@ from pghalab.course.diagnostics.base import (
     on_nodes,
 )
 from pghalab.course.diagnostics.fixes import RESTART_PATRONI, RESUME, SAVE_ROWS, format_commands
-from pghalab.course.diagnostics.origins import describe_setting_origin
 from pghalab.course.diagnostics.patroni_yaml import describe_other_cluster
-from pghalab.course.diagnostics.programs import is_working
 from pghalab.course.diagnostics.server_state import find_data_work, is_new, read_server_log
+from pghalab.course.diagnostics.service_errors import is_working
+from pghalab.course.diagnostics.setting_sources import describe_setting_origin
 from pghalab.lab.types import LabError, Node
 from pghalab.redact import Secrets
 from pghalab.text import join_words

@@ -25,9 +25,9 @@ from pghalab.course.diagnostics.base import (
     read_logs,
 )
 from pghalab.course.diagnostics.hba import describe_rule_change
-from pghalab.course.diagnostics.origins import get_rules, read_applied_config
-from pghalab.course.diagnostics.programs import is_working
 from pghalab.course.diagnostics.server_state import PATRONI_LOG, find_data_work
+from pghalab.course.diagnostics.service_errors import is_working
+from pghalab.course.diagnostics.setting_sources import get_rules, read_applied_config
 from pghalab.lab.types import Node
 
 FORKED: Final = (

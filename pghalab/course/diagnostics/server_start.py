@@ -20,7 +20,6 @@ from pghalab.course.diagnostics.base import (
     read_logs,
 )
 from pghalab.course.diagnostics.fixes import EDIT_CONFIG
-from pghalab.course.diagnostics.origins import Origin, Setting, read_settings
 from pghalab.course.diagnostics.server_state import (
     LOG_OPENED,
     PATRONI_OUTPUT,
@@ -30,6 +29,7 @@ from pghalab.course.diagnostics.server_state import (
     is_server_running,
     keep_since_patroni_start,
 )
+from pghalab.course.diagnostics.setting_sources import Setting, SettingSource, read_settings
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import Node
 from pghalab.redact import Secrets
@@ -111,7 +111,7 @@ async def _advise_on_setting(
 ) -> str:
     """Return the fix of a shared setting that no server can start with. Otherwise, only name its place."""
     place = f"The error is about {name}, which is set in {setting.origin.describe(node)}."
-    if setting.origin is not Origin.SHARED:
+    if setting.origin is not SettingSource.SHARED:
         return place
     entries = _split_list(setting.value)
     failing = [entry for entry in entries if entry in quoted]

@@ -9,7 +9,7 @@ import re
 from itertools import dropwhile
 from typing import Final
 
-from pghalab.cluster.file_load import parse_log_time
+from pghalab.cluster.config_load import parse_log_time
 from pghalab.course.checks.probe import ClusterProbe, Process
 from pghalab.course.checks.program_logs import PATRONI_STARTED
 from pghalab.course.checks.server_log import SERVER_LOGS

@@ -24,7 +24,7 @@ from pghalab.course.diagnostics.base import (
 )
 from pghalab.course.diagnostics.fixes import EDIT_CONFIG, RESTART_PATRONI, format_commands
 from pghalab.course.diagnostics.hba import describe_rule_change
-from pghalab.course.diagnostics.origins import Origin, describe_setting_origin, read_settings
+from pghalab.course.diagnostics.setting_sources import SettingSource, describe_setting_origin, read_settings
 from pghalab.lab.types import LabError, Node
 
 HANGS_AFTER_SECONDS = 10
@@ -62,7 +62,7 @@ async def read_only_default(context: DiagnosisContext) -> Sequence[Symptom]:
     if not sources:
         name = "default_transaction_read_only"
         setting = (await read_settings(context.probe, leader)).get(name)
-        if setting is not None and setting.origin is Origin.SHARED:
+        if setting is not None and setting.origin is SettingSource.SHARED:
             command = f"{EDIT_CONFIG} --force --pg {name}=null"
         else:
             command = await describe_setting_origin(context.probe, leader, name)
@@ -97,7 +97,7 @@ async def clients_rejected(context: DiagnosisContext) -> Sequence[Symptom]:
         if postgres.BY_RULES not in error.what:
             raise
     # The file may differ from the loaded rules, so only a login shows what they do.
-    target = login.Target(leader.name)
+    target = login.LoginTarget(leader.name)
     for client in login.list_clients(probe.lab.nodes, len(probe.data_nodes()), leader.name):
         status, output = await probe.command(client, login.build_command(target))
         if postgres.BY_RULES in login.parse_result(target, status, output).message:

@@ -23,7 +23,7 @@ MAX_CANDIDATES = 40
 
 
 @dataclass(frozen=True, slots=True)
-class Attempt:
+class StepAttempt:
     """An attempt at a step, with its result."""
 
     step: str
@@ -40,10 +40,10 @@ class Attempt:
         return any(run.prepares for run in self.runs)
 
 
-def choose_attempts(attempts: Iterable[Attempt]) -> dict[str, Attempt]:
+def choose_attempts(attempts: Iterable[StepAttempt]) -> dict[str, StepAttempt]:
     """Return the attempt that counts for each step: the last one that was done, otherwise the last one."""
 
-    def rank(attempt: Attempt) -> tuple[bool, bool, bool]:
+    def rank(attempt: StepAttempt) -> tuple[bool, bool, bool]:
         return attempt.done, bool(attempt.runs or attempt.typed) and not attempt.prepares, attempt.prepares
 
     return {attempt.step: attempt for attempt in sorted(attempts, key=rank)}
@@ -67,7 +67,7 @@ class AttemptFinder:
         self._course = course
         self._names = names
         self._read_output = read_output
-        self.attempts: list[Attempt] = []
+        self.attempts: list[StepAttempt] = []
         """Oldest first."""
         self.checks: list[Run] = []
         """A run without a command for each step whose checks passed after other commands than its own."""
@@ -110,9 +110,9 @@ class AttemptFinder:
         if run.command:
             self._runs[step.id].append(run)
         if not run.typed:
-            self._add(Attempt(step.id, run.outcome in SUCCESSFUL, (run,) if run.command else ()))
+            self._add(StepAttempt(step.id, run.outcome in SUCCESSFUL, (run,) if run.command else ()))
 
-    def _add(self, attempt: Attempt) -> None:
+    def _add(self, attempt: StepAttempt) -> None:
         self.attempts.append(attempt)
         if attempt.done:
             self._first_open[attempt.step] = len(self._runs[attempt.step])
@@ -138,7 +138,7 @@ class AttemptFinder:
             runs[-1].results = verdict.results
         elif open_runs:
             self._add_checks(verdict)
-        self._add(Attempt(step.id, True, runs, () if runs else others))
+        self._add(StepAttempt(step.id, True, runs, () if runs else others))
 
     def _add_failure(self, step: Step, verdict: StepVerdict) -> None:
         runs = next((lines for lines in self._list_commands(step) if self._is_own(step, lines)), ())
@@ -147,7 +147,7 @@ class AttemptFinder:
             runs[-1].outcome = "failed"
             runs[-1].reason = reason
             runs[-1].results = verdict.results
-            self._add(Attempt(step.id, False, runs))
+            self._add(StepAttempt(step.id, False, runs))
 
     def _list_commands(self, step: Step) -> Iterator[tuple[Run, ...]]:
         """Yield the commands since the step was last done, newest first. Lines typed in a row may be one command."""

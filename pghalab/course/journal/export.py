@@ -17,7 +17,7 @@ from pghalab.cluster.models import ClusterEvent
 from pghalab.codec import to_json
 from pghalab.course.events import CheckResult
 from pghalab.course.journal import Journal
-from pghalab.course.journal.attempts import Attempt, AttemptFinder
+from pghalab.course.journal.attempts import AttemptFinder, StepAttempt
 from pghalab.course.journal.journal import Versions
 from pghalab.course.journal.reader import (
     GivenAnswer,
@@ -27,11 +27,11 @@ from pghalab.course.journal.reader import (
     read_journal,
     read_output,
 )
-from pghalab.course.journal.storage import Gap
+from pghalab.course.journal.storage import JournalGap
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.places import find_lesson
 from pghalab.course.recording import command_pattern
 from pghalab.course.run import Run
+from pghalab.course.step_lookup import find_lesson
 from pghalab.course.steps import AS_POSTGRES, EVERY_NODE
 from pghalab.course.templating import LabNames, names_member
 from pghalab.lab.types import LabError
@@ -59,7 +59,7 @@ class JournalExport:
     """The number of omitted commands from rehearsals."""
     missing: tuple[str, ...] = ()
     """A sentence for each loss of data."""
-    attempts: tuple[Attempt, ...] = ()
+    attempts: tuple[StepAttempt, ...] = ()
     """The attempts at steps, oldest first. They decide whether a step is done."""
 
     @property
@@ -119,10 +119,10 @@ class JournalExport:
         """Return the command without secrets and control characters."""
         return self.secrets.redact(clean(run.command)).strip("\n")
 
-    def is_stage_work(self, run: Run) -> bool:
+    def is_setup_step(self, run: Run) -> bool:
         """Return whether pghalab ran a command to set the stage, to count or to clean up."""
         step = self.step(run.step)
-        if step is None or not step.kind.stage_work or run.typed:
+        if step is None or not step.kind.is_setup or run.typed:
             return False
         # Earlier releases showed other commands under the same id.
         return command_pattern(step, self.names).fullmatch(run.command) is not None
@@ -225,7 +225,7 @@ def _time_of(place: Place, entries: Sequence[JournalEntry], otherwise: float) ->
     return entries[0].at if place is not None and entries else otherwise
 
 
-def _describe_gaps(gaps: Sequence[Gap], begin: float, end: float) -> Iterable[str]:
+def _describe_gaps(gaps: Sequence[JournalGap], begin: float, end: float) -> Iterable[str]:
     """Yield a sentence for each gap between two times."""
     damaged: Counter[str] = Counter()
     for gap in gaps:

@@ -6,14 +6,14 @@ from collections.abc import Iterable, Iterator, Sequence
 from html import escape
 
 from pghalab.course.audience_answers import AudienceAnswers, compare_estimates, count_estimates
+from pghalab.course.captured_values import collect_values, find_values, name_unknown_values, quote_values
 from pghalab.course.conclusion import build_conclusion
 from pghalab.course.estimates import Prediction, find_measurement, format_value
 from pghalab.course.failures import HEADINGS, LIMITS
-from pghalab.course.journal.attempts import Attempt, choose_attempts, is_lesson_command
+from pghalab.course.journal.attempts import StepAttempt, choose_attempts, is_lesson_command
 from pghalab.course.journal.export import JournalExport, format_time, shorten_output
 from pghalab.course.journal.failure_table import measure_failures
 from pghalab.course.journal.reader import GivenAnswer, GivenEstimate
-from pghalab.course.kept_values import collect_values, find_values, name_unknown_values, quote_values
 from pghalab.course.models import Lesson, Step
 from pghalab.course.predictions import find_experiment, list_tested_questions
 from pghalab.course.run import Run
@@ -194,7 +194,7 @@ class _Handout:
                     yield from self._render_question(asked.id, asked.kind)
             yield self._prose(step.after)
 
-    def _render_attempt(self, step: Step, attempt: Attempt | None) -> Iterator[str]:
+    def _render_attempt(self, step: Step, attempt: StepAttempt | None) -> Iterator[str]:
         """Yield what the user did in a step, and the lesson's command unless that has done the step."""
         if attempt is None or (attempt.prepares and not attempt.done):
             typed = step.id in self._typed_in
@@ -223,7 +223,7 @@ class _Handout:
 
     def _render_command(self, lines: Sequence[Run]) -> Iterator[str]:
         user, node = self._export.where(lines[0])
-        if not self._export.is_stage_work(lines[0]):
+        if not self._export.is_setup_step(lines[0]):
             if node:
                 yield f'<p class="where">{escape(f"{user} on {node}")}</p>\n'
             yield f'<pre class="command">{escape(self._join(lines))}</pre>\n'
@@ -237,7 +237,7 @@ class _Handout:
         """Yield the command as the lesson has it. A value that is unknown has its name: `<leader>`."""
         target = step.kind.target
         names = self._export.names
-        if not target.command or step.kind.stage_work:
+        if not target.command or step.kind.is_setup:
             return
         values = {name: f"<{name}>" for name in find_placeholders(target.command)} | quote_values(self._kept)
         command = names.adapt_command(step.kind.to_shell_command(target.command))

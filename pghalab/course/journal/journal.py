@@ -15,7 +15,7 @@ from pghalab import __version__
 from pghalab.cluster.models import Change, ClusterEvent, ClusterState, Reading, Source
 from pghalab.cluster.monitor import Monitor
 from pghalab.codec import tagged, to_json, wire_name
-from pghalab.course.events import Compared, Printed, RunEvent, StepSeen
+from pghalab.course.events import OutputCompared, OutputPrinted, RunEvent, StepStateChanged
 from pghalab.course.journal.cluster_history import ClusterStateRecorder
 from pghalab.course.journal.storage import (
     MAX_FILE_BYTES,
@@ -27,7 +27,7 @@ from pghalab.course.journal.storage import (
 )
 from pghalab.course.models import Course, hash_course
 from pghalab.course.output_diff.compare import describe_differences
-from pghalab.course.output_diff.models import Comparison, summarize
+from pghalab.course.output_diff.models import OutputComparison, summarize
 from pghalab.lab.types import Lab, LabError
 from pghalab.redact import Secrets
 
@@ -56,7 +56,7 @@ class Estimated:
 
 @wire_name("VerbRan")
 @dataclass(frozen=True, slots=True)
-class VerbRan:
+class LabCommandRan:
     """A lab command, such as Restart, ended."""
 
     title: str
@@ -74,7 +74,7 @@ class Versions:
     image: Mapping[str, str]
 
 
-Entry = RunEvent | Answered | Estimated | Compared | StepSeen | VerbRan
+Entry = RunEvent | Answered | Estimated | OutputCompared | StepStateChanged | LabCommandRan
 """The events in `journal.jsonl`."""
 
 
@@ -116,7 +116,7 @@ class Journal:
 
     def append(self, event: Entry) -> None:
         """Add an event. Output is not added, because it is in the log of the command."""
-        if not isinstance(event, Printed):
+        if not isinstance(event, OutputPrinted):
             mark = {"rehearsal": True} if self.rehearsal else {}
             self._write(self.commands_file, {**tagged(event), **mark}, time.time())
 
@@ -148,10 +148,10 @@ class Journal:
             self._versions = versions
             self._write(self.cluster_file, tagged(versions), time.time())
 
-    def record_comparison(self, step_id: str, comparison: Comparison) -> None:
+    def record_comparison(self, step_id: str, comparison: OutputComparison) -> None:
         """Add the comparison of a step's output with the expected one."""
         misfits = tuple(describe_differences(comparison))[:MAX_MISFITS]
-        self.append(Compared(step_id, comparison.fits, summarize(comparison), misfits))
+        self.append(OutputCompared(step_id, comparison.fits, summarize(comparison), misfits))
 
     def entries(self) -> Iterator[dict[str, Any]]:
         """Yield all commands and results, oldest first, without damaged lines."""
@@ -223,7 +223,7 @@ async def record_lab_command(journal: Journal, title: str, command: Awaitable[No
         await command
         succeeded = True
     finally:
-        journal.append(VerbRan(title, succeeded, time.monotonic() - began))
+        journal.append(LabCommandRan(title, succeeded, time.monotonic() - began))
 
 
 @asynccontextmanager

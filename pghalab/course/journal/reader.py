@@ -17,19 +17,19 @@ from pghalab.cluster.models import MAX_KEPT_EVENTS, SOURCES, ClusterEvent
 from pghalab.codec import from_json
 from pghalab.course.events import (
     CheckResult,
-    ChecksSeen,
+    ChecksEvaluated,
     CommandEnded,
     CommandStarted,
-    Compared,
-    Measured,
+    FiguresMeasured,
     Outcome,
+    OutputCompared,
     StepEnded,
-    StepSeen,
+    StepStateChanged,
 )
 from pghalab.course.figures import Figures
 from pghalab.course.journal.cluster_history import ClusterStateReader, ClusterTimeline
 from pghalab.course.journal.journal import Journal, Versions
-from pghalab.course.journal.storage import Gap, get_time, parse_entry
+from pghalab.course.journal.storage import JournalGap, get_time, parse_entry
 from pghalab.course.run import Run
 from pghalab.lab.host.files import UnusableFile, open_regular
 from pghalab.lab.types import CommandResult
@@ -101,7 +101,7 @@ class JournalContent:
     """The latest versions."""
     created: float = 0.0
     """The last time at which the lab had no nodes; 0 if unknown."""
-    gaps: list[Gap] = field(default_factory=list)
+    gaps: list[JournalGap] = field(default_factory=list)
     """Lost entries."""
     verdicts: list[StepVerdict] = field(default_factory=list)
     """Oldest first. Only the course can tell which typed command a verdict is about."""
@@ -126,14 +126,16 @@ class _NewestEntries(deque[JournalEntry]):
 
 def read_journal(journal: Journal, max_entries: int = MAX_ENTRIES) -> JournalContent:
     """Read the newest commands and events of a journal, at most `max_entries` of each, without unknown ones."""
-    gaps: list[Gap] = []
+    gaps: list[JournalGap] = []
     commands = _NewestEntries(maxlen=max_entries)
     events = _NewestEntries(maxlen=max_entries)
     versions, created = _read_cluster_entries(journal.cluster_file.entries(gaps, without=_OTHER_STATES), events)
     verdicts = _read_entries(journal.commands_file.entries(gaps), commands, gaps)
     for lines, newest in ((journal.commands_file, commands), (journal.cluster_file, events)):
         if newest.lost:
-            gaps.append(Gap(lines.path.name, f"has {newest.lost} older entries that were not read", until=newest[0].at))
+            gaps.append(
+                JournalGap(lines.path.name, f"has {newest.lost} older entries that were not read", until=newest[0].at)
+            )
     _keep_typed_order(commands)
     entries = sorted([*commands, *events], key=lambda entry: entry.at)
     return JournalContent(entries, versions, created, gaps, verdicts)
@@ -184,7 +186,9 @@ def _has_no_nodes(states: ClusterStateReader) -> bool:
     return bool(rows) and nodes.error is None and all(row.container == "absent" for row in rows)
 
 
-def _read_entries(entries: Iterable[Mapping[str, Any]], kept: _NewestEntries, gaps: list[Gap]) -> list[StepVerdict]:
+def _read_entries(
+    entries: Iterable[Mapping[str, Any]], kept: _NewestEntries, gaps: list[JournalGap]
+) -> list[StepVerdict]:
     """Add commands and answers to `kept`, and return the verdicts."""
     verdicts: deque[StepVerdict] = deque(maxlen=kept.maxlen)
     running: dict[str, Run] = {}
@@ -197,7 +201,7 @@ def _read_entries(entries: Iterable[Mapping[str, Any]], kept: _NewestEntries, ga
                 if verdict := _add_entry(entry, at, kept, running, last):
                     verdicts.append(verdict)
             except (ValueError, TypeError):
-                gaps.append(Gap("journal.jsonl", "", 1, at, at))
+                gaps.append(JournalGap("journal.jsonl", "", 1, at, at))
     # These have no end because pghalab crashed.
     for run in running.values():
         if run.command:
@@ -246,14 +250,16 @@ def _add_entry(
             if target is not None and not target.how:
                 target.apply(CommandEnded(step, read(CommandResult, "ended")), at)
         case "ChecksSeen" if run is not None:
-            run.apply(ChecksSeen(step, read(tuple[CheckResult, ...], "results"), final=True), at)
+            run.apply(ChecksEvaluated(step, read(tuple[CheckResult, ...], "results"), final=True), at)
         case "Measured" if target := run or last.get(step):
-            target.apply(Measured(step, read(Figures, "figures")), at)
+            target.apply(FiguresMeasured(step, read(Figures, "figures")), at)
         case "Compared":
             target = run or last.get(step)
             # A comparison after the end of the step may cover only a part of the output.
             if target is not None and (target.fits is None or not target.outcome):
-                target.apply(Compared(step, read(bool, "fits"), text("summary"), read(tuple[str, ...], "misfits")), at)
+                target.apply(
+                    OutputCompared(step, read(bool, "fits"), text("summary"), read(tuple[str, ...], "misfits")), at
+                )
         case "StepEnded" if run is not None:
             run.apply(StepEnded(step, cast(Outcome, text("outcome")), read(float, "seconds"), text("reason")), at)
             del running[step]
@@ -264,7 +270,7 @@ def _add_entry(
             done = entry["state"] == "done"
             results = read(tuple[CheckResult, ...], "results")
             if done and run is not None and not run.command:
-                run.apply(StepSeen(step, "done", results), at)
+                run.apply(StepStateChanged(step, "done", results), at)
             return StepVerdict(at, step, done, results, rehearsal)
         case "Answered":
             kept.append(GivenAnswer(at, step, read(int, "choice"), entry.get("right") is True))
@@ -326,7 +332,7 @@ class History:
         done: Iterable[Run | LabCommandRun],
         output: Callable[[Run], str],
         since: float = 0.0,
-        gaps: Sequence[Gap] = (),
+        gaps: Sequence[JournalGap] = (),
     ) -> None:
         """`output` returns the output of a command, and may read a file. Moments before `since` are left out."""
         self.timeline = timeline
@@ -362,7 +368,7 @@ class History:
 
 def read_history(journal: Journal, lines: int = RECENT_LINES) -> History:
     """Read the newest moments of a journal, from the last `lines` lines of each file."""
-    gaps: list[Gap] = []
+    gaps: list[JournalGap] = []
     states = journal.cluster_file.newest(gaps)
     done = journal.commands_file.newest(gaps)
     recent_states = list(islice(states, lines))

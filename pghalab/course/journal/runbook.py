@@ -39,7 +39,7 @@ def to_markdown(export: JournalExport) -> Iterator[str]:
             description = _describe_lab_command(export.text(entry.title), entry.succeeded)
             yield f"{format_time(entry.at, '%H:%M:%S')} {description}\n\n"
             continue
-        if isinstance(entry, Run) and (entry.outcome == "already" or export.is_stage_work(entry)):
+        if isinstance(entry, Run) and (entry.outcome == "already" or export.is_setup_step(entry)):
             continue
         title = export.lesson_title(entry.step) or "Outside the lessons"
         if title != lesson:
@@ -79,7 +79,7 @@ def _describe_lab_command(title: str, succeeded: bool) -> str:
 
 
 def _render_header(export: JournalExport) -> Iterator[str]:
-    commands = [run for run in export.commands if not export.is_stage_work(run)]
+    commands = [run for run in export.commands if not export.is_setup_step(run)]
     yield f"# Runbook of lab {escape_markdown(export.lab)}\n\n"
     if not export.entries:
         yield "The journal is empty.\n"

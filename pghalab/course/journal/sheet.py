@@ -11,7 +11,7 @@ from pghalab.course.command_lines import split_commands
 from pghalab.course.definition import to_local_id
 from pghalab.course.journal.export import JournalExport
 from pghalab.course.models import Course, Lesson
-from pghalab.course.places import find_practice_lesson
+from pghalab.course.step_lookup import find_practice_lesson
 from pghalab.lab.types import LabError
 from pghalab.text import clean
 

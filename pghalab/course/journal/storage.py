@@ -33,7 +33,7 @@ _BLOCK_BYTES = 65_536
 
 
 @dataclass(frozen=True, slots=True)
-class Gap:
+class JournalGap:
     """Lost entries of a file."""
 
     file: str
@@ -48,7 +48,7 @@ class Gap:
     """The time of the first entry after the gap; infinite if there is none."""
 
 
-def read_lines(path: Path, gaps: list[Gap] | None = None) -> Iterator[bytes]:
+def read_lines(path: Path, gaps: list[JournalGap] | None = None) -> Iterator[bytes]:
     """Yield the lines of a regular file, oldest first. An unreadable file is added to `gaps`."""
     try:
         with open_regular(path) as file:
@@ -66,7 +66,7 @@ def read_lines(path: Path, gaps: list[Gap] | None = None) -> Iterator[bytes]:
         _note_unreadable(path, error, gaps)
 
 
-def read_newest(path: Path, gaps: list[Gap] | None = None) -> Iterator[bytes]:
+def read_newest(path: Path, gaps: list[JournalGap] | None = None) -> Iterator[bytes]:
     """Yield the lines of a regular file, newest first, and read only as much as needed."""
     try:
         with open_regular(path) as file:
@@ -87,14 +87,14 @@ def read_newest(path: Path, gaps: list[Gap] | None = None) -> Iterator[bytes]:
         _note_unreadable(path, error, gaps)
 
 
-def _note_unreadable(path: Path, error: OSError | UnusableFile, gaps: list[Gap] | None) -> None:
+def _note_unreadable(path: Path, error: OSError | UnusableFile, gaps: list[JournalGap] | None) -> None:
     _log.warning("%s cannot be read: %s", path, error)
     if gaps is not None:
-        gaps.append(Gap(path.name, f"cannot be read: {getattr(error, 'strerror', None) or error}"))
+        gaps.append(JournalGap(path.name, f"cannot be read: {getattr(error, 'strerror', None) or error}"))
 
 
 def read_entries(
-    paths: Iterable[Path], gaps: list[Gap], without: re.Pattern[bytes] | None = None
+    paths: Iterable[Path], gaps: list[JournalGap], without: re.Pattern[bytes] | None = None
 ) -> Iterator[dict[str, Any]]:
     """Yield the entries of files, from the oldest file to the newest, and add lost ones to `gaps`.
 
@@ -114,7 +114,7 @@ def read_entries(
                 continue
             at = get_time(entry) or last
             if damaged:
-                gaps.append(Gap(path.name, "", damaged, last, at))
+                gaps.append(JournalGap(path.name, "", damaged, last, at))
             first = min(first, at)
             last = at
             damaged = 0
@@ -123,9 +123,9 @@ def read_entries(
             else:
                 yield entry
         if damaged:
-            gaps.append(Gap(path.name, "", damaged, last))
+            gaps.append(JournalGap(path.name, "", damaged, last))
     if removed:
-        gaps.append(Gap(removed, "lacks older entries, which were removed", until=first))
+        gaps.append(JournalGap(removed, "lacks older entries, which were removed", until=first))
 
 
 def parse_entry(line: bytes) -> dict[str, Any] | None:
@@ -204,12 +204,12 @@ class JsonLinesFile:
             self._warned = True
             return False
 
-    def newest(self, gaps: list[Gap]) -> Iterator[bytes]:
+    def newest(self, gaps: list[JournalGap]) -> Iterator[bytes]:
         """Yield all lines of both files, newest first, and read only as much as needed."""
         return chain.from_iterable(read_newest(path, gaps) for path in (self.path, self.before))
 
     def entries(
-        self, gaps: list[Gap] | None = None, *, without: re.Pattern[bytes] | None = None
+        self, gaps: list[JournalGap] | None = None, *, without: re.Pattern[bytes] | None = None
     ) -> Iterator[dict[str, Any]]:
         """Yield all readable entries of both files, oldest first. `read_entries` has the same arguments."""
         return read_entries((self.before, self.path), [] if gaps is None else gaps, without)

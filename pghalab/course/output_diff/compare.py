@@ -16,8 +16,8 @@ from itertools import takewhile
 from pghalab.cluster.models import NodeHealth
 from pghalab.course.models import Step
 from pghalab.course.output_diff.explanations import explain_difference
-from pghalab.course.output_diff.models import FITTING, Comparison, Difference, Row, RowVerdict
-from pghalab.course.output_diff.rules import AUTOMATIC, TYPES, VOLATILE_COLUMNS, Rules, mask_values
+from pghalab.course.output_diff.models import FITTING, DiffRow, OutputComparison, OutputDifference, RowVerdict
+from pghalab.course.output_diff.rules import AUTOMATIC, TYPES, VOLATILE_COLUMNS, MatchRules, mask_values
 from pghalab.course.templating import LabNames
 from pghalab.text import clean
 
@@ -46,7 +46,7 @@ _PART = re.compile(r"\w+|\s+|[^\w\s]")
 
 
 @dataclass(frozen=True, slots=True)
-class Line:
+class OutputLine:
     """A line of an output. If it is the row of a table, it has cells."""
 
     text: str
@@ -75,7 +75,7 @@ class Line:
         return self.cells[0]
 
 
-def parse_lines(texts: Sequence[str]) -> Iterator[Line]:
+def parse_lines(texts: Sequence[str]) -> Iterator[OutputLine]:
     """Yield all lines that are not empty, with the cells of the tables of etcdctl, patronictl and psql."""
     section = ""
     columns: tuple[str, ...] = ()
@@ -85,22 +85,22 @@ def parse_lines(texts: Sequence[str]) -> Iterator[Line]:
         headings = tuple(cell.strip() for cell in _strip_border(text).split("|"))
         separators = following.strip().strip("+").count("+") if _DASHES.fullmatch(following.strip()) else None
         if MEMBER_LINE.match(text):
-            yield Line(text, section, _MEMBER_COLUMNS, _split_cells(text, len(_MEMBER_COLUMNS), ", "))
+            yield OutputLine(text, section, _MEMBER_COLUMNS, _split_cells(text, len(_MEMBER_COLUMNS), ", "))
         elif text.startswith(" " if columns else (" ", "|")) and separators == len(headings) - 1:
             columns = headings
-            yield Line(text, section, headings=headings)
+            yield OutputLine(text, section, headings=headings)
         elif _DASHES.fullmatch(text.strip()) and (columns or text.startswith("+")):
             if not text.startswith("-") and not following.startswith("|"):
                 columns = ()
-            yield Line(text, section, is_border=True)
+            yield OutputLine(text, section, is_border=True)
         elif len(headings) >= len(columns) > 0 and text[:1] in ("", " ", "|"):
-            yield Line(text, section, columns, _split_cells(_strip_border(text), len(columns), "|"))
+            yield OutputLine(text, section, columns, _split_cells(_strip_border(text), len(columns), "|"))
         else:
             # A title, or the number of rows.
             if text.startswith(("+", "(")):
                 columns = ()
             if text:
-                yield Line(text, section)
+                yield OutputLine(text, section)
 
 
 def _strip_border(text: str) -> str:
@@ -122,13 +122,13 @@ def normalize_spacing(line: str) -> str:
 class _Comparer:
     """Aligns and compares two outputs by the rules of a step."""
 
-    def __init__(self, rules: Rules, names: LabNames) -> None:
+    def __init__(self, rules: MatchRules, names: LabNames) -> None:
         self._rules = rules
         self._mask = cache(lambda text, types: mask_values(text, types, names))
         self._elections: list[tuple[str, set[str]]] = []
         """Columns in which both outputs have the same number of leaders, with the two values that may swap."""
 
-    def compare(self, expected: Sequence[Line], printed: Sequence[Line]) -> Iterator[Row]:
+    def compare(self, expected: Sequence[OutputLine], printed: Sequence[OutputLine]) -> Iterator[DiffRow]:
         """Yield the lines of both outputs side by side."""
         leader_columns = list(_LEADER_COLUMNS)
         if "node" in self._rules.types("", "Member"):
@@ -146,7 +146,7 @@ class _Comparer:
 
     # Alignment
 
-    def _get_key(self, line: Line) -> tuple[str, str]:
+    def _get_key(self, line: OutputLine) -> tuple[str, str]:
         """Return the kind of a line, and a text that is the same for lines that match."""
         if line.cells:
             # If a step allows other nodes, Patroni's members are matched by their places.
@@ -161,7 +161,7 @@ class _Comparer:
             return "border", text
         return "text", line.section + self._mask(text, self._rules.types(text)).shape
 
-    def _sort(self, expected: Sequence[Line], printed: Sequence[Line]) -> Sequence[Line]:
+    def _sort(self, expected: Sequence[OutputLine], printed: Sequence[OutputLine]) -> Sequence[OutputLine]:
         """Move printed lines that may be in any order to the places of the expected ones."""
         free = [n for n, line in enumerate(printed) if self._rules.any_order or line.table in ("etcd", "members")]
         places: dict[tuple[str, str], list[int]] = {}
@@ -176,7 +176,9 @@ class _Comparer:
             result[place] = printed[n]
         return result
 
-    def _align(self, expected: Sequence[Line], printed: Sequence[Line]) -> Iterator[tuple[Line | None, Line | None]]:
+    def _align(
+        self, expected: Sequence[OutputLine], printed: Sequence[OutputLine]
+    ) -> Iterator[tuple[OutputLine | None, OutputLine | None]]:
         """Yield pairs of lines, with None for a line without a partner."""
         # If all lines fit where they are, a value that happens to occur in another line must not move them.
         pairs = list(zip(expected, printed, strict=False))
@@ -199,8 +201,8 @@ class _Comparer:
                 yield from self._align_similar(expected_block, printed_block)
 
     def _align_similar(
-        self, expected: Sequence[Line], printed: Sequence[Line]
-    ) -> Iterator[tuple[Line | None, Line | None]]:
+        self, expected: Sequence[OutputLine], printed: Sequence[OutputLine]
+    ) -> Iterator[tuple[OutputLine | None, OutputLine | None]]:
         """Pair each line with the most similar one, and keep their order."""
         printed_words = [self._extract_words(line) for line in printed]
         start = 0
@@ -217,7 +219,7 @@ class _Comparer:
             start = place + 1
         yield from ((None, other) for other in printed[start:])
 
-    def _extract_words(self, line: Line) -> tuple[str, frozenset[str]]:
+    def _extract_words(self, line: OutputLine) -> tuple[str, frozenset[str]]:
         """Return the kind of a line and its words without values. Of a row, only its name counts."""
         kind, key = self._get_key(line)
         if kind == "row":
@@ -229,8 +231,10 @@ class _Comparer:
 
     # Comparison
 
-    def _compare_pair(self, expected: Line, printed: Line) -> Row:
-        row = Row(expected.text, printed.text, "same", table=expected.table, about=expected.name or expected.section)
+    def _compare_pair(self, expected: OutputLine, printed: OutputLine) -> DiffRow:
+        row = DiffRow(
+            expected.text, printed.text, "same", table=expected.table, about=expected.name or expected.section
+        )
         expected_text = normalize_spacing(expected.text)
         printed_text = normalize_spacing(printed.text)
         if expected_text == printed_text:
@@ -240,7 +244,7 @@ class _Comparer:
         elif self._rules.more_columns and _has_more_columns(expected, printed):
             differences = [*self._compare_cells(expected, printed), *_list_extra_cells(expected, printed)]
         elif self._rules.find_free_rule(expected_text) and self._rules.find_free_rule(printed_text):
-            differences = [Difference("free", expected.text, printed.text)]
+            differences = [OutputDifference("free", expected.text, printed.text)]
         else:
             differences = self._compare_values(expected_text, printed_text, lines=(expected_text, printed_text))
             if not differences:
@@ -251,20 +255,20 @@ class _Comparer:
         verdict: RowVerdict = "allowed" if allowed else "differs"
         return replace(row, verdict=verdict, differences=tuple(differences))
 
-    def _to_lone_row(self, line: Line, *, is_expected: bool) -> Row:
+    def _to_lone_row(self, line: OutputLine, *, is_expected: bool) -> DiffRow:
         about = line.name or line.section
         if is_expected:
-            row = Row(expected=line.text, printed=None, verdict="missing", table=line.table, about=about)
+            row = DiffRow(expected=line.text, printed=None, verdict="missing", table=line.table, about=about)
         else:
-            row = Row(expected=None, printed=line.text, verdict="extra", table=line.table, about=about)
+            row = DiffRow(expected=None, printed=line.text, verdict="extra", table=line.table, about=about)
         if self._rules.find_free_rule(line.text) or (self._rules.more_lines and not is_expected):
-            difference = Difference("free", row.expected or "", row.printed or "")
+            difference = OutputDifference("free", row.expected or "", row.printed or "")
             return replace(row, verdict="allowed", differences=(difference,))
         return row
 
     def _compare_values(
         self, expected: str, printed: str, lines: tuple[str, str], column: str = ""
-    ) -> list[Difference]:
+    ) -> list[OutputDifference]:
         """Return the values that differ, or an empty list if two texts from these lines differ in more than values."""
         expected_line, printed_line = lines
         expected_mask = self._mask(expected, self._rules.types(expected_line, column))
@@ -272,12 +276,12 @@ class _Comparer:
         if expected_mask.shape != printed_mask.shape:
             return []
         return [
-            Difference(kind, value, other, column)
+            OutputDifference(kind, value, other, column)
             for (kind, value), (_, other) in zip(expected_mask.values, printed_mask.values, strict=True)
             if value != other
         ]
 
-    def _find_difference(self, expected: str, printed: str) -> list[Difference]:
+    def _find_difference(self, expected: str, printed: str) -> list[OutputDifference]:
         """Return the parts of two lines that must not differ, including allowed differences between them."""
         expected_mask = self._mask(expected, self._rules.types(expected))
         printed_mask = self._mask(printed, self._rules.types(printed))
@@ -285,10 +289,10 @@ class _Comparer:
         if "\0" in expected_part or "\0" in printed_part:
             # The user must see the values instead of their placeholders.
             expected_part, printed_part = _find_different_parts(expected, printed)
-        return [Difference("", expected_part, printed_part)]
+        return [OutputDifference("", expected_part, printed_part)]
 
-    def _compare_cells(self, expected: Line, printed: Line) -> list[Difference]:
-        differences: list[Difference] = []
+    def _compare_cells(self, expected: OutputLine, printed: OutputLine) -> list[OutputDifference]:
+        differences: list[OutputDifference] = []
         printed_cells = printed.cells[: len(expected.cells)]
         for column, expected_cell, printed_cell in zip(expected.columns, expected.cells, printed_cells, strict=True):
             if expected_cell != printed_cell:
@@ -304,30 +308,32 @@ class _Comparer:
             ]
         return differences
 
-    def _compare_cell(self, column: str, expected: str, printed: str, lines: tuple[str, str]) -> list[Difference]:
+    def _compare_cell(self, column: str, expected: str, printed: str, lines: tuple[str, str]) -> list[OutputDifference]:
         if self._rules.is_free_column(column):
-            return [Difference("free", expected, printed, column)]
+            return [OutputDifference("free", expected, printed, column)]
         if (column, {expected, printed}) in self._elections:
-            return [Difference("elected", expected, printed, column)]
+            return [OutputDifference("elected", expected, printed, column)]
         kind = VOLATILE_COLUMNS.get(column, "")
         if kind in self._rules.types(lines[0], column) and not {expected, printed}.isdisjoint(("", "unknown")):
-            return [Difference(kind, expected, printed, column)]
-        return self._compare_values(expected, printed, lines, column) or [Difference("", expected, printed, column)]
+            return [OutputDifference(kind, expected, printed, column)]
+        return self._compare_values(expected, printed, lines, column) or [
+            OutputDifference("", expected, printed, column)
+        ]
 
 
-def _has_more_columns(expected: Line, printed: Line) -> bool:
+def _has_more_columns(expected: OutputLine, printed: OutputLine) -> bool:
     """Return whether a printed row or header has the expected columns, and others after them."""
     pairs = (expected.columns, printed.columns), (expected.headings, printed.headings)
     return any(0 < len(fewer) < len(more) and more[: len(fewer)] == fewer for fewer, more in pairs)
 
 
-def _list_extra_cells(expected: Line, printed: Line) -> list[Difference]:
+def _list_extra_cells(expected: OutputLine, printed: OutputLine) -> list[OutputDifference]:
     """Return the cells or headings after the expected ones, as allowed differences."""
     extra = printed.cells[len(expected.cells) :] or printed.headings[len(expected.headings) :]
-    return [Difference("free", "", cell) for cell in extra if cell]
+    return [OutputDifference("free", "", cell) for cell in extra if cell]
 
 
-def _get_cells(lines: Iterable[Line], column: str) -> list[str]:
+def _get_cells(lines: Iterable[OutputLine], column: str) -> list[str]:
     return [line.cells[line.columns.index(column)] for line in lines if column in line.columns]
 
 
@@ -359,10 +365,10 @@ def _find_different_parts(expected: str, printed: str) -> tuple[str, str]:
 def compare(
     expected: str,
     printed: str | Iterable[str],
-    rules: Rules,
+    rules: MatchRules,
     names: LabNames,
     nodes: Sequence[NodeHealth] = (),
-) -> Comparison:
+) -> OutputComparison:
     """Compare an output with the expected one. The state of the nodes explains some differences.
 
     Only the first `MAX_LINES` lines are compared, which takes at most half a second.
@@ -371,7 +377,7 @@ def compare(
     printed_lines, uncompared_lines = _clean_lines(printed)
     comparer = _Comparer(rules.adapt_to(names), names)
     rows = comparer.compare([*parse_lines(expected_lines)], [*parse_lines(printed_lines)])
-    return Comparison(tuple(explain_difference(row, names, nodes) for row in rows), uncompared_lines)
+    return OutputComparison(tuple(explain_difference(row, names, nodes) for row in rows), uncompared_lines)
 
 
 def _clean_lines(text: str | Iterable[str]) -> tuple[list[str], int]:
@@ -399,7 +405,7 @@ def compare_step(
     nodes: Sequence[NodeHealth] = (),
     *,
     typed: bool = False,
-) -> Comparison | None:
+) -> OutputComparison | None:
     """Compare a step's output with the expected one. Return None if the lesson has none, or if both are empty.
 
     With `typed`, the messages of an interactive shell about background jobs are ignored.
@@ -412,11 +418,13 @@ def compare_step(
     comparison = compare(step.expect, printed, step.match, names, nodes)
     # Each free line may be missing, but not all of them if the step depends on its output.
     if all(row.printed is None for row in comparison.rows) and any(check.name == "output" for check in step.checks):
-        comparison = compare(step.expect, "", Rules(), names, nodes)
+        comparison = compare(step.expect, "", MatchRules(), names, nodes)
     return comparison if step.expect or comparison.rows else None
 
 
-def describe_differences(comparison: Comparison, *, missing: str = "missing", extra: str = "unexpected") -> list[str]:
+def describe_differences(
+    comparison: OutputComparison, *, missing: str = "missing", extra: str = "unexpected"
+) -> list[str]:
     """Return a description of each line that is not as expected. `missing` and `extra` are the labels of such lines."""
     messages = []
     for row in comparison.rows:

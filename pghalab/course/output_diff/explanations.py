@@ -8,7 +8,7 @@ from dataclasses import replace
 from itertools import chain
 
 from pghalab.cluster.models import NodeHealth
-from pghalab.course.output_diff.models import Difference, Row
+from pghalab.course.output_diff.models import DiffRow, OutputDifference
 from pghalab.course.output_diff.rules import TRIED_AGAIN
 from pghalab.course.templating import LabNames
 
@@ -45,7 +45,7 @@ _ERRORS = {
 """Patterns of error messages, and their explanations."""
 
 
-def explain_difference(row: Row, names: LabNames, nodes: Sequence[NodeHealth]) -> Row:
+def explain_difference(row: DiffRow, names: LabNames, nodes: Sequence[NodeHealth]) -> DiffRow:
     """Return the row with a note if it differs and the cause is known."""
     if row.verdict == "same":
         return row
@@ -57,7 +57,7 @@ def explain_difference(row: Row, names: LabNames, nodes: Sequence[NodeHealth]) -
     return replace(row, note=next(notes, ""))
 
 
-def _explain_node(row: Row, name: str, nodes: Sequence[NodeHealth]) -> Iterator[str]:
+def _explain_node(row: DiffRow, name: str, nodes: Sequence[NodeHealth]) -> Iterator[str]:
     """Explain a line by the state of its node."""
     health = next((node for node in nodes if node.name == name), None)
     if nodes and name and health is None:
@@ -72,7 +72,7 @@ def _explain_node(row: Row, name: str, nodes: Sequence[NodeHealth]) -> Iterator[
         yield f"{name} is missing: its Patroni {_NOT_RUNNING[health.patroni]}"
 
 
-def _explain_cells(row: Row, name: str) -> Iterator[str]:
+def _explain_cells(row: DiffRow, name: str) -> Iterator[str]:
     """Explain the role and state of a member."""
     for difference in row.differences:
         if difference.column in ("Role", "IS LEADER") and not difference.type:
@@ -86,7 +86,7 @@ def _explain_cells(row: Row, name: str) -> Iterator[str]:
             yield _STATES[difference.printed].format(node=name or "it")
 
 
-def _explain_text(row: Row) -> Iterator[str]:
+def _explain_text(row: DiffRow) -> Iterator[str]:
     """Explain a known message, or name the parts that differ if they are short."""
     if TRIED_AGAIN.search(row.printed or ""):
         yield "etcd elected a new leader and the client retried, which is fine"
@@ -101,7 +101,7 @@ def _explain_text(row: Row) -> Iterator[str]:
         yield ", ".join(map(_describe_difference, differences))
 
 
-def _describe_difference(difference: Difference) -> str:
+def _describe_difference(difference: OutputDifference) -> str:
     column = f"{difference.column}: " if difference.column else ""
     return f"{column}{_quote(difference.printed)} instead of {_quote(difference.expected)}"
 
@@ -110,7 +110,7 @@ def _quote(text: str) -> str:
     return f"`{text}`" if text else "nothing"
 
 
-def _explain_value(row: Row) -> Iterator[str]:
+def _explain_value(row: DiffRow) -> Iterator[str]:
     """Explain a value that may differ."""
     for difference in row.differences:
         if difference.column == "TL" and difference.printed:

@@ -12,7 +12,7 @@ FITTING: tuple[RowVerdict, ...] = ("same", "allowed")
 
 
 @dataclass(frozen=True, slots=True)
-class Difference:
+class OutputDifference:
     """Two different values in the same place."""
 
     type: str
@@ -24,13 +24,13 @@ class Difference:
 
 
 @dataclass(frozen=True, slots=True)
-class Row:
+class DiffRow:
     """An expected line and the printed one next to it."""
 
     expected: str | None
     printed: str | None
     verdict: RowVerdict
-    differences: tuple[Difference, ...] = ()
+    differences: tuple[OutputDifference, ...] = ()
     table: str = ""
     """The kind of table: `etcd`, `members`, `patroni`, `history`, `psql`; empty for a line of text."""
     about: str = ""
@@ -40,10 +40,10 @@ class Row:
 
 
 @dataclass(frozen=True, slots=True)
-class Comparison:
+class OutputComparison:
     """All lines of an output and of the expected one, side by side."""
 
-    rows: tuple[Row, ...]
+    rows: tuple[DiffRow, ...]
     uncompared_lines: int = 0
     """The number of lines that were not compared, because the output is too long."""
 
@@ -63,7 +63,7 @@ class Comparison:
         return sum(max(1, len(row.differences)) for row in self.rows if row.verdict == "allowed")
 
 
-def summarize(comparison: Comparison, where: str = "") -> str:
+def summarize(comparison: OutputComparison, where: str = "") -> str:
     """Return `as expected; 3 values differ, as allowed`, or how many lines differ; `where` names where to see them."""
     counts = comparison.counts
     parts = [

@@ -116,7 +116,7 @@ class RuleError(ValueError):
 
 
 @dataclass(frozen=True, slots=True)
-class Rule:
+class MatchRule:
     """A rule of `match:`."""
 
     kind: Literal["equal", "typed", "free"]
@@ -134,15 +134,15 @@ class Rule:
 
 
 @dataclass(frozen=True, slots=True)
-class Rules:
+class MatchRules:
     """All rules for one expected output."""
 
-    all: tuple[Rule, ...] = ()
+    all: tuple[MatchRule, ...] = ()
     any_order: bool = False
     more_lines: bool = False
     more_columns: bool = False
 
-    def adapt_to(self, names: LabNames) -> Rules:
+    def adapt_to(self, names: LabNames) -> MatchRules:
         """Return the rules with the names of a lab."""
         # `LabNames` only replaces complete addresses, but a rule may have the beginning of one.
         lesson_prefix = f"{LabNames().subnet}."
@@ -172,12 +172,12 @@ class Rules:
         return TRIED_AGAIN.pattern if TRIED_AGAIN.search(line) else ""
 
 
-NONE = Rules()
+NONE = MatchRules()
 
 
-def read_rules(lines: Iterable[object]) -> Rules:
+def read_rules(lines: Iterable[object]) -> MatchRules:
     """Read the rules of a lesson; raises RuleError."""
-    rules: list[Rule] = []
+    rules: list[MatchRule] = []
     any_order = more_lines = more_columns = False
     for number, line in enumerate(lines):
         if number >= MAX_RULES:
@@ -192,13 +192,13 @@ def read_rules(lines: Iterable[object]) -> Rules:
             more_columns = True
         else:
             rules.append(_parse_rule(line))
-    return Rules(tuple(rules), any_order, more_lines, more_columns)
+    return MatchRules(tuple(rules), any_order, more_lines, more_columns)
 
 
-def _parse_rule(line: str) -> Rule:
+def _parse_rule(line: str) -> MatchRule:
     if free := _FREE.fullmatch(line):
         where, text = free.groups()
-        return Rule("free", column=text) if where == "column" else Rule("free", text=text)
+        return MatchRule("free", column=text) if where == "column" else MatchRule("free", text=text)
     if not (match := _RULE.fullmatch(line)):
         forms = [f"`{form}`" for form in _FORMS if form.split()[0] == line.split(" ")[0]]
         todo = f"write {' or '.join(forms)}" if forms else "rules start with `equal`, `typed` or `free`"
@@ -208,4 +208,4 @@ def _parse_rule(line: str) -> Rule:
     if unknown := sorted(types - set(TYPES)):
         raise RuleError(f"`{line}`: unknown type `{unknown[0]}`; known are {', '.join(TYPES)}")
     kind: Literal["equal", "typed"] = "equal" if effect == "equal" else "typed"
-    return Rule(kind, types, column=text) if where == "column" else Rule(kind, types, text=text or "")
+    return MatchRule(kind, types, column=text) if where == "column" else MatchRule(kind, types, text=text or "")

@@ -17,7 +17,7 @@ from pghalab.course.parsing.lesson_file import read_front_matter, read_lines
 from pghalab.course.steps.base import LIST, MAPPING, TEXT, check_type
 from pghalab.course.templating import replace_node_names
 from pghalab.course.yaml_lines import LessonError, LocatedMapping, ReportError, raise_error
-from pghalab.lab.host.litter import is_litter
+from pghalab.lab.host.junk_files import is_junk_file
 
 FOLDER: Final = "answers"
 MAX_ANSWERS: Final = 500
@@ -39,7 +39,7 @@ _KEYS: Final = {
 def list_answer_files(course_folder: Path) -> list[Path]:
     """Return the Markdown files in the folder of the answers, if the course has one."""
     paths = (course_folder / FOLDER).glob("*")
-    return sorted(path for path in paths if path.suffix.lower() in (".md", ".markdown") and not is_litter(path))
+    return sorted(path for path in paths if path.suffix.lower() in (".md", ".markdown") and not is_junk_file(path))
 
 
 def load_answer(path: Path, course: Course, report: ReportError = raise_error) -> Answer | None:

@@ -9,12 +9,12 @@ from typing import Final
 from pghalab.course.answers.commands import UnknownCommand, find_command, read_former_commands, replace_lab_values
 from pghalab.course.command_lines import split_commands
 from pghalab.course.definition import get_course_id, to_local_id
-from pghalab.course.known_names import suggest
 from pghalab.course.models import Answer, Course, Problem
+from pghalab.course.name_suggestions import suggest
 from pghalab.course.parsing.answer_file import REFERENCE
 from pghalab.course.parsing.builtin_answer_lint import MAX_PROCEDURES, check_builtin_answer
-from pghalab.course.parsing.follow_ups import are_ids_known, names_key
-from pghalab.course.places import find_place
+from pghalab.course.parsing.cascading_errors import are_ids_known, names_key
+from pghalab.course.step_lookup import find_place
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import LabError
 from pghalab.markdown import create_parser

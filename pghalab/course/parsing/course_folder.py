@@ -17,9 +17,10 @@ from pghalab.course.definition import (
     find_packaged_course,
     read_definition,
 )
-from pghalab.course.known_names import suggest
 from pghalab.course.models import Course, Lesson, Problem, Step
+from pghalab.course.name_suggestions import suggest
 from pghalab.course.parsing.answer_file import MAX_ANSWERS, add_answers_to_steps, list_answer_files, load_answer
+from pghalab.course.parsing.discovery import LESSONS_FOLDER, find_chosen_course
 from pghalab.course.parsing.lesson_file import (
     MAX_LESSONS,
     find_key_line,
@@ -28,8 +29,7 @@ from pghalab.course.parsing.lesson_file import (
     load_lesson,
     read_lines,
 )
-from pghalab.course.parsing.selection import LESSONS_FOLDER, find_chosen_course
-from pghalab.course.places import find_practice
+from pghalab.course.step_lookup import find_practice
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.yaml_lines import LessonError, ReportError, raise_error
 from pghalab.lab.host.files import UnusableFile

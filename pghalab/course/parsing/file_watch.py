@@ -8,7 +8,7 @@ from typing import Final
 
 from pghalab.course.node_files import FOLDER
 from pghalab.course.parsing.answer_file import list_answer_files
-from pghalab.lab.host.litter import is_litter
+from pghalab.lab.host.junk_files import is_junk_file
 
 INTERVAL: Final = 0.5
 """Seconds between two checks."""
@@ -27,7 +27,7 @@ class FileWatch:
         """Return the time and size of each file."""
         state = {}
         for path in (*self._folder.glob("*"), *list_answer_files(self._folder), *(self._folder / FOLDER).rglob("*")):
-            if is_litter(path):
+            if is_junk_file(path):
                 continue
             try:
                 if path.suffix.lower() in _SUFFIXES or path.parent != self._folder:

@@ -9,20 +9,20 @@ from pathlib import Path
 from typing import Any, Final, cast, get_args
 
 from pghalab.course.definition import ID, WIDGETS
-from pghalab.course.known_names import suggest
 from pghalab.course.models import (
     CheckSpec,
     ClusterCondition,
     CommandCondition,
-    Finding,
+    DebriefRemark,
     Lesson,
     PaneName,
     Step,
     WidgetName,
 )
-from pghalab.course.output_diff.rules import NONE, RuleError, Rules, read_rules
+from pghalab.course.name_suggestions import suggest
+from pghalab.course.output_diff.rules import NONE, MatchRules, RuleError, read_rules
 from pghalab.course.parsing.lesson_sections import Section, split_sections
-from pghalab.course.parsing.timing import MAX_PAUSE_SECONDS
+from pghalab.course.parsing.step_durations import MAX_PAUSE_SECONDS
 from pghalab.course.patterns import PatternError, check_pattern
 from pghalab.course.steps import KINDS, ReadStep, UnreadStep, read_kind
 from pghalab.course.steps.base import (
@@ -286,7 +286,7 @@ def _read_moments(front: LocatedMapping, lesson: Lesson) -> Mapping[str, str]:
     return moments
 
 
-def _read_findings(front: LocatedMapping, key: str) -> tuple[Finding, ...]:
+def _read_findings(front: LocatedMapping, key: str) -> tuple[DebriefRemark, ...]:
     """Return the sentences of a night that depend on a check."""
     entries = front.data.get(key) or []
     if not isinstance(entries, list):
@@ -297,7 +297,7 @@ def _read_findings(front: LocatedMapping, key: str) -> tuple[Finding, ...]:
     findings = []
     for entry, check in _read_entries(front, key, ("text",)):
         if isinstance(entry.get("text"), str) and entry["text"].strip():
-            findings.append(Finding(entry["text"].strip(), check))
+            findings.append(DebriefRemark(entry["text"].strip(), check))
         else:
             front.reject(key, f"a check in `{key}` needs `text`, which is shown if it passes", check.line)
     return tuple(findings)
@@ -423,7 +423,7 @@ def _read_pause(block: LocatedMapping) -> int | None:
     return pause
 
 
-def _read_match_rules(block: LocatedMapping) -> Rules:
+def _read_match_rules(block: LocatedMapping) -> MatchRules:
     try:
         return read_rules(block.data.get("match", []))
     except RuleError as error:

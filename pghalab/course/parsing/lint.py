@@ -7,33 +7,33 @@ from collections.abc import Collection, Container, Iterator, Sequence
 from difflib import get_close_matches
 
 from pghalab.course.asides import split_text
+from pghalab.course.captured_values import find_values
 from pghalab.course.checks import CHECKS
 from pghalab.course.checks.base import find_param_errors
 from pghalab.course.definition import BUILTIN, FILE_NAME, CourseDefinition, to_local_id
 from pghalab.course.diagnostics import MISTAKES
-from pghalab.course.diagnostics.from_course import to_checks
+from pghalab.course.diagnostics.course_defined import to_checks
 from pghalab.course.estimates import find_repeated_estimate, measure
-from pghalab.course.kept_values import find_values
-from pghalab.course.known_names import suggest, suggest_node
 from pghalab.course.models import CheckSpec, Course, Lesson, Problem, Step
+from pghalab.course.name_suggestions import suggest, suggest_node
 from pghalab.course.node_files import FOLDER, MAX_TOTAL_BYTES, list_node_files
 from pghalab.course.output_diff.compare import parse_lines
-from pghalab.course.output_diff.rules import NONE, Rule, Rules, mask_values
+from pghalab.course.output_diff.rules import NONE, MatchRule, MatchRules, mask_values
 from pghalab.course.parsing.answer_lint import check_answers
-from pghalab.course.parsing.asked_commands import check_by_heart
-from pghalab.course.parsing.file_changes import check_file_change
-from pghalab.course.parsing.follow_ups import are_ids_known, are_lesson_ids_known, is_follow_up
+from pghalab.course.parsing.by_heart_lint import check_by_heart
+from pghalab.course.parsing.cascading_errors import are_ids_known, are_lesson_ids_known, is_follow_up
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
+from pghalab.course.parsing.file_edit_lint import check_file_change
 from pghalab.course.parsing.lesson_file import find_key_line
 from pghalab.course.parsing.nights import load_nights
 from pghalab.course.parsing.page_lint import check_pages
-from pghalab.course.parsing.plain_commands import find_script_parts
-from pghalab.course.parsing.selection import LESSONS_FOLDER
+from pghalab.course.parsing.script_detection import find_script_parts
 from pghalab.course.parsing.titles import read_titles
 from pghalab.course.patterns import PatternError, check_pattern
-from pghalab.course.places import find_measuring_steps, find_place
+from pghalab.course.step_lookup import find_measuring_steps, find_place
 from pghalab.course.steps import EVERY_NODE, CommandStep, EstimateStep, QuestionStep, is_page
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, PLACEHOLDERS, LabNames, find_placeholders, list_lesson_nodes
-from pghalab.lab.host.litter import is_litter
+from pghalab.lab.host.junk_files import is_junk_file
 from pghalab.lab.types import LabError
 
 MAX_COMMAND_SECONDS = 1800.0
@@ -187,10 +187,10 @@ def _check_plain_commands(lesson: Lesson) -> Iterator[tuple[int, str]]:
     for step in lesson.steps:
         command = step.kind.target.command
         parts = list(find_script_parts(command, is_solution=step.kind.exercise, allows_ssh=allows_ssh))
-        if parts and not step.kind.stage_work:
+        if parts and not step.kind.is_setup:
             todo = "move the stage work into a step of `kind: lab`, and let checks wait"
             yield step.line_of("command"), f"the command of `{step.id}` is a script ({'; '.join(parts)}): {todo}"
-        if re.search(r"\|\s*grep\b.*\bSuccess", command) and not step.kind.stage_work:
+        if re.search(r"\|\s*grep\b.*\bSuccess", command) and not step.kind.is_setup:
             todo = "remove it, and highlight the line with `mark`"
             yield step.line_of("command"), f"`| grep Success` in `{step.id}` hides the reason for a failure: {todo}"
 
@@ -275,7 +275,7 @@ def _check_node_files(course: Course) -> Iterator[Problem]:
     """Report files for the nodes that are not copied: links, and all of them if they are too large."""
     folder = course.definition.path.parent
     for path in (folder / FOLDER, *(folder / FOLDER).rglob("*")):
-        if path.is_symlink() and not is_litter(path):
+        if path.is_symlink() and not is_junk_file(path):
             yield Problem(path, 1, "is a link, which is not copied to nodes: replace it with the file")
     size = sum(path.stat().st_size for path in list_node_files(folder).values())
     if size > MAX_TOTAL_BYTES:
@@ -379,14 +379,14 @@ def _check_output(step: Step) -> Iterator[str]:
         yield from (f"step `{step.id}`: {message}" for message in find_unused_rules(step.expect, step.match))
 
 
-def find_unused_rules(expected: str, rules: Rules) -> list[str]:
+def find_unused_rules(expected: str, rules: MatchRules) -> list[str]:
     """Return a message for each rule that matches no line, column or value."""
     lines = expected.split("\n")
     columns = {column for line in parse_lines(lines) for column in line.columns}
     return [words for rule in rules.all if (words := _explain_unused(rule, lines, columns))]
 
 
-def _explain_unused(rule: Rule, lines: list[str], columns: set[str]) -> str:
+def _explain_unused(rule: MatchRule, lines: list[str], columns: set[str]) -> str:
     if rule.column:
         return "" if rule.column in columns else f"`match`: no table has the column `{rule.column}`"
     if rule.kind == "free":

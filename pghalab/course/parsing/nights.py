@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pghalab.course.definition import to_local_id
 from pghalab.course.models import Course, Lesson
+from pghalab.course.parsing.discovery import LESSONS_FOLDER, NIGHTS_FOLDER
 from pghalab.course.parsing.lesson_file import list_lesson_files, load_lesson
-from pghalab.course.parsing.selection import LESSONS_FOLDER, NIGHTS_FOLDER
 
 
 def load_nights(course: Course) -> dict[str, Lesson]:

@@ -8,8 +8,8 @@ from pathlib import Path
 
 from pghalab.course.definition import FILE_NAME, find_definition, read_definition
 from pghalab.course.models import Course
+from pghalab.course.parsing.discovery import LESSONS_FOLDER, find_chosen_course
 from pghalab.course.parsing.lesson_file import MAX_LESSONS, list_lesson_files, load_title
-from pghalab.course.parsing.selection import LESSONS_FOLDER, find_chosen_course
 from pghalab.course.yaml_lines import LessonError
 from pghalab.lab.host.files import UnusableFile
 from pghalab.lab.types import LabError

@@ -6,10 +6,10 @@ from collections.abc import Container, Sequence
 from itertools import takewhile
 
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.places import find_question_places
 from pghalab.course.progress.course_progress import States, lesson_state
 from pghalab.course.progress.exercises import get_solved
 from pghalab.course.progress.progress import Progress, Record
+from pghalab.course.step_lookup import find_question_places
 
 
 def list_answered_questions(

@@ -37,7 +37,7 @@ class _Exercise:
     @property
     def has_hidden_cause(self) -> bool:
         """Whether the previous command causes a fault. Only the built-in course is known to mark each as a `drill`."""
-        may_be_unmarked = self.previous.kind.stage_work and get_course_id(self.step.id) != BUILTIN
+        may_be_unmarked = self.previous.kind.is_setup and get_course_id(self.step.id) != BUILTIN
         return self.previous.disrupts or may_be_unmarked
 
 

@@ -25,7 +25,7 @@ def find_own_states(course: Course, states: States, prepared: Collection[str]) -
     for lesson in course.lessons:
         is_begun = any(states.get(step.id) == "done" and step.id not in prepared for step in lesson.steps)
         for step in lesson.steps:
-            if step.id in prepared and not (is_begun and (step.kind.stage_work or isinstance(step.kind, ActionStep))):
+            if step.id in prepared and not (is_begun and (step.kind.is_setup or isinstance(step.kind, ActionStep))):
                 own[step.id] = "todo"
     return own
 

@@ -68,7 +68,7 @@ def find_cause(course: Course, step: Step) -> Step | None:
     """Return the last disruption or stage work before a step. Until then, the step may have nothing to do."""
     steps = course.lesson_of(step.id).steps
     earlier = reversed(steps[: steps.index(step)])
-    return next((other for other in earlier if (other.disrupts or other.kind.stage_work) and not other.optional), None)
+    return next((other for other in earlier if (other.disrupts or other.kind.is_setup) and not other.optional), None)
 
 
 def find_building_lessons(course: Course) -> tuple[Lesson, ...]:
@@ -149,14 +149,14 @@ def restore_progress(
     return [step for step in reopened if not progress.record(step).done]
 
 
-def _offer_new_stage_work(progress: Progress, lesson: Lesson) -> None:
+def _offer_new_setup_steps(progress: Progress, lesson: Lesson) -> None:
     """Keep a lesson finished that has gained stage work again, after the user did its earlier additions."""
     if not lesson.end or not progress.record(lesson.end).done or progress.record(lesson.end).prepared:
         return
     required = [step for step in lesson.steps if step.kind.acts and not step.optional]
     missing = [step for step in required if not (progress.record(step.id).done or progress.record(step.id).skipped)]
     knows_additions = any(step.added and progress.record(step.id).done for step in required)
-    if knows_additions and all(step.added and step.kind.stage_work for step in missing):
+    if knows_additions and all(step.added and step.kind.is_setup for step in missing):
         for step in missing:
             progress.record(step.id).skipped = True
 
@@ -164,7 +164,7 @@ def _offer_new_stage_work(progress: Progress, lesson: Lesson) -> None:
 def keep_finished_lessons(progress: Progress, course: Course) -> None:
     """Keep each lesson finished that was finished before it gained steps. Its new exercises are only offered."""
     for lesson in course.lessons:
-        _offer_new_stage_work(progress, lesson)
+        _offer_new_setup_steps(progress, lesson)
         added = [step for step in lesson.steps if step.added]
         earlier = [step for step in lesson.steps if step.kind.acts and not step.added and not step.optional]
         if not earlier or any(step.kind.acts and progress.record(step.id).done for step in added):

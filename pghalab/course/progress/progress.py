@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from pghalab import __version__
+from pghalab.course.captured_values import find_values
 from pghalab.course.definition import BUILTIN, get_course_id
-from pghalab.course.kept_values import find_values
 from pghalab.lab.host.files import MAX_STATE_BYTES, UnusableFile, read_json, rename_damaged, unusable_file, write_atomic
 from pghalab.lab.types import LabError
 

@@ -6,17 +6,17 @@ from collections.abc import Iterable, Sequence
 from contextlib import aclosing
 from typing import Final
 
-from pghalab.course.diagnostics import MISTAKES, Diagnosis, diagnose, dynamic_config, find_step_nodes, programs
-from pghalab.course.diagnostics.from_course import create_mistakes
+from pghalab.course.diagnostics import MISTAKES, Diagnosis, diagnose, dynamic_config, find_step_nodes, service_errors
+from pghalab.course.diagnostics.config_drift import DifferenceFilter, describe_other_drift, find_config_drift
+from pghalab.course.diagnostics.course_defined import create_mistakes
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab
-from pghalab.course.diagnostics.leads import DifferenceFilter, describe_other_leads, find_leads
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.concealment import Concealment, list_concealing_exercises
 from pghalab.course.progress.lesson_progress import find_unfinished_lesson, has_ended
 from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.course.running.intended_changes import create_difference_filter, list_intended_mistakes
 
-_PROGRAM_ERRORS: Final = (*programs.MISTAKES, "server-not-starting", "server-error")
+_PROGRAM_ERRORS: Final = (*service_errors.MISTAKES, "server-not-starting", "server-error")
 SETTING_ERRORS: Final = (*dynamic_config.MISTAKES, "setting-ignored", "reload-failed")
 """`edit-config` succeeds with these, so nothing else shows that the command has missed its goal."""
 
@@ -54,7 +54,7 @@ class Diagnostician:
         if lab.unchecked and not found:
             # On a busy machine, the doctor can run out of time before it has read the logs.
             found = await self.find_program_errors(step)
-        return (*listed, *found, *lab.leads)
+        return (*listed, *found, *lab.drifts)
 
     async def find_listed(self, step: Step) -> tuple[Diagnosis, ...]:
         """Return the mistakes in a step's `diagnoses` that are present, or their causes."""
@@ -71,19 +71,19 @@ class Diagnostician:
     async def find_differences(self, step: Step) -> tuple[Diagnosis, ...]:
         """Return the files that differ from their reference."""
         async with aclosing(self._evaluator.new_probe()) as probe:
-            return describe_other_leads((), await find_leads(probe, self._create_filter(step)))
+            return describe_other_drift((), await find_config_drift(probe, self._create_filter(step)))
 
     async def _find(self, step: Step, mistakes: Sequence[str]) -> tuple[Diagnosis, ...]:
         names = self._evaluator.names
         async with aclosing(self._evaluator.new_probe()) as probe:
-            leads = await find_leads(probe, self._create_filter(step)) if mistakes else []
-            return await diagnose(mistakes, probe, find_step_nodes(step, probe, names), names, self._mistakes, leads)
+            drifts = await find_config_drift(probe, self._create_filter(step)) if mistakes else []
+            return await diagnose(mistakes, probe, find_step_nodes(step, probe, names), names, self._mistakes, drifts)
 
     def _select_unintended(self, step: Step, diagnoses: Iterable[Diagnosis]) -> tuple[Diagnosis, ...]:
         lesson = self._course.lesson_of(step.id)
         intended = {*list_intended_mistakes(lesson, step)}
         intended |= {name for name, mistake in MISTAKES.items() if lesson.id in mistake.lessons}
-        return tuple(diagnosis for diagnosis in diagnoses if diagnosis.has_lead or diagnosis.name not in intended)
+        return tuple(diagnosis for diagnosis in diagnoses if diagnosis.has_drift or diagnosis.name not in intended)
 
     def _create_filter(self, step: Step | None, *, reveals: bool = False) -> DifferenceFilter:
         exercises = [] if reveals else self._list_concealing(step)

@@ -10,16 +10,16 @@ from dataclasses import replace
 from itertools import chain
 from typing import TypeVar
 
+from pghalab.course.captured_values import collect_values, describe_unknown_value, fill_params
 from pghalab.course.checks import evaluate
 from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.sources import ProbeSources
 from pghalab.course.events import CheckResult
-from pghalab.course.kept_values import collect_values, describe_unknown_value, fill_params
 from pghalab.course.models import CheckSpec, Course, Step
 from pghalab.course.progress.progress import Progress
-from pghalab.course.running.hand_work import HandWork, Results
-from pghalab.course.running.observations import FailureWording, decide_disclosure
+from pghalab.course.running.failure_messages import FailureMessages, decide_disclosure
+from pghalab.course.running.manual_completion import ManualCompletion, Results
 from pghalab.course.running.slow_machine import SLOW_ADVICE
 from pghalab.course.templating import LabNames, find_placeholders
 from pghalab.lab.polling import rest_after
@@ -62,7 +62,7 @@ class StepEvaluator:
     def __init__(self, course: Course, lab: Lab, progress: Progress, sources: ProbeSources | None) -> None:
         self.lab = lab
         self.progress = progress
-        self.hand_work = HandWork()
+        self.manual_completion = ManualCompletion()
         self.on_processes: Callable[[str, Mapping[str, int]], object] | None = None
         """Called with a node's processes and their ages in seconds, whenever they were listed."""
         self._sources = sources
@@ -118,7 +118,7 @@ class StepEvaluator:
 
     def _label_results(self, step: Step, groups: Results) -> Results:
         """Return the results of a step's checks with their numbers, and the lesson's own words for those that fail."""
-        wording = FailureWording(decide_disclosure(self.course.lesson_of(step.id), step, self.progress.record))
+        wording = FailureMessages(decide_disclosure(self.course.lesson_of(step.id), step, self.progress.record))
         secrets = Secrets([self.lab.password])
 
         def reword(spec: CheckSpec, result: CheckResult) -> CheckResult:
@@ -155,7 +155,7 @@ class StepEvaluator:
                 *(self._run_checks(step.checks, probe, self.progress.record(step.id).output) for step in steps)
             )
         pairs = zip(steps, results, strict=True)
-        return [self.hand_work.accept(step, self._label_results(step, groups)) for step, groups in pairs]
+        return [self.manual_completion.accept(step, self._label_results(step, groups)) for step, groups in pairs]
 
     async def wait_for_results(
         self, check: Callable[[], Awaitable[T]], results: Callable[[T], Iterable[CheckResult]]

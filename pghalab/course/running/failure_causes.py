@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from contextlib import aclosing, suppress
 
-from pghalab.advice import complete_commands
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab
@@ -19,6 +18,7 @@ from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.types import Lab, LabError
 from pghalab.lab.wait import SLOW_PROBLEM
+from pghalab.suggested_commands import complete_commands
 
 UNPREPARED = "left-out"
 

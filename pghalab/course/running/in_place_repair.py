@@ -10,11 +10,11 @@ from collections.abc import Collection, Sequence
 from contextlib import aclosing
 from typing import Final
 
+from pghalab.course.captured_values import fill_params
 from pghalab.course.checks.base import GROUPS
 from pghalab.course.diagnostics.base import DiagnosisContext
 from pghalab.course.diagnostics.fixes import PATRONICTL
 from pghalab.course.diagnostics.patroni import paused
-from pghalab.course.kept_values import fill_params
 from pghalab.course.models import Course, Step
 from pghalab.course.progress.lesson_progress import list_needed_steps
 from pghalab.course.running.intended_changes import list_intended_mistakes

@@ -6,11 +6,11 @@ from collections.abc import Collection, Mapping, Sequence
 from itertools import takewhile
 from typing import Any, Final
 
+from pghalab.course.captured_values import fill_params
 from pghalab.course.checks.base import GROUPS
-from pghalab.course.config_files.comparison import Difference
+from pghalab.course.config_files.comparison import ConfigDifference
 from pghalab.course.config_files.reference import ConfigFile
-from pghalab.course.diagnostics.leads import DifferenceFilter
-from pghalab.course.kept_values import fill_params
+from pghalab.course.diagnostics.config_drift import DifferenceFilter
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.concealment import Concealment
 from pghalab.course.progress.lesson_progress import has_ended
@@ -41,7 +41,7 @@ def create_difference_filter(
     checks = [spec for lesson in changing for step in lesson.steps for spec in step.checks if spec.name == "yaml"]
     asked = [names.adapt_value(fill_params(spec.params, evaluator.values)) for spec in checks]
 
-    def shows(file: ConfigFile, difference: Difference) -> bool:
+    def shows(file: ConfigFile, difference: ConfigDifference) -> bool:
         for exercise, concealment in exercises:
             is_here = names.adapt_text(exercise.kind.target.node) == file.node.name
             if concealment.cause or (is_here and checks_file(exercise, file.path)):
@@ -51,7 +51,7 @@ def create_difference_filter(
     return shows
 
 
-def _asks_for(params: Mapping[str, Any], file: ConfigFile, difference: Difference) -> bool:
+def _asks_for(params: Mapping[str, Any], file: ConfigFile, difference: ConfigDifference) -> bool:
     """Return whether a `yaml` check with these parameters expects a change of that key, on that node."""
     on = params.get("on", "all")
     targets = [on] if isinstance(on, str) else on

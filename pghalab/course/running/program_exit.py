@@ -11,7 +11,7 @@ from pghalab.course.checks.program_logs import PROGRAMS, read_exit
 from pghalab.course.diagnostics.base import UNKNOWN, ask
 from pghalab.course.models import Step
 from pghalab.course.running.evaluator import StepEvaluator
-from pghalab.course.running.hand_work import Results
+from pghalab.course.running.manual_completion import Results
 
 CHECK_EXIT_EVERY: Final = 2.0
 """Seconds. After that, a program that the command has started in the background is listed among the processes."""

@@ -16,19 +16,19 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
-from pghalab.advice import complete_commands
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import UNKNOWN, ask, ask_nodes, find_process_user
-from pghalab.course.diagnostics.origins import HBA_FILE
-from pghalab.course.diagnostics.programs import is_working
 from pghalab.course.diagnostics.rewind import REWIND_FAILED, is_locked_out, lacks_rule, read_rewind_attempts
+from pghalab.course.diagnostics.service_errors import is_working
+from pghalab.course.diagnostics.setting_sources import HBA_FILE
 from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.course.running.unreplicated_commits import count_unreplicated_commits
 from pghalab.course.running.wait_notice import report_wait
 from pghalab.lab.polling import rest_after
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import LabError, Node, ReportText
+from pghalab.suggested_commands import complete_commands
 from pghalab.text import join_words
 
 _log = logging.getLogger(__name__)
@@ -52,7 +52,7 @@ while [ "$(loaded)" = "$before" ]; do sleep 0.1; done"""
 
 
 @dataclass(frozen=True, slots=True)
-class Lockout:
+class RewindLockout:
     """The servers that wait for a rewind, and the leader that refuses their login."""
 
     leader: Node
@@ -64,7 +64,7 @@ class Lockout:
         return join_words([server.name for server in self.servers])
 
 
-async def find_lockout(evaluator: StepEvaluator) -> Lockout | None:
+async def find_lockout(evaluator: StepEvaluator) -> RewindLockout | None:
     """Return the servers that are locked out of their rewind; None if there are none, or that is unknown."""
     async with aclosing(evaluator.new_probe()) as probe:
         try:
@@ -72,7 +72,7 @@ async def find_lockout(evaluator: StepEvaluator) -> Lockout | None:
                 return None
             answers = await ask_nodes(probe.data_nodes(), partial(_needs_rule, probe))
             servers = tuple(node for node, answer in answers.items() if answer is True)
-            return Lockout(await probe.leader(), servers) if servers else None
+            return RewindLockout(await probe.leader(), servers) if servers else None
         except LabError:
             return None
 
@@ -119,7 +119,7 @@ async def rejoin_servers(
     return True
 
 
-async def _require_no_commits(evaluator: StepEvaluator, lockout: Lockout) -> None:
+async def _require_no_commits(evaluator: StepEvaluator, lockout: RewindLockout) -> None:
     """Raise LabError unless the WAL of each server shows that the leader has all of its transactions."""
     async with aclosing(evaluator.new_probe()) as probe:
         for server in lockout.servers:
@@ -150,7 +150,7 @@ async def _have_tried_to_follow(probe: ClusterProbe) -> bool:
     return all(answer is True or node.link != "up" for node, answer in answers.items())
 
 
-async def _admit(lockout: Lockout, auth_method: str) -> None:
+async def _admit(lockout: RewindLockout, auth_method: str) -> None:
     """Let the leader accept postgres from the servers until its next reload; raises LabError."""
     rules = " ".join(f"'host postgres postgres {server.address}/32 {auth_method}'" for server in lockout.servers)
     result = await lockout.leader.run(_LOAD_RULES.format(rules=rules), user="postgres", timeout=_MAX_COMMAND_SECONDS)
@@ -162,7 +162,7 @@ async def _admit(lockout: Lockout, auth_method: str) -> None:
         )
 
 
-async def _wait_for_rewinds(evaluator: StepEvaluator, lockout: Lockout) -> None:
+async def _wait_for_rewinds(evaluator: StepEvaluator, lockout: RewindLockout) -> None:
     """Wait until the servers are streaming; raises LabError. A new copy would delete data, so the user decides."""
 
     async def are_streaming(probe: ClusterProbe) -> bool:

@@ -16,23 +16,23 @@ from pghalab.course.events import (
     CheckResult,
     CommandEnded,
     Outcome,
-    Printed,
+    OutputPrinted,
     RunEvent,
     StepEnded,
     explain,
 )
 from pghalab.course.models import Course, Step
 from pghalab.course.output_diff.compare import compare_step
-from pghalab.course.output_diff.models import Comparison, summarize
+from pghalab.course.output_diff.models import OutputComparison, summarize
 from pghalab.course.progress.lesson_progress import list_needed_steps
 from pghalab.course.run import Run
 from pghalab.course.running.activity import ActivityBar
-from pghalab.course.running.cause_watch import follow_errors, search_in_background
+from pghalab.course.running.cluster_restart import restart_cluster
 from pghalab.course.running.failure_causes import find_causes, find_causes_while_preparing
 from pghalab.course.running.preparation import Preparation, needs_lab
-from pghalab.course.running.restart import restart_cluster
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.running.runner import Runner
+from pghalab.course.running.stall_diagnosis import follow_errors, search_in_background
 from pghalab.lab.types import Report, ReportText, report_nothing
 from pghalab.lab.wait import Wait
 from pghalab.out import say_error, say_json
@@ -60,7 +60,7 @@ class StepReport:
     """With the names of this lab."""
     diagnoses: tuple[Diagnosis, ...] = ()
     """The likely causes, if the step is not done."""
-    comparison: Comparison | None = None
+    comparison: OutputComparison | None = None
     """The output compared with the expected one; None if there was no output or the lesson expects none."""
     faults: tuple[str, ...] = ()
     """Problems that `run --prove` found, even if the step is done."""
@@ -183,7 +183,7 @@ class TextReporter(ActivityBar, Reporter):
         if title := getattr(event, "title", ""):
             self._titles[event.step] = title
             self.set_text(title)
-        elif isinstance(event, Printed) and (progress := event.output.progress):
+        elif isinstance(event, OutputPrinted) and (progress := event.output.progress):
             self._titles[event.step] = f"{progress.words} ({progress.number} of {progress.of})"
 
     def on_step_end(self, report: StepReport) -> None:
@@ -237,7 +237,7 @@ async def run_step(runner: Runner, step: Step, reporter: Reporter, options: RunO
     async with search, aclosing(running) as events:
         async for event in events:
             run.apply(event)
-            if isinstance(event, Printed):
+            if isinstance(event, OutputPrinted):
                 output.add(event.output.text)
             elif isinstance(event, CommandEnded) and event.ended.how == "exited":
                 comparison = compare_step(step, output.text(), runner.names)

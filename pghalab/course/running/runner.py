@@ -19,7 +19,7 @@ from pghalab.course.events import (
     CommandStarted,
     RunEvent,
     StepEnded,
-    StepSeen,
+    StepStateChanged,
     explain,
 )
 from pghalab.course.journal import Journal
@@ -38,9 +38,9 @@ from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.progress.tracker import ProgressTracker
 from pghalab.course.run import Run
 from pghalab.course.running.cluster_identity import CHECKING_IDENTITY, ClusterIdentity
-from pghalab.course.running.conditions import CONDITIONS
 from pghalab.course.running.diagnostician import Diagnostician
 from pghalab.course.running.evaluator import StepEvaluator, list_failures
+from pghalab.course.running.preconditions import CONDITIONS
 from pghalab.course.running.reference_update import update_references
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.running.service_start import Service, list_stopped, start_only, start_services
@@ -112,7 +112,7 @@ class Runner:
     def show_step(self, step_id: str) -> None:
         """Set the step that is on the screen."""
         self.progress.shown = step_id
-        self.evaluator.hand_work.open_step(step_id)
+        self.evaluator.manual_completion.open_step(step_id)
 
     @property
     def names(self) -> LabNames:
@@ -145,7 +145,7 @@ class Runner:
         is_new = passes and not record.done
         if is_new:
             if step.kind.acts:
-                self.journal.append(StepSeen(step.id, "done", results))
+                self.journal.append(StepStateChanged(step.id, "done", results))
                 self.tracker.completed_by_checks.add(step.id)
             self.progress.mark_done(step.id, prepared=step.id in self.tracker.preparing)
             self.progress.save()
@@ -330,7 +330,9 @@ class Runner:
                 async for event in events:
                     if isinstance(event, StepEnded):
                         self.tracker.save_outcome(execution.run)
-                        self.journal.append(StepSeen(step_id, self.statuses[step_id].state, execution.run.results))
+                        self.journal.append(
+                            StepStateChanged(step_id, self.statuses[step_id].state, execution.run.results)
+                        )
                     yield event
         finally:
             self._finished_runs += 1

@@ -7,9 +7,9 @@ from collections.abc import Collection, Sequence
 from contextlib import aclosing
 from typing import TYPE_CHECKING
 
-from pghalab.advice import complete_commands
-from pghalab.course.checks.patroni_start_order import START, Decision, decide_start_order, read_situation
+from pghalab.course.checks.patroni_start_order import START, StartDecision, decide_start_order, read_situation
 from pghalab.lab.speed import Deadline
+from pghalab.suggested_commands import complete_commands
 
 if TYPE_CHECKING:
     from pghalab.course.events import Code
@@ -30,7 +30,7 @@ class StartOrderGuard:
         self._course = course
         self._evaluator = evaluator
 
-    async def decide(self, step: Step, without: Collection[str] = ()) -> Decision:
+    async def decide(self, step: Step, without: Collection[str] = ()) -> StartDecision:
         """Check the cluster once. If a node of the step must wait for another one, return that decision."""
         if not step.kind.starts_patroni_on:
             return START
@@ -38,7 +38,7 @@ class StartOrderGuard:
         decisions = await self.decide_nodes(list(names), without)
         return next((decision for decision in decisions.values() if decision.verdict != "start"), START)
 
-    async def decide_nodes(self, names: Sequence[str], without: Collection[str] = ()) -> dict[str, Decision]:
+    async def decide_nodes(self, names: Sequence[str], without: Collection[str] = ()) -> dict[str, StartDecision]:
         """Check the cluster once, and return for each of these nodes whether its Patroni may start."""
         async with aclosing(self._evaluator.new_probe()) as probe:
             situation = await read_situation(probe)
@@ -46,7 +46,7 @@ class StartOrderGuard:
         stopped = {member.name for member in situation.members if not member.patroni_runs}
         return {name: decide_start_order(situation, name, without) if name in stopped else START for name in names}
 
-    async def wait_for_decision(self, step: Step, without: Collection[str] = ()) -> Decision:
+    async def wait_for_decision(self, step: Step, without: Collection[str] = ()) -> StartDecision:
         """Return the decision, after waiting for a starting leader and for slow nodes.
 
         Nodes in `without` are ignored only if they are still unreachable after that.
@@ -80,12 +80,12 @@ class StartOrderGuard:
                     return step.id
         return ""
 
-    def find_ignorable_nodes(self, step: Step, decision: Decision) -> tuple[str, ...]:
+    def find_ignorable_nodes(self, step: Step, decision: StartDecision) -> tuple[str, ...]:
         """Return the unreachable nodes that the user can choose to ignore, at the risk of losing rows."""
         step_nodes = set(map(self._evaluator.names.adapt_text, step.kind.starts_patroni_on))
         return () if step_nodes & set(decision.unreachable) else decision.unreachable
 
-    def describe_refusal(self, step: Step, decision: Decision) -> tuple[Code, str, str]:
+    def describe_refusal(self, step: Step, decision: StartDecision) -> tuple[Code, str, str]:
         """Return the code, the message with a solution, and the step that must run first, if any."""
         if decision.verdict == "wait":
             todo = "Run this step again when it is. To see why it waits, read /var/log/patroni/patroni.log."

@@ -11,17 +11,17 @@ from dataclasses import replace
 from functools import partial
 from itertools import chain
 
-from pghalab.advice import complete_commands
+from pghalab.course.captured_values import describe_unknown_value, quote_values
 from pghalab.course.events import (
     CheckResult,
-    ChecksSeen,
+    ChecksEvaluated,
     Code,
     CommandEnded,
     CommandStarted,
     ConfirmNeeded,
-    Measured,
+    FiguresMeasured,
     Outcome,
-    Printed,
+    OutputPrinted,
     RunEvent,
     StepEnded,
     StepStarted,
@@ -29,9 +29,7 @@ from pghalab.course.events import (
 )
 from pghalab.course.figures import Figures, fetch_figures
 from pghalab.course.journal import Journal
-from pghalab.course.kept_values import describe_unknown_value, quote_values
 from pghalab.course.models import Course, Step
-from pghalab.course.places import is_measuring_step
 from pghalab.course.progress.lesson_progress import describe_unfinished_lesson, find_unfinished_lesson
 from pghalab.course.progress.progress import Record
 from pghalab.course.run import Run
@@ -41,7 +39,7 @@ from pghalab.course.running.evaluator import (
     is_node_slow,
     list_failures,
 )
-from pghalab.course.running.hand_work import Results
+from pghalab.course.running.manual_completion import Results
 from pghalab.course.running.needed_commands import keep_needed_commands
 from pghalab.course.running.patronictl_refusals import find_patronictl_refusal, stop_at_refusal
 from pghalab.course.running.program_exit import CHECK_EXIT_EVERY, describe_awaited_exit, list_starting
@@ -49,6 +47,7 @@ from pghalab.course.running.reference_update import update_references
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.slow_machine import describe_time_limit
 from pghalab.course.running.start_order_guard import StartOrderGuard
+from pghalab.course.step_lookup import is_measuring_step
 from pghalab.course.steps import EVERY_NODE, ActionStep, CommandStep, CommandTarget, EditStep
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, LabNames, fill_placeholders, find_placeholders
 from pghalab.lab.parallel import run_on_all
@@ -69,6 +68,7 @@ from pghalab.lab.types import (
     Report,
     ReportLine,
 )
+from pghalab.suggested_commands import complete_commands
 from pghalab.text import HeadTailBuffer
 
 _log = logging.getLogger(__name__)
@@ -343,7 +343,7 @@ class StepExecution:
                     if isinstance(piece, Output):
                         log.write(piece.text)
                         self._output.add(piece.text)
-                        yield Printed(step, piece)
+                        yield OutputPrinted(step, piece)
                     else:
                         result = piece
         if result is None:
@@ -367,7 +367,7 @@ class StepExecution:
         if node is None or not is_measuring_step(self._course, self.step):
             return None
         figures = await fetch_figures(node, target.user, output)
-        return None if figures == Figures() else self.report(Measured(self.step.id, figures))
+        return None if figures == Figures() else self.report(FiguresMeasured(self.step.id, figures))
 
     # Its checks
 
@@ -401,7 +401,7 @@ class StepExecution:
                 yield self.end("done")
             return
         results: tuple[CheckResult, ...] = ()
-        output_decides = not self._evaluator.hand_work.is_possible(self.step)
+        output_decides = not self._evaluator.manual_completion.is_possible(self.step)
         self._evaluator.forget_findings(self.step)
         # More time does not help after a command that has failed.
         speed = SpeedMeter(clock=self.lab.speed.clock) if failure else self.lab.speed
@@ -444,7 +444,7 @@ class StepExecution:
             )
             if settled or current != results:
                 results = current
-                yield self.report(ChecksSeen(self.step.id, current, settled))
+                yield self.report(ChecksEvaluated(self.step.id, current, settled))
             if settled:
                 break
             await rest_after(began, INTERVALS[min(attempt, len(INTERVALS) - 1)])

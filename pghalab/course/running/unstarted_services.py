@@ -9,8 +9,8 @@ from typing import Final
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.course.checks.probe import LABELS
 from pghalab.course.models import ClusterCondition, Step
-from pghalab.course.running.conditions import NEEDED_SERVICES
 from pghalab.course.running.evaluator import StepEvaluator
+from pghalab.course.running.preconditions import NEEDED_SERVICES
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words

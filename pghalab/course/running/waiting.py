@@ -8,7 +8,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from pghalab.advice import complete_commands
 from pghalab.course.diagnostics.base import Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.events import cut_expectation
@@ -20,6 +19,7 @@ from pghalab.course.running.unstarted_services import describe_unstarted
 from pghalab.course.running.wait_notice import report_wait
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import ReportText
+from pghalab.suggested_commands import complete_commands
 
 RETRY_EVERY: Final = 1.0
 DIAGNOSE_EVERY: Final = 3.0
@@ -94,7 +94,7 @@ def describe_causes(causes: Sequence[Diagnosis]) -> str:
 
 def without_restart(diagnosis: Diagnosis) -> Diagnosis:
     """Return a diagnosis that does not advise starting the services, because that has just been tried."""
-    if diagnosis.name not in _STOPPED or diagnosis.has_lead:
+    if diagnosis.name not in _STOPPED or diagnosis.has_drift:
         return diagnosis
     return replace(diagnosis, todo=_STOPPED_AGAIN.format(diagnosis.name.removesuffix("-ended")))
 
@@ -111,7 +111,7 @@ def is_lasting(diagnosis: Diagnosis) -> bool:
 
 def is_stage(diagnosis: Diagnosis) -> bool:
     """Return whether a normal start or build can pass through this mistake."""
-    return diagnosis.name in _STAGES and not diagnosis.has_lead
+    return diagnosis.name in _STAGES and not diagnosis.has_drift
 
 
 def select_obstacle(lab: LabDiagnosis, effects: frozenset[str] = STOPS_CLUSTER) -> Diagnosis | None:

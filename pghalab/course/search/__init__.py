@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
-from pghalab.course.kept_values import fill_without_lab
+from pghalab.course.captured_values import fill_without_lab
 from pghalab.course.models import Answer, Course, Lesson
 from pghalab.course.search.answers import AnswerIndex
 from pghalab.course.search.lessons import find_lesson_by_beginning, find_named_lesson

@@ -8,9 +8,9 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.places import find_index_entries, find_question_places, get_first_step
 from pghalab.course.search.query import Term
 from pghalab.course.search.table import TextTable
+from pghalab.course.step_lookup import find_index_entries, find_question_places, get_first_step
 from pghalab.course.steps import QuestionStep
 from pghalab.course.templating import PLACEHOLDER
 
@@ -117,7 +117,7 @@ def _list_entries(course: Course) -> Iterator[tuple[StepHit, tuple[str, str, str
         hit = to_lesson_hit(lesson)
         yield hit, (hit.title, f"{lesson.intro} {lesson.remember}", "")
         for step in lesson.steps:
-            details = [step.expect, step.notes, *step.hints, "" if step.kind.stage_work else step.kind.target.command]
+            details = [step.expect, step.notes, *step.hints, "" if step.kind.is_setup else step.kind.target.command]
             prose = step.prose
             if isinstance(step.kind, QuestionStep):
                 prose = f"{prose}\n{step.kind.text}"

@@ -134,7 +134,7 @@ class StepType:
     """It changes the lab or waits for it. Otherwise, the user completes it by reading or answering."""
     exercise: ClassVar[bool] = False
     """The user finds out what to do. Its command is the solution, which the console shows only on request."""
-    stage_work: ClassVar[bool] = False
+    is_setup: ClassVar[bool] = False
     """pghalab does it for the user. Its command is nothing to learn, so it is shown only on request."""
 
     @classmethod

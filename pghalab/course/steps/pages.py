@@ -10,4 +10,4 @@ if TYPE_CHECKING:
 
 def is_page(step: Step) -> bool:
     """Return whether a step has something to read or do. Stage work without a text or a result has not."""
-    return not step.kind.stage_work or bool(step.prose or step.after or (step.expect and step.page))
+    return not step.kind.is_setup or bool(step.prose or step.after or (step.expect and step.page))

@@ -351,7 +351,7 @@ class LabStep(CommandStep):
     """Runs a script that sets the stage, counts or cleans up."""
 
     name: ClassVar[str] = "lab"
-    stage_work: ClassVar[bool] = True
+    is_setup: ClassVar[bool] = True
 
     @property
     def card(self) -> StepCardSpec:

@@ -15,7 +15,7 @@ SYMPTOM, FAULT, ROOT = range(3)
 """How much a finding explains. A full disk explains a crash, so it replaces that finding."""
 
 
-class Finding(NamedTuple):
+class RootCause(NamedTuple):
     """A cause, the lines that show it, and the next step. Without `is_proven`, the lines only suggest it."""
 
     depth: int
@@ -121,18 +121,18 @@ _STATED = {
 }
 
 
-def _weigh_stated(evidence: Evidence) -> Iterator[Finding]:
+def _weigh_stated(evidence: Evidence) -> Iterator[RootCause]:
     reason = evidence.outage.reason
     assert reason is not None
     kind = {"graceful": "requested", "demote-cluster": "standby"}.get(reason.detail, reason.kind)
     if kind == "requested" and evidence.outage.demotion_time > MAX_STALE_SECONDS:
         cause = f"A switchover or a manual failover was requested, but the demotion of {evidence.old} hung."
-        yield Finding(ROOT, cause, [reason], evidence.ask_for(POSTGRES))
+        yield RootCause(ROOT, cause, [reason], evidence.ask_for(POSTGRES))
     else:
-        yield Finding(ROOT, _STATED[kind].format(old=evidence.old, detail=reason.detail), [reason])
+        yield RootCause(ROOT, _STATED[kind].format(old=evidence.old, detail=reason.detail), [reason])
 
 
-def _weigh_system(evidence: Evidence) -> Iterator[Finding]:
+def _weigh_system(evidence: Evidence) -> Iterator[RootCause]:
     """These count whatever Patroni's reason is, but a stop after that reason is only a repair or an effect."""
     old = evidence.old
     reasons = evidence.outage.reasons
@@ -142,19 +142,19 @@ def _weigh_system(evidence: Evidence) -> Iterator[Finding]:
     killed = [event for event in evidence.find_own("killed") if event.when <= until]
     if memory:
         victim = memory[0].detail.replace("patroni", PATRONI)
-        yield Finding(ROOT, f"{old} ran out of memory, and the kernel killed {victim}.", memory)
+        yield RootCause(ROOT, f"{old} ran out of memory, and the kernel killed {victim}.", memory)
     elif killed:
-        yield Finding(ROOT, f"Patroni on {old} was killed: {killed[0].detail}.", killed, f"On {old}: journalctl -k")
+        yield RootCause(ROOT, f"Patroni on {old} was killed: {killed[0].detail}.", killed, f"On {old}: journalctl -k")
     if ordered:
         cause = f"systemd stopped Patroni on {old}: for an update, a reboot, or by hand."
-        yield Finding(ROOT, cause, ordered, _JOURNAL.format(old=old))
+        yield RootCause(ROOT, cause, ordered, _JOURNAL.format(old=old))
     # Patroni also writes outside the data directory, so its own error only suggests the cause.
     if evidence.find_own("no_space"):
         cause = f"A disk of {old} was full: Patroni could not write a file."
-        yield Finding(ROOT, cause, evidence.find_own("no_space"), f"On {old}: df -h", is_proven=False)
+        yield RootCause(ROOT, cause, evidence.find_own("no_space"), f"On {old}: df -h", is_proven=False)
 
 
-def _weigh_postgres(evidence: Evidence) -> Iterator[Finding]:
+def _weigh_postgres(evidence: Evidence) -> Iterator[RootCause]:
     old = evidence.old
     reason = evidence.outage.reason
     assert reason is not None
@@ -169,23 +169,23 @@ def _weigh_postgres(evidence: Evidence) -> Iterator[Finding]:
     errors = evidence.find_own("fatal") if reason.kind in ("failed", "slow_start") or not evidence.outage.end else []
     todo = evidence.ask_for(POSTGRES, SYSTEM)
     if full:
-        yield Finding(ROOT, f"The disk of {old} was full.", full, f"On {old}: df -h")
+        yield RootCause(ROOT, f"The disk of {old} was full.", full, f"On {old}: df -h")
     if errors:
         cause = f"PostgreSQL on {old} had stopped, and could not start: {errors[-1].detail.rstrip('.')}."
-        yield Finding(FAULT, cause, crashes + errors[-1:])
+        yield RootCause(FAULT, cause, crashes + errors[-1:])
     elif crashes:
-        yield Finding(FAULT, f"PostgreSQL on {old} crashed: {crashes[0].detail.rstrip('.')}.", crashes[:1], todo)
+        yield RootCause(FAULT, f"PostgreSQL on {old} crashed: {crashes[0].detail.rstrip('.')}.", crashes[:1], todo)
     elif shutdown and shutdown[0].when < evidence.start:
         cause = f"PostgreSQL on {old} received a request to stop, which Patroni did not log."
-        yield Finding(FAULT, cause, shutdown[:1], evidence.ask_for(SYSTEM))
+        yield RootCause(FAULT, cause, shutdown[:1], evidence.ask_for(SYSTEM))
     state = {
         "paused": "had stopped while Patroni was paused, so Patroni did not start it",
         "slow_start": "did not start within primary_start_timeout",
     }.get(reason.kind, "had stopped")
-    yield Finding(SYMPTOM, f"PostgreSQL on {old} {state}. These logs do not show why.", [reason], todo)
+    yield RootCause(SYMPTOM, f"PostgreSQL on {old} {state}. These logs do not show why.", [reason], todo)
 
 
-def _weigh_key(evidence: Evidence) -> Iterator[Finding]:
+def _weigh_key(evidence: Evidence) -> Iterator[RootCause]:
     """The leader could not keep its key: because of the store, the network, or because Patroni did not run."""
     trouble = evidence.find_trouble(*STORE_TROUBLE, "offline", "conflict")
     yield from _weigh_stall(evidence)
@@ -203,7 +203,7 @@ def _weigh_key(evidence: Evidence) -> Iterator[Finding]:
             yield from _weigh_store(evidence)
 
 
-def _weigh_stall(evidence: Evidence) -> Iterator[Finding]:
+def _weigh_stall(evidence: Evidence) -> Iterator[RootCause]:
     """Patroni queries PostgreSQL before it renews the key, so a query that hangs lets the key expire."""
     old = evidence.old
     began = evidence.outage.healthy if evidence.is_steady else None
@@ -216,10 +216,10 @@ def _weigh_stall(evidence: Evidence) -> Iterator[Finding]:
             cause = (
                 f"PostgreSQL on {old} was frozen or overloaded: Patroni waited {event.when - began.when:.0f} s for it."
             )
-            yield Finding(ROOT, cause, [event], f"Check the load and the disks of {old} at that time.")
+            yield RootCause(ROOT, cause, [event], f"Check the load and the disks of {old} at that time.")
 
 
-def _weigh_store(evidence: Evidence) -> Iterator[Finding]:
+def _weigh_store(evidence: Evidence) -> Iterator[RootCause]:
     old = evidence.old
     outage = evidence.outage
     elsewhere = evidence.elsewhere
@@ -242,40 +242,40 @@ def _weigh_store(evidence: Evidence) -> Iterator[Finding]:
         # If a later request failed in another way, that may have decided.
         is_last = not any(event.kind == "tried" and event.when > denied[-1].when for event in failures)
         cause = f"The requests of {old} to {{store}} were refused: {denied[0].detail}."
-        yield Finding(FAULT, cause, denied, read_store, is_last)
+        yield RootCause(FAULT, cause, denied, read_store, is_last)
     elif is_general and minority and not has_successor:
         cause = f"etcd had no majority, so {old} could not renew its leader key."
-        yield Finding(ROOT, cause, minority + cut_off, "Find out why the members of etcd failed.")
+        yield RootCause(ROOT, cause, minority + cut_off, "Find out why the members of etcd failed.")
     elif electing:
         cause = f"The server of {{store}} that {old} asked had no leader, so {old} could not renew its key."
-        yield Finding(FAULT, cause, electing, read_store)
+        yield RootCause(FAULT, cause, electing, read_store)
     elif errors:
         cause = f"{old} could not renew its key, because {{store}} failed: {errors[0].detail}."
-        yield Finding(FAULT, cause, errors, read_store)
+        yield RootCause(FAULT, cause, errors, read_store)
     elif failures and is_general:
         cause = f"No node could reach {{store}}: it failed for {', '.join(sorted({old, *others}))}."
-        yield Finding(FAULT, cause, failures + cut_off, read_store)
+        yield RootCause(FAULT, cause, failures + cut_off, read_store)
     elif failures and others and not cut_off and len(servers) < 2:
         proof = failures + evidence.find_requests("silent")
         if outage.end and has_successor:
             proof.append(outage.end)
         todo = f"Check the network and the firewall of {old}." if has_successor else read_store
         is_proven = has_successor and failures[0].when < evidence.decided
-        yield Finding(FAULT, f"{old} alone could not reach {{store}}.", proof, todo, is_proven)
+        yield RootCause(FAULT, f"{old} alone could not reach {{store}}.", proof, todo, is_proven)
     # A request that timed out can still have changed the key, and then its repetition conflicts with it.
     if conflict and not any(event.when <= evidence.start for event in failures):
         cause = f"{old} could not renew its key: {{store}} reported a concurrent update."
-        yield Finding(FAULT, cause, conflict, read_store)
+        yield RootCause(FAULT, cause, conflict, read_store)
     todo = read_store if others else "Add the Patroni logs of the other nodes, and read the log of {store}."
     if failures:
         cause = f"{old} got no answer from {{store}}. These logs do not show whether {{store}} or the network failed."
-        yield Finding(SYMPTOM, cause, failures, todo)
+        yield RootCause(SYMPTOM, cause, failures, todo)
     elif evidence.find_trouble("unrenewed"):
         cause = f"{old} could not renew its leader key in {{store}}. These logs do not show why."
-        yield Finding(SYMPTOM, cause, evidence.find_trouble("unrenewed", "expired"), todo)
+        yield RootCause(SYMPTOM, cause, evidence.find_trouble("unrenewed", "expired"), todo)
 
 
-def _weigh_freeze(evidence: Evidence) -> Iterator[Finding]:
+def _weigh_freeze(evidence: Evidence) -> Iterator[RootCause]:
     healthy = evidence.outage.healthy
     old = evidence.old
     reason = evidence.outage.reason
@@ -299,10 +299,10 @@ def _weigh_freeze(evidence: Evidence) -> Iterator[Finding]:
     duration = f" for {woken.when - before.when:.0f} s" if evidence.is_steady else ""
     cause = f"{old} was frozen or overloaded{duration}, and then continued."
     todo = f"Check the load and the host of {old} at that time."
-    yield Finding(FAULT, cause, [*hanging, reason or woken], todo, is_proven)
+    yield RootCause(FAULT, cause, [*hanging, reason or woken], todo, is_proven)
 
 
-def _weigh_absence(evidence: Evidence) -> Iterator[Finding]:
+def _weigh_absence(evidence: Evidence) -> Iterator[RootCause]:
     """The leader gave no reason in time, so only its system and the other nodes can show one."""
     old = evidence.old
     outage = evidence.outage
@@ -321,49 +321,49 @@ def _weigh_absence(evidence: Evidence) -> Iterator[Finding]:
     yield from _weigh_freeze(evidence)
     if booted and not shutdown:
         cause = f"The machine {old} went down, and started again."
-        yield Finding(FAULT, cause, booted + silent, f"On {old}: journalctl -b -1 -e")
+        yield RootCause(FAULT, cause, booted + silent, f"On {old}: journalctl -b -1 -e")
     elif chosen and not (refused or hanging or silent or outage.reasons):
         # A manual failover can also be the repair of an outage.
-        yield Finding(FAULT, _STATED["requested"], chosen, evidence.ask_for(PATRONI), is_proven=False)
+        yield RootCause(FAULT, _STATED["requested"], chosen, evidence.ask_for(PATRONI), is_proven=False)
     elif shutdown and is_quiet and not (silent or hanging):
         todo = journal if delay else evidence.ask_for(PATRONI)
-        yield Finding(FAULT, normal_stop, shutdown, todo, is_proven=delay is not None)
+        yield RootCause(FAULT, normal_stop, shutdown, todo, is_proven=delay is not None)
     elif refused and is_quiet and delay is not None and delay > SILENCE:
         if evidence.has_postgres_survived:
-            yield Finding(FAULT, f"Patroni on {old} died, but its machine kept running.", refused, journal)
+            yield RootCause(FAULT, f"Patroni on {old} died, but its machine kept running.", refused, journal)
         else:
             cause = f"Patroni on {old} died. A quick reboot of its machine looks the same."
-            yield Finding(FAULT, cause, refused, f"On {old}: journalctl --since {{since}}", is_proven=False)
+            yield RootCause(FAULT, cause, refused, f"On {old}: journalctl --since {{since}}", is_proven=False)
     elif is_quiet and is_early and not (silent or hanging):
-        yield Finding(FAULT, normal_stop, [outage.start], evidence.ask_for(POSTGRES, SYSTEM), is_proven=False)
+        yield RootCause(FAULT, normal_stop, [outage.start], evidence.ask_for(POSTGRES, SYSTEM), is_proven=False)
     todo = evidence.ask_for(PATRONI, SYSTEM)
     if silent:
-        yield Finding(SYMPTOM, f"The machine {old} did not answer: it was off, or cut off.", silent, todo)
+        yield RootCause(SYMPTOM, f"The machine {old} did not answer: it was off, or cut off.", silent, todo)
     elif hanging:
         cause = f"{old} accepted connections, but did not answer: it was frozen or overloaded."
-        yield Finding(SYMPTOM, cause, hanging, todo)
+        yield RootCause(SYMPTOM, cause, hanging, todo)
     elif refused:
-        yield Finding(SYMPTOM, f"Patroni on {old} was not running, but its machine answered.", refused, todo)
+        yield RootCause(SYMPTOM, f"Patroni on {old} was not running, but its machine answered.", refused, todo)
     elif evidence.was_restarted:
         starts = [event for event in evidence.pulse if event.kind == "started"]
         cause = f"Patroni on {old} had ended, and started again. These logs do not show why."
-        yield Finding(SYMPTOM, cause, starts[:1], todo)
+        yield RootCause(SYMPTOM, cause, starts[:1], todo)
     failures = evidence.find("unreachable", "electing", "store_error", "denied")
     trouble = [event for event in failures if event in evidence.elsewhere]
     if trouble and not outage.healthy:
         nodes = ", ".join(sorted({event.node for event in trouble}))
         cause = f"The leader could not use {{store}}, which failed for {nodes}."
-        yield Finding(FAULT, cause, trouble, todo, is_proven=False)
+        yield RootCause(FAULT, cause, trouble, todo, is_proven=False)
 
 
-_WEIGHERS: Dict[str, Callable[[Evidence], Iterator[Finding]]] = {
+_WEIGHERS: Dict[str, Callable[[Evidence], Iterator[RootCause]]] = {
     **dict.fromkeys((*_STATED, "graceful", "demote-cluster"), _weigh_stated),
     **dict.fromkeys(("failed", "slow_start", "restarting", "paused", "down", "crash", "full"), _weigh_postgres),
     "session": _weigh_absence,
 }
 
 
-def explain(evidence: Evidence) -> List[Finding]:
+def explain(evidence: Evidence) -> List[RootCause]:
     """Return the proven cause, and then the deeper ones that are only possible. The list is never empty."""
     reason = evidence.outage.reason
     if reason is None:
@@ -387,4 +387,4 @@ def explain(evidence: Evidence) -> List[Finding]:
         return [earliest, *possible]
     if possible:
         return possible
-    return [Finding(SYMPTOM, "These logs do not show it.", [], evidence.ask_for(PATRONI, POSTGRES, SYSTEM))]
+    return [RootCause(SYMPTOM, "These logs do not show it.", [], evidence.ask_for(PATRONI, POSTGRES, SYSTEM))]

@@ -7,7 +7,6 @@ import logging
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from pghalab.advice import complete_commands
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.deploy.lifecycle import join_names
 from pghalab.lab.docker.client import Engine
@@ -15,6 +14,7 @@ from pghalab.lab.docker.resources import FoundContainer
 from pghalab.lab.ssh import keys
 from pghalab.lab.ssh.connection import Cause
 from pghalab.lab.types import LabError, Node
+from pghalab.suggested_commands import complete_commands
 
 log = logging.getLogger(__name__)
 

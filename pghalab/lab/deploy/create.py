@@ -8,7 +8,6 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from pghalab.advice import complete_commands
 from pghalab.lab.deploy import lifecycle, node_dns
 from pghalab.lab.deploy.lifecycle import join_names
 from pghalab.lab.deploy.planning import (
@@ -25,6 +24,7 @@ from pghalab.lab.docker.resources import SSH_PORT, FoundContainer
 from pghalab.lab.image.build import find_mismatch, is_current
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError, ProgressReporter, Report
+from pghalab.suggested_commands import complete_commands
 
 log = logging.getLogger(__name__)
 

@@ -8,7 +8,6 @@ import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
 from typing import Any
 
-from pghalab.advice import complete_commands
 from pghalab.lab.deploy import node_dns, node_files
 from pghalab.lab.deploy.planning import NodeSpec, by_number
 from pghalab.lab.deploy.published_port import require_reachable
@@ -21,6 +20,7 @@ from pghalab.lab.polling import rest_after
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import LabError, ProgressReporter, Report
+from pghalab.suggested_commands import complete_commands
 from pghalab.text import join_words
 
 log = logging.getLogger(__name__)

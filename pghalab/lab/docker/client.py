@@ -47,7 +47,7 @@ CHANGES = ("create", "start", "die", "pause", "unpause", "destroy", "remove", "r
 DOCTOR = "Run `pghalab doctor` to see how to install and start one on this system."
 
 
-class CommandFailed(LabError):
+class ContainerCommandFailed(LabError):
     """A command in a container exited with a status other than 0."""
 
     def __init__(self, program: str, status: int, output: str) -> None:
@@ -296,7 +296,7 @@ class Engine:
             printed = bytes(api.exec_start(execution["Id"])).decode(errors="replace")
             status = api.exec_inspect(execution["Id"])["ExitCode"]
             if status != 0:
-                raise CommandFailed(command[0], status, printed)
+                raise ContainerCommandFailed(command[0], status, printed)
             return printed
 
         return await self.call(f"Running {command[0]} in a container", run)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from pghalab.lab.host.litter import is_litter
+from pghalab.lab.host.junk_files import is_junk_file
 
 IMAGE_FOLDER = Path(__file__).resolve().parents[2] / "image"
 ROOT = "rootfs/"
@@ -18,4 +18,4 @@ def list_sources() -> dict[str, Path]:
     paths = (path for pattern in ("*", "early/**/*", f"{ROOT}**/*") for path in IMAGE_FOLDER.glob(pattern))
     files = {path.relative_to(IMAGE_FOLDER).as_posix(): path for path in paths if path.suffix != ".py"}
     files |= {f"{ROOT}{PACKAGE}{path.name}": path for path in IMAGE_FOLDER.glob("node_programs/*.py")}
-    return {name: path for name, path in sorted(files.items()) if path.is_file() and not is_litter(path)}
+    return {name: path for name, path in sorted(files.items()) if path.is_file() and not is_junk_file(path)}

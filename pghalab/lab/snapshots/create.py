@@ -16,7 +16,7 @@ from pghalab import __version__
 from pghalab.lab.deploy import create, lifecycle, recorded_settings
 from pghalab.lab.deploy.lifecycle import join_names
 from pghalab.lab.deploy.planning import VolumeSpec
-from pghalab.lab.docker.client import CommandFailed, Engine, finish_uncancelled
+from pghalab.lab.docker.client import ContainerCommandFailed, Engine, finish_uncancelled
 from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer
 from pghalab.lab.host import disk_space
 from pghalab.lab.host.engine_address import find_client_command
@@ -264,7 +264,7 @@ async def _copy_changes(engine: Engine, copier: str, running: Mapping[str, Found
         await scripts.run_script(engine, copier, scripts.COPY, f"{MAX_PAUSE_SECONDS:g}")
         log.info("copied after %.2f s", time.monotonic() - began)
     except LabError as error:
-        if isinstance(error, CommandFailed) and error.status == scripts.TIMED_OUT_STATUS:
+        if isinstance(error, ContainerCommandFailed) and error.status == scripts.TIMED_OUT_STATUS:
             raise LabError(
                 f"Copying the volumes took too long: the nodes may be paused for at most {MAX_PAUSE_SECONDS:g} s.",
                 todo="Try again when the machine is less busy, or stop the nodes first: pghalab stop, pghalab snapshot",

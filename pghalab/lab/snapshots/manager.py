@@ -7,13 +7,13 @@ import logging
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 
-from pghalab.advice import complete_commands
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.snapshots import create, restore, store
 from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.types import LabError, Report, ReportLine
+from pghalab.suggested_commands import complete_commands
 
 log = logging.getLogger(__name__)
 OnStart = Callable[[SnapshotInfo], object]

@@ -40,7 +40,7 @@ MAX_FILE_BYTES = 64 * 1024 * 1024
 """Size of the largest text file that is rewritten, in bytes."""
 
 
-class Problem(Exception):
+class UnusableSnapshot(Exception):
     """Why a snapshot cannot be used; the message is for the user."""
 
 
@@ -50,7 +50,7 @@ def run(*words: str | Path, text: bytes = b"") -> bytes:
     if result.returncode:
         lines = result.stderr.decode(errors="replace").strip().splitlines()
         reason = lines[-1] if lines else ""
-        raise Problem(f"{words[0]} failed: {reason}")
+        raise UnusableSnapshot(f"{words[0]} failed: {reason}")
     return result.stdout
 
 
@@ -109,7 +109,7 @@ def rename_volume(name: str, prefix: str) -> str:
     """Return the name of a lab's volume with another prefix: `pgha1-pgdata`, `pgha-keys`."""
     match = re.fullmatch(r".*?(\d+-pgha|\d+-pgdata|-keys)", name)
     if match is None:
-        raise Problem(f"The snapshot has an unknown volume {name}.")
+        raise UnusableSnapshot(f"The snapshot has an unknown volume {name}.")
     return prefix + match[1]
 
 
@@ -120,7 +120,7 @@ def copy_volumes(source: Path, target: Path, prefix: str) -> None:
     # The copy, and the volumes of the new lab.
     needed = 2 * size + MIN_FREE_BYTES
     if needed > free:
-        raise Problem(f"The copy needs {needed / 2**30:.1f} GiB, but {free / 2**30:.1f} GiB are free.")
+        raise UnusableSnapshot(f"The copy needs {needed / 2**30:.1f} GiB, but {free / 2**30:.1f} GiB are free.")
     for volume in sorted(source.iterdir()):
         run("cp", "-a", "--sparse=always", "--reflink=auto", volume, target / rename_volume(volume.name, prefix))
 
@@ -230,7 +230,7 @@ class TemporaryEtcd:
             except OSError:
                 pass
             if time.monotonic() > until or self._process.poll() is not None:
-                raise Problem("etcd does not start with the data in the snapshot.")
+                raise UnusableSnapshot("etcd does not start with the data in the snapshot.")
             time.sleep(0.02)
 
 
@@ -300,7 +300,9 @@ def rewrite_etcd(folders: Mapping[int, Path], change: AddressChange) -> None:
 def rewrite_snapshot(source: Path, target: Path, prefix: str, old: str, new: str) -> dict[str, Any]:
     """Copy a snapshot for a lab with other volumes and another subnet; return its password and size in bytes."""
     if old != new and any(source.glob("*-pgha/certs/node.crt")):
-        raise Problem("It has the certificates of lesson 25, which contain addresses. Run `tls off` in its lab first.")
+        raise UnusableSnapshot(
+            "It has the certificates of lesson 25, which contain addresses. Run `tls off` in its lab first."
+        )
     copy_volumes(source, target, prefix)
     keys = target / f"{prefix}-keys"
     password = read_password(keys)
@@ -324,6 +326,6 @@ def rewrite_snapshot(source: Path, target: Path, prefix: str, old: str, new: str
 if __name__ == "__main__":
     try:
         answer = rewrite_snapshot(Path(sys.argv[1]), Path(sys.argv[2]), *sys.argv[3:6])
-    except Problem as problem:
+    except UnusableSnapshot as problem:
         answer = {"problem": str(problem)}
     sys.stdout.write(json.dumps(answer) + "\n")

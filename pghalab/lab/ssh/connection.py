@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
-from pghalab.advice import complete_commands
 from pghalab.lab.host.files import read_text
 from pghalab.lab.types import ErrorKind, LabError, LinkState
+from pghalab.suggested_commands import complete_commands
 
 if TYPE_CHECKING:
     import asyncssh

@@ -24,7 +24,7 @@ from pghalab.lab.ssh.remote_process import (
     runs_line,
     shell_line,
 )
-from pghalab.lab.ssh.tunnel import Connection, Tunnel, Tunnels, open_channel, wait_for_channel
+from pghalab.lab.ssh.tunnel import Connection, SshTunnel, Tunnels, open_channel, wait_for_channel
 from pghalab.lab.types import (
     CommandOutput,
     CommandResult,
@@ -340,7 +340,7 @@ class SshNode:
             raise
         return cast("ShellSession", session)
 
-    async def tunnel(self, port: int, host: str = "localhost", *, tls: bool = False) -> Tunnel:
+    async def tunnel(self, port: int, host: str = "localhost", *, tls: bool = False) -> SshTunnel:
         """Return the tunnel from this node to a port of `host`, and open it first if necessary; raises LabError.
 
         Its socket stays the same after a reconnect. With `tls`, it encrypts the connection to the service.

@@ -47,8 +47,8 @@ class _Writer(Protocol):
 Connection = tuple[_Reader, _Writer]
 
 
-class Tunnel:
-    """A Unix socket whose connections are forwarded. It implements the `Tunnel` protocol."""
+class SshTunnel:
+    """A Unix socket whose connections are forwarded. It implements the `SshTunnel` protocol."""
 
     def __init__(self, connect: Callable[[], Awaitable[Connection]], socket: Path) -> None:
         """`connect` opens the other end of a connection, and raises LabError or OSError."""
@@ -114,10 +114,10 @@ class Tunnels:
     def __init__(self, connect: Callable[[str, int], Awaitable[Connection]]) -> None:
         """`connect` connects the node to a host and port, and raises LabError or OSError."""
         self._connect = connect
-        self._tunnels: dict[tuple[str, int, bool], Tunnel] = {}
+        self._tunnels: dict[tuple[str, int, bool], SshTunnel] = {}
         self._opening = asyncio.Lock()
 
-    async def open(self, host: str, port: int, *, tls: bool) -> Tunnel:
+    async def open(self, host: str, port: int, *, tls: bool) -> SshTunnel:
         """Return the tunnel to a port of a host, and open it first if necessary; raises LabError.
 
         With `tls`, the tunnel encrypts the connection to the service.
@@ -128,11 +128,11 @@ class Tunnels:
                 return plain
             return await self._open((host, port, True), lambda: connect_with_tls(plain.socket))
 
-    async def _open(self, key: tuple[str, int, bool], connect: Callable[[], Awaitable[Connection]]) -> Tunnel:
+    async def _open(self, key: tuple[str, int, bool], connect: Callable[[], Awaitable[Connection]]) -> SshTunnel:
         if key not in self._tunnels:
             try:
                 # libpq finds a socket only by such a name.
-                tunnel = Tunnel(connect, Path(_create_folder().name, f".s.PGSQL.{next(_numbers)}"))
+                tunnel = SshTunnel(connect, Path(_create_folder().name, f".s.PGSQL.{next(_numbers)}"))
                 await tunnel.open()
             except OSError as error:
                 raise LabError(f"cannot create a socket in /tmp: {error.strerror}.") from error

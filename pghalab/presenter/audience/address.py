@@ -16,7 +16,7 @@ from urllib.parse import urlsplit
 from pghalab.codec import from_json
 from pghalab.lab.deploy.subnets import read_host_routes
 from pghalab.lab.host import files
-from pghalab.lab.types import Finding, LabError
+from pghalab.lab.types import DoctorFinding, LabError
 
 LOOPBACK = "127.0.0.1"
 BACKLOG = 256
@@ -177,16 +177,16 @@ def _find_source(destination: str) -> str:
 CHECK = "viewers' address"
 
 
-def check_address(folder: Path) -> Finding:
+def check_address(folder: Path) -> DoctorFinding:
     """Return where this lab's page would be, without its secret code."""
     try:
         open_socket(LOOPBACK, 0).close()
     except LabError as error:
-        return Finding(CHECK, False, error.what, error.todo)
+        return DoctorFinding(CHECK, False, error.what, error.todo)
     here = f"`pghalab serve` listens on {LOOPBACK}"
     if last := load_address(folder):
         here += f":{last.port}, as before"
     network = reachable_addresses("0.0.0.0")[0]
     if is_loopback(network):
-        return Finding(CHECK, True, f"{here}. This machine is not in a network.")
-    return Finding(CHECK, True, f"{here}. For other machines, add --listen {network}")
+        return DoctorFinding(CHECK, True, f"{here}. This machine is not in a network.")
+    return DoctorFinding(CHECK, True, f"{here}. For other machines, add --listen {network}")

@@ -15,7 +15,7 @@ from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.steps.types import Unit
 from pghalab.presenter.opening import TitlePage
 from pghalab.presenter.playlist import Playlist
-from pghalab.presenter.recap import TITLE, Rule
+from pghalab.presenter.recap import TITLE, LessonRule
 from pghalab.text import clean
 
 if TYPE_CHECKING:
@@ -241,7 +241,7 @@ def build_title_entry(page: TitlePage) -> PageEntry:
     return PageEntry(TITLE_ENTRY, -1, lesson="", title=page.title, text=text[:MAX_TEXT_CHARACTERS])
 
 
-def build_recap_entry(course: Course, rules: Iterable[Rule]) -> PageEntry:
+def build_recap_entry(course: Course, rules: Iterable[LessonRule]) -> PageEntry:
     """Return the entry with which a presentation ends."""
     text = "\n\n".join(f"**{rule.lesson}**<br>{rule.text}" for rule in rules)
     return PageEntry(RECAP, len(course.steps), lesson="", title=TITLE, text=text[:MAX_TEXT_CHARACTERS])

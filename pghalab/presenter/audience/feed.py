@@ -10,13 +10,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.tables import format_cell, join_cells, list_statements
-from pghalab.codec import from_json, to_json
+from pghalab.codec import STORED_NAME, from_json, to_json
 from pghalab.course.models import Step
 from pghalab.course.predictions import list_tested_questions
 from pghalab.course.steps import ReadStep, is_page
@@ -40,7 +40,7 @@ from pghalab.presenter.audience.page_map import PageMap, build_map
 from pghalab.presenter.audience.redaction import AudienceRedactor, machine_names
 from pghalab.presenter.opening import build_title_page
 from pghalab.presenter.shown_cluster import hide_bootstrap_alarms
-from pghalab.presenter.status import LEFT_OUT, cannot_write, describe_stage_work, list_shown_goals
+from pghalab.presenter.status import LEFT_OUT, cannot_write, describe_setup_step, list_shown_goals
 from pghalab.session.events import (
     EstimatesReceived,
     QuestionHidden,
@@ -81,7 +81,7 @@ class PageStatus:
     alarm: bool = False
     """The cluster rejects the shop's writes."""
     map: PageMap | None = None
-    stage_work: str = ""
+    setup_progress: str = field(default="", metadata={STORED_NAME: "stage_work"})
     """The line of progress on the way to the current step."""
 
 
@@ -213,7 +213,7 @@ class PageFeed:
             state.recorded,
             alarm=cannot_write(state),
             map=page_map,
-            stage_work=redact(self._describe_stage_work()),
+            setup_progress=redact(self._describe_setup_step()),
         )
 
     def _draw_map(self) -> PageMap | None:
@@ -233,9 +233,9 @@ class PageFeed:
             return self._state.shown
         return presentation.page.id if presentation.page is not None and not presentation.is_preparing else ""
 
-    def _describe_stage_work(self) -> str:
+    def _describe_setup_step(self) -> str:
         if self.presentation is not None:
-            return describe_stage_work(self.presentation)
+            return describe_setup_step(self.presentation)
         course = self._state.course
         running = self._state.running_step
         if not course.to_current_ids([running]) or is_page(course.step(running)):

@@ -10,7 +10,7 @@ from pghalab.codec import from_json, to_json
 from pghalab.lab.host.json_lines import JsonLines, keep_connected
 from pghalab.presenter.audience.entries import PageEntry
 from pghalab.presenter.audience.feed import NAME, PageStatus, Votes
-from pghalab.presenter.audience.page_state import Ballot, PageState
+from pghalab.presenter.audience.page_state import AudiencePageState, Ballot
 
 REPORT_INTERVAL = 0.2
 """Seconds between two reports of viewers and answers."""
@@ -21,7 +21,7 @@ MAX_TEXT_CHARACTERS = 100_000
 class FeedClient:
     """Keeps a page up to date, and reports viewers and their answers to the console."""
 
-    def __init__(self, folder: Path, page: PageState, address: str) -> None:
+    def __init__(self, folder: Path, page: AudiencePageState, address: str) -> None:
         """`folder` is the lab's; `address` is shown to the presenter."""
         self._folder = folder
         self._page = page

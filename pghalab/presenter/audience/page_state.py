@@ -85,7 +85,7 @@ WAITING = "The presenter's console is not open yet. This page updates by itself.
 CLOSED = "The presenter's console is closed. This page continues when it is open again."
 
 
-class PageState:
+class AudiencePageState:
     """The status line, the entries and the number of viewers."""
 
     def __init__(self) -> None:

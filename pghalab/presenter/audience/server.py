@@ -21,7 +21,7 @@ from pghalab.presenter.audience.code_server import (
     is_from_page,
     is_same_code,
 )
-from pghalab.presenter.audience.page_state import Ballot, PageState
+from pghalab.presenter.audience.page_state import AudiencePageState, Ballot
 
 _log = logging.getLogger(__name__)
 
@@ -47,7 +47,7 @@ class PageServer(CodeServer):
 
     def __init__(
         self,
-        page: PageState,
+        page: AudiencePageState,
         ballot: Ballot,
         code: str,
         guesses: GuessLimit | None = None,

@@ -8,11 +8,11 @@ from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 from textual.widgets import Static
 
-from pghalab.advice import complete_commands
 from pghalab.lab.types import LabError
 from pghalab.presenter.audience.address import is_local_url
 from pghalab.presenter.screens.app import PresentingApp
 from pghalab.screens.dialogs import BOX_CSS, Choose, Confirm
+from pghalab.suggested_commands import complete_commands
 from pghalab.theme import ACCENT, QUIET, WARN
 from pghalab.widgets.qr_code import render_qr_code
 from pghalab.widgets.text import plain

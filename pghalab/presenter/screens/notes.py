@@ -15,13 +15,13 @@ from textual.content import Content
 from textual.screen import Screen
 from textual.widgets import Digits, Static
 
-from pghalab.advice import complete_commands
 from pghalab.cluster.tables import format_duration
 from pghalab.presenter.findings import FindingStatus
 from pghalab.presenter.notes_server import NotesClient, NotesUpdate
 from pghalab.presenter.screens.goals import render_goals
 from pghalab.presenter.status import CheckStatus, CommandStatus, Phase, PresentationStatus, QuestionStatus, SlotStatus
 from pghalab.screens.companion_app import CompanionApp
+from pghalab.suggested_commands import complete_commands
 from pghalab.text import format_count, join_words
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
 from pghalab.widgets.keys import KeyLine, bindings, key, sort_bindings

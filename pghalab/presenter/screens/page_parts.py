@@ -19,8 +19,8 @@ from pghalab.course.steps import EstimateStep, ReadStep
 from pghalab.presenter.answers import list_untested_questions
 from pghalab.presenter.audience.address import is_local_url
 from pghalab.presenter.measurements import build_answer
-from pghalab.presenter.moment import Moment, find_shown_moment
 from pghalab.presenter.opening import build_title_page
+from pghalab.presenter.page_capture import PageCapture, find_shown_moment
 from pghalab.presenter.pages import changes_cluster, get_caption, has_explanation_page, is_typed
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.presentation import Presentation
@@ -131,7 +131,7 @@ def _build_after(step: Step, state: SessionState) -> list[Widget]:
     return [LessonText(state.text(after))] if after.strip() else []
 
 
-def _build_commands(state: SessionState, step: Step, moment: Moment) -> list[Widget]:
+def _build_commands(state: SessionState, step: Step, moment: PageCapture) -> list[Widget]:
     """Return the commands of a step, each with its output below it."""
     command = moment.command
     texts = split_commands(command.text)
@@ -166,7 +166,7 @@ def _build_command(command: StepCommand, texts: Sequence[str], *, has_output: bo
     return view
 
 
-def _build_goals(state: SessionState, step: Step, moment: Moment) -> list[Widget]:
+def _build_goals(state: SessionState, step: Step, moment: PageCapture) -> list[Widget]:
     if moment.goals:
         return [Static(render_goals(moment.goals), classes="goals")]
     if not step.checks:
@@ -177,7 +177,7 @@ def _build_goals(state: SessionState, step: Step, moment: Moment) -> list[Widget
     return [checks]
 
 
-def _build_output(state: SessionState, step: Step, moment: Moment) -> list[Widget]:
+def _build_output(state: SessionState, step: Step, moment: PageCapture) -> list[Widget]:
     course = state.course
     printed = "\n".join(moment.run.buffer.lines[-MAX_OUTPUT_LINES:]).strip("\n") if moment.run is not None else ""
     # A silent command prints nothing, but its shell may print the number of a job.

@@ -52,13 +52,13 @@ from pghalab.presenter.screens.page_parts import (
 from pghalab.presenter.screens.redaction import OutputRedactor
 from pghalab.presenter.screens.work_area import MIN_PADDED_COLUMNS, Work, WorkArea, count_work_rows
 from pghalab.presenter.shown_cluster import find_shown_cluster
-from pghalab.presenter.status import Phase, PresentationChanged, describe_stage_work, describe_vote
+from pghalab.presenter.status import Phase, PresentationChanged, describe_setup_step, describe_vote
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.presenter.waits import find_wait
 from pghalab.presenter.warnings import describe_repair
 from pghalab.screens.base import ConsoleScreen, SessionMessage, on_session_event
 from pghalab.session.events import (
-    ClusterSeen,
+    ClusterUpdated,
     LabCommandProgressed,
     OutputContinued,
     RunProgressed,
@@ -355,7 +355,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     def _is_staging(self) -> bool:
         """Whether the page on the screen waits for stage work."""
         presentation = self.presentation
-        return presentation.history.page is None and bool(describe_stage_work(presentation))
+        return presentation.history.page is None and bool(describe_setup_step(presentation))
 
     @property
     def lesson(self) -> Lesson:
@@ -611,7 +611,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             return [plain(vote, ACCENT)]
         if not self._is_staging:
             return []
-        lines = [plain(f"{describe_stage_work(presentation)} {self._wait.removeprefix('◐ ')}", ACCENT)]
+        lines = [plain(f"{describe_setup_step(presentation)} {self._wait.removeprefix('◐ ')}", ACCENT)]
         run = self.console.session.task_runner.runs.get(presentation.step.id)
         if presentation.phase == "stopped" and not presentation.is_refused and run is not None:
             printed = [text for text in run.buffer.lines if text.strip()]
@@ -664,7 +664,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         return StepViews(rows, has_map(step), tables, mentioned, kept_rows, pins_map)
 
     @on(AudiencePage.Measured)
-    @on_session_event(ClusterSeen)
+    @on_session_event(ClusterUpdated)
     def _draw_cluster(self) -> None:
         """Update the map, the tables and the bottom line."""
         views = self.query_one(ClusterViews)

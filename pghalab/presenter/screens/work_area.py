@@ -14,7 +14,7 @@ from textual.widgets import Static
 from pghalab.course.models import Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import WaitStep
-from pghalab.presenter.moment import fill_command
+from pghalab.presenter.page_capture import fill_command
 from pghalab.presenter.pages import changes_cluster, count_command_rows, count_rows, get_caption, is_typed
 from pghalab.presenter.presentation import Presentation
 from pghalab.presenter.recorded_playback import StepRecording
@@ -28,7 +28,7 @@ from pghalab.session.live_run import LiveRun
 from pghalab.theme import ACCENT, QUIET
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.lesson.checks import ChecksView
-from pghalab.widgets.lesson.task_text import TaskText
+from pghalab.widgets.lesson.compact_text import CompactText
 from pghalab.widgets.text import plain
 
 _TITLE_ROWS = 2
@@ -117,7 +117,7 @@ def _draw_caption(presentation: Presentation, work: Work, width: int) -> list[Co
     """Return the text above a command, and an empty row. Once the command runs, the output and the map get its rows."""
     if work.has_run or presentation.own_shell:
         return []
-    text = TaskText("", presentation.shown_state.text(get_caption(work.step)), None, width)
+    text = CompactText("", presentation.shown_state.text(get_caption(work.step)), None, width)
     return text.draw_prose(text.max_rows)
 
 

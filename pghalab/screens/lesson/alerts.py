@@ -8,7 +8,7 @@ from pghalab.cluster.render.headline import list_warnings
 from pghalab.cluster.tables import join_cells
 from pghalab.screens.lesson.controller import LessonController
 from pghalab.screens.lesson.shells import ShellArea
-from pghalab.session.steps.stage_work import StageProgress
+from pghalab.session.steps.setup_steps import SetupProgress
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN, line_content
 from pghalab.widgets.banner import describe_problem, describe_way_back, offer_build
 from pghalab.widgets.key_links import add_leave_key, link_keys
@@ -85,15 +85,15 @@ class AlertController(LessonController):
             return self._add_key(plain(task_runner.activity(), WARN), "" if task_runner.stopping else _STOPS)
         if (saving := self._session.auto_snapshots.saving) is not None and not task_runner.busy:
             return self._add_key(plain(saving.describe(), WARN), _STOPS)
-        progress = self._session.stage_work.get_progress(self._step)
+        progress = self._session.setup_steps.get_progress(self._step)
         if progress is None or (progress.state == "done" and self._is_typing):
             return Content("")
-        return self._describe_stage_work(progress)
+        return self._describe_setup_step(progress)
 
-    def _describe_stage_work(self, progress: StageProgress) -> Content:
+    def _describe_setup_step(self, progress: SetupProgress) -> Content:
         title = self._session.state.text(progress.step.title)
         task_runner = self._session.task_runner
-        held_enter = self._session.stage_work.has_held_enter(self._step)
+        held_enter = self._session.setup_steps.has_held_enter(self._step)
         match progress.state:
             case "due":
                 return self._add_key(plain(f"○ First: {title}", WARN), "{lesson.onward} lets pghalab do this")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pghalab.course.models import Step
 from pghalab.screens.lesson.controller import LessonController
-from pghalab.screens.text_viewer import LogScreen, Page, WideScreen
+from pghalab.screens.text_viewer import LogScreen, TextPage, WideScreen
 from pghalab.session.session import Session
 from pghalab.text import clean
 from pghalab.widgets.lesson.output import format_comparison
@@ -79,22 +79,22 @@ class DetailController(LessonController):
         self._screen.console.copy("\n".join(run.buffer.lines) if run else "", "the output")
 
 
-def _build_pages(session: Session, step: Step, view: StepView) -> list[Page]:
+def _build_pages(session: Session, step: Step, view: StepView) -> list[TextPage]:
     """Return the pages that a step has: output, expected output, comparison and command.
 
     The comparison comes first if there is an unexpected difference.
     """
     run = session.task_runner.runs.get(step.id)
-    command = session.state.get_target(step).command if step.kind.stage_work else session.get_command(step).text
-    pages = [Page("Output", lambda _: run.buffer.lines)] if run is not None and run.buffer.total else []
+    command = session.state.get_target(step).command if step.kind.is_setup else session.get_command(step).text
+    pages = [TextPage("Output", lambda _: run.buffer.lines)] if run is not None and run.buffer.total else []
     if step.expect and not step.kind.exercise:
-        expected = Page("What a healthy lab prints", lambda _: view.get_expected_lines(step))
+        expected = TextPage("What a healthy lab prints", lambda _: view.get_expected_lines(step))
         # If the user has opened the expected output, it comes first.
         pages.insert(0 if view.expected_opened else len(pages), expected)
     comparison = run.comparison if run is not None else None
     if comparison is not None:
-        comparison_page = Page("Expected and printed", lambda width: format_comparison(comparison, width))
+        comparison_page = TextPage("Expected and printed", lambda width: format_comparison(comparison, width))
         pages.insert(len(pages) if comparison.fits else 0, comparison_page)
     if command and not view.concealed:
-        pages.append(Page("The command", lambda _: clean(command).rstrip("\n").split("\n")))
+        pages.append(TextPage("The command", lambda _: clean(command).rstrip("\n").split("\n")))
     return pages

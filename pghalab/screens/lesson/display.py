@@ -36,9 +36,9 @@ from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import format_keys
 from pghalab.widgets.lesson.checks import describe_status
 from pghalab.widgets.lesson.cluster_changes import ClusterChanges
+from pghalab.widgets.lesson.compact_step import CompactStepView
+from pghalab.widgets.lesson.compact_text import CompactText
 from pghalab.widgets.lesson.key_hints import KeyHints
-from pghalab.widgets.lesson.task import TaskView
-from pghalab.widgets.lesson.task_text import TaskText
 from pghalab.widgets.lesson.top_line import TopLine
 from pghalab.widgets.lesson.watched_panes import WatchedPanes, draw_pane, draw_panes
 from pghalab.widgets.live_pane import LivePane, MapPane, PaneColumn
@@ -122,7 +122,7 @@ class DisplayController(LessonController):
         screen.query_one("#outline").display = panes.outline
         screen.query_one(PaneColumn).display = panes.cluster
         screen.query_one(ShellArea).display = panes.shell
-        screen.query_one(TaskView).display = panes.task
+        screen.query_one(CompactStepView).display = panes.task
         screen.step_view.display = panes.page
         self._show_typing(state.area == "shell")
         if not self._has_page:
@@ -319,7 +319,7 @@ class DisplayController(LessonController):
         story = min(story, limit) if self._step.disrupts else 0
         return Rows(title=1, changes=changes.show(screen.query_one(MapPane).cluster, self._width), story=story)
 
-    def _create_text(self) -> TaskText:
+    def _create_text(self) -> CompactText:
         screen = self._screen
         step = self._step
         text = self._session.state.text
@@ -332,7 +332,7 @@ class DisplayController(LessonController):
         if self._session.get_shell_location(step) is not None:
             # The shell's title and its prompt name the node.
             command = replace(command, who="")
-        return TaskText(text(intro), text(step.prose), None if is_concealed else command, self._width)
+        return CompactText(text(intro), text(step.prose), None if is_concealed else command, self._width)
 
     def _show_task(self, free: int, needs: Rows, panes: Panes) -> tuple[Rows, int]:
         """Show the task, and return the share of each part, and the rows that they really use."""
@@ -353,7 +353,7 @@ class DisplayController(LessonController):
         rest, needs = self._show_watched(free, needs, least, panes)
         rows = share_rows(rest, needs)
         lines = [*result.draw(rows.goals + rows.reason + rows.advice), *result.draw_hint(rows.hint)]
-        used = self._screen.query_one(TaskView).show(text, rows.values + rows.prose + rows.spacing, lines)
+        used = self._screen.query_one(CompactStepView).show(text, rows.values + rows.prose + rows.spacing, lines)
         return rows, used + rows.title + rows.changes + rows.story + free - rest
 
     def fits_whole_task(self) -> bool:

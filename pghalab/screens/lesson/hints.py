@@ -12,7 +12,7 @@ from textual.worker import Worker
 from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.events import Outcome
 from pghalab.course.models import Step
-from pghalab.course.running.cause_watch import follow_errors
+from pghalab.course.running.stall_diagnosis import follow_errors
 from pghalab.screens.lesson.controller import LessonController
 from pghalab.session.live_run import LiveRun
 from pghalab.session.shells.command_tracker import TYPED_ELSEWHERE
@@ -97,7 +97,7 @@ class HintController(LessonController):
         screen = self._screen
         if screen.step_view.concealed:
             # In an exercise, the learner gets the program's words, and draws the conclusion.
-            text = error.evidence[0] if error.evidence and not error.has_lead else error.problem
+            text = error.evidence[0] if error.evidence and not error.has_drift else error.problem
             screen.step_view.show_error(text, is_notice=error.severity == "notice")
         else:
             self.diagnose()

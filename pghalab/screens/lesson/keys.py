@@ -18,7 +18,7 @@ _STOP = "{lesson.stop}: stop"
 
 
 @dataclass(frozen=True, slots=True)
-class PageState:
+class LessonPageState:
     """The facts that decide the effect of the lesson's keys."""
 
     kind: PageKind = "text"
@@ -41,7 +41,7 @@ class PageState:
     needs_answer: bool = False
     """The last run has asked for a confirmation."""
     has_failed: bool = False
-    has_failed_stage_work: bool = False
+    has_failed_setup: bool = False
     has_hint: bool = False
     has_shell: bool = False
     has_unseen_rows: bool = False
@@ -64,13 +64,13 @@ class ShellState:
     """The keys that leave its editor or pager."""
 
 
-def decide_enter(page: PageState) -> EnterAction:
+def decide_enter(page: LessonPageState) -> EnterAction:
     """Return the effect of Enter. It runs no command and leaves no text that the user has not seen."""
     if page.area == "shell":
         return "nothing"
     if not page.is_visible:
         return "show page"
-    if page.has_failed_stage_work:
+    if page.has_failed_setup:
         return "show failure"
     if not page.is_due:
         return "scroll" if page.has_unseen_rows else "continue"
@@ -79,7 +79,7 @@ def decide_enter(page: PageState) -> EnterAction:
     return "reveal" if page.is_asked else "run"
 
 
-def list_page_keys(page: PageState) -> list[str]:
+def list_page_keys(page: LessonPageState) -> list[str]:
     """Return the keys to offer outside a shell, the most useful one first."""
     if page.is_in_field:
         return ["Enter: answer", "{estimate.leave}: leave the field"]
@@ -113,7 +113,7 @@ def list_page_keys(page: PageState) -> list[str]:
     return list(dict.fromkeys(keys))
 
 
-def _list_step_keys(page: PageState) -> list[str]:
+def _list_step_keys(page: LessonPageState) -> list[str]:
     if page.needs_answer:
         return ["{lesson.run}: answer the question", _STOP if page.is_running else _NEXT]
     if page.is_running:
@@ -136,7 +136,7 @@ def _list_step_keys(page: PageState) -> list[str]:
     return keys
 
 
-def _name_action(action: EnterAction, page: PageState) -> str:
+def _name_action(action: EnterAction, page: LessonPageState) -> str:
     match action:
         case "show failure":
             return "show why"
@@ -150,7 +150,7 @@ def _name_action(action: EnterAction, page: PageState) -> str:
             return "continue"
 
 
-def list_shell_keys(page: PageState, shell: ShellState) -> list[str]:
+def list_shell_keys(page: LessonPageState, shell: ShellState) -> list[str]:
     """Return the keys to offer in a shell. It gets all others."""
     if shell.leave_keys:
         return [*shell.leave_keys, "{shell.leave}: lesson"]
@@ -168,7 +168,7 @@ def list_shell_keys(page: PageState, shell: ShellState) -> list[str]:
     return keys
 
 
-def _name_go_on(page: PageState, shell: ShellState) -> str:
+def _name_go_on(page: LessonPageState, shell: ShellState) -> str:
     if not shell.is_ready:
         return ""
     if shell.is_wrong:

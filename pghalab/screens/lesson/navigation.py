@@ -19,11 +19,11 @@ class Navigator(LessonController):
 
     def _show_next_page(self) -> None:
         self._session.progress_actions.pass_page(self._step)
-        self._move_on_to(self._session.stage_work.find_page(self._step, 1))
+        self._move_on_to(self._session.setup_steps.find_page(self._step, 1))
 
     def show_previous_page(self) -> None:
         """Go to the previous page."""
-        if (page := self._session.stage_work.find_page(self._step, -1)) is not None:
+        if (page := self._session.setup_steps.find_page(self._step, -1)) is not None:
             self._screen.go_to(page.id)
         else:
             self._screen.notify("This is the first step.", markup=False)
@@ -34,7 +34,7 @@ class Navigator(LessonController):
             self._session.progress_actions.skip(self._step.id)
             self._screen.show_state()
             if not self._screen.step_view.reveal_conclusion():
-                self._move_on_to(self._session.stage_work.find_page(self._step, 1))
+                self._move_on_to(self._session.setup_steps.find_page(self._step, 1))
         else:
             self._screen.show_notice("Only optional steps can be skipped. Press {lesson.next} to see the next step.")
 
@@ -62,7 +62,7 @@ class Navigator(LessonController):
 
     def _go_on(self) -> None:
         self._session.progress_actions.pass_page(self._step)
-        self._move_on_to(self._session.stage_work.go_on(self._step, self._screen.console.prepare_lesson))
+        self._move_on_to(self._session.setup_steps.go_on(self._step, self._screen.console.prepare_lesson))
 
     def _ask_for_route_before(self, move: Callable[[], None]) -> None:
         """Call `move`. At the end of the first failure, a user without a route chooses one first."""

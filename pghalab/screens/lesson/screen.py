@@ -26,11 +26,11 @@ from pghalab.screens.lesson.navigation import Navigator
 from pghalab.screens.lesson.shells import ShellArea
 from pghalab.screens.lesson.step import StepController
 from pghalab.screens.lesson.step_typing import TypingController
-from pghalab.screens.own_cluster import offer_own_cluster
 from pghalab.screens.pane_screen import PaneScreen
+from pghalab.screens.rebuild_dialog import offer_own_cluster
 from pghalab.screens.resize_guard import ResizeGuard
 from pghalab.session.events import (
-    ClusterSeen,
+    ClusterUpdated,
     CommandTyped,
     ControlChanged,
     CourseRead,
@@ -42,7 +42,7 @@ from pghalab.session.events import (
     RunFinished,
     RunProgressed,
     SessionEvent,
-    StageWorkChanged,
+    SetupProgressChanged,
     StatesChanged,
     StepAttempted,
     TaskStarted,
@@ -56,11 +56,11 @@ from pghalab.session.steps.story_visibility import is_failure_under_way
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.keys import bindings
 from pghalab.widgets.lesson.cluster_changes import ClusterChanges
+from pghalab.widgets.lesson.compact_step import CompactStepView
 from pghalab.widgets.lesson.estimate import EstimateCard
 from pghalab.widgets.lesson.key_hints import KeyHints
 from pghalab.widgets.lesson.question import QuestionCard
 from pghalab.widgets.lesson.step import StepView
-from pghalab.widgets.lesson.task import TaskView
 from pghalab.widgets.lesson.top_line import TopLine
 from pghalab.widgets.lesson.watched_panes import WatchedPanes
 from pghalab.widgets.live_pane import LivePane, PaneColumn
@@ -150,7 +150,7 @@ class LessonScreen(PaneScreen):
             with LessonPane(id="lesson"):
                 yield PaneTitle(id="title")
                 yield StepView(id="page")
-                yield TaskView(id="task")
+                yield CompactStepView(id="task")
                 yield WatchedPanes()
                 yield ClusterChanges()
             yield PaneColumn(id="live")
@@ -188,7 +188,7 @@ class LessonScreen(PaneScreen):
         self._names = self._render_names()
         self._prose = session.state.text(step.prose)
         self.query_one(PaneColumn).put_first(step.watch)
-        self.query_one(TaskView).show_first_rows()
+        self.query_one(CompactStepView).show_first_rows()
         await self.step_view.show(self.lesson, step, session.state.text)
         self._rows_seen = 0.0
         self._show_outline()
@@ -302,7 +302,7 @@ class LessonScreen(PaneScreen):
 
     @on(StepView.Changed)
     @on(PaneScreen.Notified)
-    @on_session_event(ObstacleChanged, TaskStarted, StageWorkChanged)
+    @on_session_event(ObstacleChanged, TaskStarted, SetupProgressChanged)
     def _update_display(self) -> None:
         self.display_controller.update()
 
@@ -323,7 +323,7 @@ class LessonScreen(PaneScreen):
 
     def on_click(self, event: Click) -> None:
         """Leave the shell after a click on the task. A selection in it leaves the keys where they are."""
-        is_on_task = event.widget is not None and self.query_one(TaskView) in event.widget.ancestors_with_self
+        is_on_task = event.widget is not None and self.query_one(CompactStepView) in event.widget.ancestors_with_self
         if is_on_task and not self.get_selected_text():
             self.focus_manager.show("lesson")
 
@@ -331,7 +331,7 @@ class LessonScreen(PaneScreen):
         """Send the key where the screen shows that it goes."""
         self.focus_manager.direct_key(event.key)
 
-    @on_session_event(ClusterSeen)
+    @on_session_event(ClusterUpdated)
     def _roles_seen(self) -> None:
         """Name the current leader and replicas in the command, and after an unplanned failover in the text too."""
         self._show_command()
@@ -402,15 +402,15 @@ class LessonScreen(PaneScreen):
 
     def shows(self, step_id: str) -> bool:
         """Return whether this step is visible, even beside a shell or as a line of progress."""
-        stage_work = self.console.session.stage_work
+        setup_steps = self.console.session.setup_steps
         is_open = self._step_id == step_id and self.query_one("#lesson").is_on_screen
-        return is_open or stage_work.leads_to(self.step, step_id)
+        return is_open or setup_steps.leads_to(self.step, step_id)
 
     @property
     def shows_running_command(self) -> bool:
         """Whether the running step is the one on the screen."""
         session = self.console.session
-        progress = session.stage_work.get_progress(self.step)
+        progress = session.setup_steps.get_progress(self.step)
         return session.state.running_step == self._step_id or (progress is not None and progress.state == "running")
 
     def on_screen_resume(self) -> None:

@@ -11,9 +11,9 @@ from rich.markup import escape
 from textual.command import CommandPalette, DiscoveryHit, Hit, Hits, Provider
 
 from pghalab.course.models import Answer, Course
-from pghalab.course.places import find_practice_lesson
 from pghalab.course.search import CourseSearch, Results, quote_line
 from pghalab.course.search.steps import StepHit, list_questions, to_lesson_hit
+from pghalab.course.step_lookup import find_practice_lesson
 from pghalab.screens.answer import AnswerScreen
 from pghalab.screens.base_app import BaseApp
 from pghalab.theme import WARN

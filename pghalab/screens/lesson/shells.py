@@ -163,11 +163,11 @@ class ShellArea(ShellPane):
         is_chosen = self._entered_for == (step.id, location) and not _shows_command(step)
         self._entered_for = step.id, location
         has_node = location is not None or bool(find_placeholders(session.state.get_target(step).node))
-        if session.stage_work.is_busy and has_node:
+        if session.setup_steps.is_busy and has_node:
             # The step needs what the stage work prepares, which may even be its node. So the keys that follow wait.
             self._show_shells()
             self.open_placeholder()
-            self._start_worker(self._enter_after_stage_work())
+            self._start_worker(self._enter_after_setup())
         elif self.shell is not None and self.shell.state != "closed" and (location is None or is_chosen):
             self._show_shells()
         elif location is not None and (shell := self._find_shell_for_step(*location)) is not None:
@@ -178,8 +178,8 @@ class ShellArea(ShellPane):
             self.open_placeholder()
             self._start_worker(self._open_for_step(*target))
 
-    async def _enter_after_stage_work(self) -> None:
-        await self._session.stage_work.wait()
+    async def _enter_after_setup(self) -> None:
+        await self._session.setup_steps.wait()
         location = self._session.get_shell_location(self._lesson.step)
         if location is None:
             self.close_placeholder()
@@ -263,8 +263,8 @@ class ShellArea(ShellPane):
         screen = self._lesson
         session = screen.console.session
         step = screen.step
-        await session.stage_work.wait()
-        if session.stage_work.list_due(step):
+        await session.setup_steps.wait()
+        if session.setup_steps.list_due(step):
             # The stage work has failed, and its line shows that.
             self.close_placeholder()
             self.leave()
@@ -386,7 +386,7 @@ class ShellArea(ShellPane):
 
 
 def _shows_command(step: Step) -> bool:
-    return not (step.kind.exercise or step.kind.stage_work)
+    return not (step.kind.exercise or step.kind.is_setup)
 
 
 def ask_for_shell(screen: Screen[Any], question: str, then: Callable[[str, User], object]) -> None:

@@ -12,9 +12,9 @@ from pghalab.course.steps import EVERY_NODE, ReadStep, is_page
 from pghalab.lab.types import LabError
 from pghalab.screens.dialogs import Confirm, ConfirmChange, EditCommand
 from pghalab.screens.lesson.controller import LessonController
-from pghalab.screens.lesson.keys import EnterAction, PageKind, PageState, decide_enter
+from pghalab.screens.lesson.keys import EnterAction, LessonPageState, PageKind, decide_enter
 from pghalab.screens.lesson.shells import ShellArea
-from pghalab.screens.own_cluster import offer_own_cluster
+from pghalab.screens.rebuild_dialog import offer_own_cluster
 from pghalab.session.live_run import LiveRun
 from pghalab.session.steps.run_decision import decide_run
 
@@ -125,7 +125,7 @@ class StepController(LessonController):
             self._screen.show_state()
             self._screen.step_view.show_results()
 
-    def read_page(self) -> PageState:
+    def read_page(self) -> LessonPageState:
         """Return the facts that decide the effect of the keys."""
         screen = self._screen
         session = self._session
@@ -133,9 +133,9 @@ class StepController(LessonController):
         view = screen.step_view
         status = session.state.statuses[step.id]
         run = session.task_runner.runs.get(step.id)
-        progress = session.stage_work.get_progress(step)
+        progress = session.setup_steps.get_progress(step)
         kind = self.find_kind()
-        return PageState(
+        return LessonPageState(
             kind=kind,
             area=screen.focus_manager.area,
             is_visible=not screen.focus_manager.is_page_covered,
@@ -151,7 +151,7 @@ class StepController(LessonController):
             is_in_field=view.is_in_field,
             needs_answer=run is not None and run.question(status) in ("change", "without"),
             has_failed=step.has_goals and run is not None and run.outcome == "failed" and not status.done,
-            has_failed_stage_work=progress is not None and progress.state in ("failed", "stopped"),
+            has_failed_setup=progress is not None and progress.state in ("failed", "stopped"),
             has_hint=kind != "text" and not status.done and view.hints_shown < len(step.hints),
             has_shell=screen.focus_manager.has_shell,
             has_unseen_rows=screen.has_unseen_rows(),
@@ -185,7 +185,7 @@ class StepController(LessonController):
     def _carry_out(self, action: EnterAction) -> None:
         screen = self._screen
         view = screen.step_view
-        progress = self._session.stage_work.get_progress(self._step)
+        progress = self._session.setup_steps.get_progress(self._step)
         match action:
             case "show failure" if progress is not None:
                 screen.go_to(progress.step.id)
@@ -193,7 +193,7 @@ class StepController(LessonController):
                 view.scroll_page_down(animate=False)
             case "continue":
                 screen.navigator.go_on()
-            case _ if self._waits_for_stage_work():
+            case _ if self._waits_for_setup():
                 screen.display_controller.update()
             case "scroll to command":
                 view.scroll_to_command()
@@ -203,9 +203,9 @@ class StepController(LessonController):
             case "run":
                 self.run_step()
 
-    def _waits_for_stage_work(self) -> bool:
+    def _waits_for_setup(self) -> bool:
         """Start the stage work that is due, and return whether the command has to wait for it."""
-        return self._session.stage_work.hold_enter(self._step) or self._catch_up()
+        return self._session.setup_steps.hold_enter(self._step) or self._catch_up()
 
     def edit_command(self) -> None:
         """Edit the command, then run it."""
@@ -260,7 +260,7 @@ class StepController(LessonController):
         self._screen.query_one(ShellArea).insert_command()
 
     def _catch_up(self) -> bool:
-        return self._session.stage_work.catch_up(self._step, self._screen.console.prepare_lesson)
+        return self._session.setup_steps.catch_up(self._step, self._screen.console.prepare_lesson)
 
     def _start_worker(self, work: Callable[[], Awaitable[None]], name: str) -> None:
         self._screen.run_worker(work, name, group=name, exclusive=True, exit_on_error=False)

@@ -6,7 +6,7 @@ from pghalab.course.steps import WaitStep
 from pghalab.screens.lesson.controller import LessonController
 from pghalab.screens.lesson.keys import ShellState
 from pghalab.screens.lesson.shells import ShellArea
-from pghalab.widgets.lesson.task import TaskView
+from pghalab.widgets.lesson.compact_step import CompactStepView
 
 
 class TypingController(LessonController):
@@ -29,7 +29,7 @@ class TypingController(LessonController):
         screen = self._screen
         shells = self._shells
         if screen.focus_manager.is_page_covered:
-            has_rows_below = screen.query_one(TaskView).has_rows_below and not self._is_finished
+            has_rows_below = screen.query_one(CompactStepView).has_rows_below and not self._is_finished
         else:
             has_rows_below = screen.step_view.count_rows_below() > 0
         command = shells.screen_command
@@ -60,7 +60,7 @@ class TypingController(LessonController):
             self._open_next_page()
         elif self._has_command and not is_in_shell:
             screen.step_controller.enter_shell()
-        elif self._step.kind.stage_work or isinstance(self._step.kind, WaitStep):
+        elif self._step.kind.is_setup or isinstance(self._step.kind, WaitStep):
             self._run_work()
         elif is_in_shell:
             self._look_for_mistakes()
@@ -97,7 +97,7 @@ class TypingController(LessonController):
             return screen.step_view.show_next_rows()
         if self._is_finished and not (step.after or step.mark or screen.step_view.has_findings):
             return False
-        task = screen.query_one(TaskView)
+        task = screen.query_one(CompactStepView)
         if task.has_rows_below and not self._is_finished:
             task.show_next_rows()
             screen.display_controller.update()

@@ -9,22 +9,22 @@ from typing import Any, ClassVar
 
 from textual.screen import Screen
 
-from pghalab.advice import NIGHT_LAB
-from pghalab.oncall.attempt import Attempt
+from pghalab.oncall.attempt import NightAttempt
 from pghalab.oncall.night import Night
 from pghalab.oncall.session import NightSession, OpenLab
 from pghalab.screens.dialogs import Confirm
 from pghalab.screens.oncall.base import NightScreen
-from pghalab.screens.oncall.desk import DeskScreen
 from pghalab.screens.oncall.ending import EndingScreen
-from pghalab.screens.oncall.waiting import EveningScreen
-from pghalab.screens.own_lab_app import OwnLabApp
+from pghalab.screens.oncall.incident import IncidentScreen
+from pghalab.screens.oncall.preparation import NightPreparationScreen
+from pghalab.screens.scratch_lab_app import ScratchLabApp
+from pghalab.suggested_commands import NIGHT_LAB
 
 UPDATE_SECONDS = 0.2
 """Seconds between two updates of the screen."""
 
 
-class NightApp(OwnLabApp):
+class NightApp(ScratchLabApp):
     """Plays a night, as often as the player wants."""
 
     TITLE = "pghalab night"
@@ -48,10 +48,10 @@ class NightApp(OwnLabApp):
 
     def begin(self) -> None:
         """Begin an attempt, as soon as the nodes of the last one have stopped."""
-        self.session = NightSession(Attempt(self._night, after_solution=self.has_seen_solution), self._open_lab)
+        self.session = NightSession(NightAttempt(self._night, after_solution=self.has_seen_solution), self._open_lab)
         self._running_session = asyncio.create_task(self._run_session(self.session, self._running_session))
         self.close_screens_above(self.screen_stack[0])
-        self.push_screen(EveningScreen(self.session))
+        self.push_screen(NightPreparationScreen(self.session))
 
     async def _run_session(self, session: NightSession, previous: asyncio.Task[None] | None) -> None:
         if previous is not None:
@@ -78,11 +78,11 @@ class NightApp(OwnLabApp):
         if not screens or not screens[-1].is_mounted:
             return
         top = screens[-1]
-        if phase == "awake" and isinstance(top, EveningScreen) and session.shell is not None:
-            self._open_above(top, DeskScreen(session, session.shell))
+        if phase == "awake" and isinstance(top, NightPreparationScreen) and session.shell is not None:
+            self._open_above(top, IncidentScreen(session, session.shell))
         elif phase == "awake" and isinstance(top, EndingScreen):
             self.close_screens_above(screens[-2])
-        elif phase not in ("evening", "awake") and isinstance(top, (EveningScreen, DeskScreen)):
+        elif phase not in ("evening", "awake") and isinstance(top, (NightPreparationScreen, IncidentScreen)):
             self._open_above(top, EndingScreen(session))
         else:
             top.show()

@@ -11,7 +11,7 @@ from textual.content import Content
 from textual.widgets import Static
 
 from pghalab.markdown import create_parser
-from pghalab.oncall.debrief import Entry, build_timeline, describe_verdict, format_report
+from pghalab.oncall.debrief import TimelineEntry, build_timeline, describe_verdict, format_report
 from pghalab.screens.oncall.base import NightScreen
 from pghalab.screens.oncall.pages import compose_solution
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
@@ -27,7 +27,7 @@ _FLAWED = ("-flawed", "!", WARN)
 _LOST = ("-lost", "✗", BAD)
 
 
-class MorningScreen(NightScreen):
+class AfterNightScreen(NightScreen):
     """A text to scroll, after which the night can be played again."""
 
     AUTO_FOCUS = "KeyScroll"
@@ -38,7 +38,7 @@ class MorningScreen(NightScreen):
             self.night_app.begin()
 
 
-class DebriefScreen(MorningScreen):
+class DebriefScreen(AfterNightScreen):
     """Shows the result, the timeline and the night's lesson."""
 
     BINDINGS: ClassVar[list[BindingType]] = bindings("debrief")
@@ -78,7 +78,7 @@ class DebriefScreen(MorningScreen):
             self.app.push_screen(SolutionScreen(self.session))
 
 
-class SolutionScreen(MorningScreen):
+class SolutionScreen(AfterNightScreen):
     """Shows the text and the command of the night's solution."""
 
     BINDINGS: ClassVar[list[BindingType]] = bindings("solution")
@@ -92,7 +92,7 @@ class SolutionScreen(MorningScreen):
         yield KeyLine()
 
 
-def _render_mark(entry: Entry) -> Content:
+def _render_mark(entry: TimelineEntry) -> Content:
     if not entry.node:
         sign = ("◆", ACCENT)
     elif entry.problem:
@@ -102,7 +102,7 @@ def _render_mark(entry: Entry) -> Content:
     return Content.assemble((f"{entry.clock:>6} ", QUIET), sign)
 
 
-def _render_entry(entry: Entry) -> Content:
+def _render_entry(entry: TimelineEntry) -> Content:
     if not entry.node:
         return _render_markdown(entry.text).stylize_before(f"bold {ACCENT}")
     line = Content.assemble(plain(f"{entry.node}  ", QUIET), plain(entry.text))

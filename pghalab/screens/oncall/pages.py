@@ -21,7 +21,7 @@ from pghalab.widgets.lesson.lesson_text import LessonText
 from pghalab.widgets.text import plain
 
 
-class Page(Vertical):
+class SidePage(Vertical):
     """A page with its title."""
 
     def __init__(self, title: str, *parts: Widget) -> None:
@@ -39,7 +39,7 @@ class Pages(Vertical):
 
     def __init__(self) -> None:
         super().__init__()
-        self._pages: list[Page] = []
+        self._pages: list[SidePage] = []
         self._current = 0
         """The index of the current page. One past the last, only the tabs are shown."""
 
@@ -48,7 +48,7 @@ class Pages(Vertical):
         yield Static("", id="tabs")
         yield PageScroll()
 
-    def add(self, *pages: Page) -> None:
+    def add(self, *pages: SidePage) -> None:
         """Add pages, and turn to the first of them."""
         self._pages += pages
         self.query_one(PageScroll).mount(*pages)

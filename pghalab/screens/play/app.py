@@ -11,11 +11,11 @@ from textual.binding import BindingType
 from textual.screen import Screen
 from textual.theme import Theme
 
-from pghalab.advice import PLAY_LAB
 from pghalab.play.session import OpenLab, PlaySession
-from pghalab.screens.own_lab_app import OwnLabApp
 from pghalab.screens.play.dialogs import PlayHelp
 from pghalab.screens.play.playground import PlaygroundScreen
+from pghalab.screens.scratch_lab_app import ScratchLabApp
+from pghalab.suggested_commands import PLAY_LAB
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.preparation import PreparationView
 
@@ -45,7 +45,7 @@ class StartScreen(Screen[None]):
         self.query_one(PreparationView).show(session.progress, note)
 
 
-class PlayApp(OwnLabApp):
+class PlayApp(ScratchLabApp):
     """Starts the cluster, and shows it until the user leaves."""
 
     TITLE = "pghalab play"

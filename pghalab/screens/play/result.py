@@ -10,7 +10,7 @@ from pghalab.play.experiment import Experiment
 from pghalab.play.moves import LESSON_TITLES
 from pghalab.play.notebook import Notebook, find_answered_question
 from pghalab.play.results import (
-    Result,
+    ExperimentResult,
     describe_cost,
     describe_earlier_outage,
     describe_guess,
@@ -25,7 +25,7 @@ MIN_BAR_COLUMNS = 12
 _SHADES = (Cell("█", "warn"), Cell("▓", "bad"), Cell("▒", "accent"), Cell("░"))
 
 
-def draw_result(experiment: Experiment, result: Result, notebook: Notebook, width: int) -> list[Line]:
+def draw_result(experiment: Experiment, result: ExperimentResult, notebook: Notebook, width: int) -> list[Line]:
     """Return the lines of a result. The first one can be longer than `width`."""
     question = find_answered_question(experiment)
     lesson = result.lesson
@@ -59,7 +59,7 @@ def _append_sentence(lines: list[Line], sentence: Cell, width: int) -> None:
         lines[-1] = joined
 
 
-def _draw_summary(result: Result, other: Result) -> Line:
+def _draw_summary(result: ExperimentResult, other: ExperimentResult) -> Line:
     return Cell(f"{result.settings.describe_differences(other.settings)}: ", "accent"), Cell(summarize(result))
 
 

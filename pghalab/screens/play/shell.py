@@ -11,7 +11,7 @@ from textual.message import Message
 
 from pghalab.lab.ssh.shell import run_shell
 from pghalab.lab.types import LabError, Node
-from pghalab.session.shells.lasting_shell import LastingShell, ShellDisplay
+from pghalab.session.shells.reconnecting_shell import ReconnectingShell, ShellDisplay
 from pghalab.widgets.keys import format_keys
 from pghalab.widgets.shell.terminal import TerminalView
 from pghalab.widgets.text import plain
@@ -26,7 +26,7 @@ class NodeShell(Vertical):
     def __init__(self, node: Node) -> None:
         super().__init__()
         self.node = node
-        self._shell = LastingShell(node)
+        self._shell = ReconnectingShell(node)
         self._view = TerminalView(lambda _, data: self._shell.write(data))
 
     def compose(self) -> ComposeResult:

@@ -16,7 +16,7 @@ START = "start:"
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class HomeEntry:
     """A line of the home screen, and what it contains."""
 
     key: str
@@ -34,7 +34,7 @@ class Entry:
     """The name of what it contains, if that is not its title."""
     about: str = ""
     """A paragraph that introduces it."""
-    contents: tuple[Entry, ...] = ()
+    contents: tuple[HomeEntry, ...] = ()
     """Its lessons or steps. Those of a group are lines of their own when it is unfolded."""
     is_unfolded: bool = False
     """Whether a group is unfolded until the user folds it."""
@@ -59,14 +59,14 @@ class ListedNight:
 _ABOUT_NIGHTS = (
     "The cluster is broken, and you have only a shell. A night has nodes of its own: your lab does not change."
 )
-_PLAY = Entry(
+_PLAY = HomeEntry(
     "play:",
     "What if?",
     summary="Break a cluster, and see why it reacts",
     about="Crash, freeze or cut off a machine while the shop is taking orders. "
     "This cluster has nodes of its own: your lab does not change.",
 )
-_SEARCH = Entry("search:", "Ask a question", summary="Or paste an error message")
+_SEARCH = HomeEntry("search:", "Ask a question", summary="Or paste an error message")
 
 
 def format_minutes(minutes: int) -> str:
@@ -111,16 +111,16 @@ class HomeMenu:
         has_play: bool,
         nights: Sequence[ListedNight],
         other_courses: Mapping[str, str],
-    ) -> list[list[Entry]]:
+    ) -> list[list[HomeEntry]]:
         """Return the lines in sections. Without `has_routes`, the user cannot choose a way through the course."""
         course = self._course
         ways = self._list_ways() if has_routes else []
         on_call = [_describe_nights(nights)] if nights else []
         # Its results refer to the built-in lessons.
         play = [_PLAY] if has_play and course.definition.id == BUILTIN else []
-        others = [Entry(f"course:{name}", title, summary="Another course") for name, title in other_courses.items()]
+        others = [HomeEntry(f"course:{name}", title, summary="Another course") for name, title in other_courses.items()]
         if is_new and has_routes and begins_with_failure(course):
-            everything = Entry(
+            everything = HomeEntry(
                 "group:all",
                 "All lessons",
                 format_time(course.lessons),
@@ -139,33 +139,33 @@ class HomeMenu:
         # Among the ways, the first failure needs no part of its own.
         parts = self._list_parts(without=course.first_failure if ways else None)
         if ways and not is_new:
-            ways = [Entry("group:routes", "Routes", summary="Other ways through the course", contents=tuple(ways))]
+            ways = [HomeEntry("group:routes", "Routes", summary="Other ways through the course", contents=tuple(ways))]
         return [start, route, parts, [*ways, *on_call, *play, _SEARCH, *others]]
 
-    def describe_retakes(self, exercises: Sequence[Step]) -> Entry:
+    def describe_retakes(self, exercises: Sequence[Step]) -> HomeEntry:
         """Return the line that offers some exercises once more."""
         text = self._state.text
         lessons = [self._course.lesson_of(step.id) for step in exercises]
         about = "pghalab sets the exercise up again, and hides its solution. The rest of its lesson stays done."
-        return Entry(
+        return HomeEntry(
             "group:retakes",
             "Try it alone",
             summary=f"{format_count(len(exercises), 'exercise')} needed the solution",
             about=f"{about} This line is here only today.",
             contents=tuple(
-                Entry(f"retake:{step.id}", text(step.title), number=lesson.number, about=about)
+                HomeEntry(f"retake:{step.id}", text(step.title), number=lesson.number, about=about)
                 for lesson, step in zip(lessons, exercises, strict=True)
             ),
         )
 
-    def _describe_start(self, *, is_new: bool) -> Entry:
+    def _describe_start(self, *, is_new: bool) -> HomeEntry:
         state = self._state
         if not state.is_course_loaded:
-            return Entry(START, "Reading the lessons…")
+            return HomeEntry(START, "Reading the lessons…")
         if not state.course.lessons:
-            return Entry(START, "No lesson could be read", summary="Press Enter for details")
+            return HomeEntry(START, "No lesson could be read", summary="Press Enter for details")
         if state.opening:
-            return Entry(START, "Finding where you left off…")
+            return HomeEntry(START, "Finding where you left off…")
         if (place := state.next_step()) is not None:
             lesson, step = place
             return replace(
@@ -179,10 +179,10 @@ class HomeMenu:
                 number=None,
             )
         if (route := state.course.definition.routes.get(state.route)) is not None:
-            return Entry(START, "Choose a route", summary=f"“{route.title}” is done")
-        return Entry(START, "Review", summary="All lessons are done")
+            return HomeEntry(START, "Choose a route", summary=f"“{route.title}” is done")
+        return HomeEntry(START, "Review", summary="All lessons are done")
 
-    def _list_ways(self) -> list[Entry]:
+    def _list_ways(self) -> list[HomeEntry]:
         """Return the first failure, the routes, and for a user on a route the whole course."""
         course = self._course
         ways = []
@@ -196,11 +196,11 @@ class HomeMenu:
             ways.append(self._describe_way("", "Everything", "", course.find_route("")))
         return ways
 
-    def _describe_way(self, route: str, title: str, summary: str, lessons: Sequence[Lesson]) -> Entry:
+    def _describe_way(self, route: str, title: str, summary: str, lessons: Sequence[Lesson]) -> HomeEntry:
         entry = self._describe_lessons(f"route:{route}", title, lessons)
         return replace(entry, summary=summary or entry.summary, progress=None)
 
-    def _list_parts(self, without: Lesson | None = None) -> list[Entry]:
+    def _list_parts(self, without: Lesson | None = None) -> list[HomeEntry]:
         """Return a group for each part. The lessons of a course without parts are listed as they are."""
         course = self._course
         listed = {lesson.id for lesson in list_lessons(course, self._steps, self._state.route) if lesson is not without}
@@ -209,15 +209,15 @@ class HomeMenu:
             return [self._describe_lesson(lesson) for lesson in parts[0][1]]
         return [self._describe_lessons(f"group:{lessons[0].id}", title, lessons) for title, lessons in parts if lessons]
 
-    def _describe_lessons(self, key: str, title: str, lessons: Sequence[Lesson]) -> Entry:
+    def _describe_lessons(self, key: str, title: str, lessons: Sequence[Lesson]) -> HomeEntry:
         contents = tuple(map(self._describe_lesson, lessons))
         done = count_done(lessons, self._steps, self._skipped)
-        group = Entry(key, title, format_time(lessons), format_count(len(lessons), "lesson"), contents=contents)
+        group = HomeEntry(key, title, format_time(lessons), format_count(len(lessons), "lesson"), contents=contents)
         if not any(entry.state in ("begun", "done") for entry in contents):
             return group
         return replace(group, state="done" if done == len(lessons) else "begun", progress=(done, len(lessons)))
 
-    def _describe_lesson(self, lesson: Lesson) -> Entry:
+    def _describe_lesson(self, lesson: Lesson) -> HomeEntry:
         text = self._state.text
         state, label = lesson_state(lesson, self._steps, self._skipped)
         if state in ("unseen", "todo"):
@@ -227,9 +227,9 @@ class HomeMenu:
         else:
             summary = label
         steps = (
-            Entry(f"step:{step.id}", text(step.title), state=self._steps.get(step.id, "")) for step in lesson.pages
+            HomeEntry(f"step:{step.id}", text(step.title), state=self._steps.get(step.id, "")) for step in lesson.pages
         )
-        return Entry(
+        return HomeEntry(
             f"lesson:{lesson.id}",
             text(lesson.title),
             format_minutes(lesson.minutes),
@@ -248,10 +248,10 @@ class HomeMenu:
         return "optional" if any(other.part == lesson.part and not other.optional for other in course.lessons) else ""
 
 
-def _describe_nights(nights: Sequence[ListedNight]) -> Entry:
+def _describe_nights(nights: Sequence[ListedNight]) -> HomeEntry:
     shortest = min(night.minutes for night in nights)
     longest = max(night.minutes for night in nights)
-    return Entry(
+    return HomeEntry(
         "group:nights",
         "A night on call",
         f"{shortest} min" if shortest == longest else f"{shortest}-{longest} min",
@@ -261,8 +261,8 @@ def _describe_nights(nights: Sequence[ListedNight]) -> Entry:
     )
 
 
-def _describe_night(night: ListedNight) -> Entry:
+def _describe_night(night: ListedNight) -> HomeEntry:
     state = "done" if night.best else "todo"
-    return Entry(
+    return HomeEntry(
         f"night:{night.name}", night.title, format_minutes(night.minutes), night.best, state, about=_ABOUT_NIGHTS
     )

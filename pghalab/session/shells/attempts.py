@@ -23,7 +23,7 @@ def is_attempt(step: Step, target: CommandTarget, command: ShellCommand) -> bool
     """
     typed = _list_words(command.command)
     lines = [words for line in split_commands(target.command) if (words := _list_words(line))]
-    if not typed or not lines or step.kind.stage_work:
+    if not typed or not lines or step.kind.is_setup:
         return False
     if is_misplaced(step, target, command):
         return True

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.diagnostics.typed_commands import find_in_output, get_node_role
 from pghalab.course.diagnostics.typos import find_uncorrected_typo
-from pghalab.course.events import ChecksSeen, CommandEnded, CommandStarted
+from pghalab.course.events import ChecksEvaluated, CommandEnded, CommandStarted
 from pghalab.course.models import Step
 from pghalab.course.progress.progress import Progress
 from pghalab.course.run import split_command
@@ -184,7 +184,7 @@ class CommandTracker:
             complete_target = None if find_placeholders(target.node, target.command) else target
             command.step_target = self._expected.get(step, complete_target)
             if not (command.is_navigation or _is_own(open_step, command) or _is_part(command, target.command)):
-                state.backend.runner.evaluator.hand_work.command_typed(step)
+                state.backend.runner.evaluator.manual_completion.command_typed(step)
         if step and command.is_dialogue:
             self._background.spawn(self._follow_dialogue(step, command), "following a dialogue")
         if step and not state.is_done(step):
@@ -341,7 +341,7 @@ class CommandTracker:
                     # Another command followed.
                     return False
                 run.apply(event)
-                if isinstance(event, ChecksSeen):
+                if isinstance(event, ChecksEvaluated):
                     # The map must not contradict the checks.
                     self._cluster_watcher.refresh()
                 state.bus.publish(RunProgressed())
@@ -423,7 +423,7 @@ class CommandTracker:
         is_superseded = run is not None and not run.typed and (run.active or run.awaits_effect)
         if state.backend is None or state.is_done(step_id) or is_superseded:
             return ()
-        if step.kind.stage_work or state.get_concealment(step).solution:
+        if step.kind.is_setup or state.get_concealment(step).solution:
             return ()
         redact = state.backend.runner.journal.secrets.redact
         target = commands[-1].step_target or state.get_target(step)

@@ -11,7 +11,7 @@ from pghalab.lab.types import User
 from pghalab.session.live_run import LiveRun, describe_typed_command
 from pghalab.session.shells.shell_commands import ShellCommand
 from pghalab.session.state import SessionState
-from pghalab.session.steps.stage_work import list_stage_work
+from pghalab.session.steps.setup_steps import list_due_setup_steps
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +33,7 @@ def find_command(state: SessionState, step: Step, run: LiveRun | None, running: 
     A later failover does not change the text of a finished step. `run` is its last run, `running` its own command if
     that runs in a shell now.
     """
-    if step.kind.stage_work:
+    if step.kind.is_setup:
         return StepCommand()
     if running is not None:
         return StepCommand(*describe_typed_command(step, running))
@@ -48,8 +48,8 @@ def find_command(state: SessionState, step: Step, run: LiveRun | None, running: 
         return StepCommand()
     placeholders = (*PLACEHOLDERS, *state.course.keeping_steps)
     unknown = sorted(find_placeholders(target.node, target.command).intersection(placeholders))
-    stage_work = list_stage_work(state, state.course.lesson_of(step.id), step) if unknown else []
-    coming = {name for work in stage_work for name in work.keeps}
+    setup_steps = list_due_setup_steps(state, state.course.lesson_of(step.id), step) if unknown else []
+    coming = {name for work in setup_steps for name in work.keeps}
     if unknown and coming.issuperset(unknown) and find_placeholders(target.command).isdisjoint(unknown):
         # The page's own stage work chooses the node. Its name, such as `crashed_leader`, is true only after the step.
         return StepCommand(target.user, step.kind.to_shell_command(target.command))

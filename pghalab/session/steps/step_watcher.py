@@ -18,7 +18,7 @@ from pghalab.course.steps import WaitStep
 from pghalab.lab.polling import Backoff, rest_after
 from pghalab.session.backend import Backend
 from pghalab.session.events import (
-    ClusterSeen,
+    ClusterUpdated,
     LabCommandFinished,
     ObstacleChanged,
     RunFinished,
@@ -27,7 +27,7 @@ from pghalab.session.events import (
 )
 from pghalab.session.repair import find_later_build
 from pghalab.session.state import SessionState
-from pghalab.session.steps.stage_work import list_stage_work
+from pghalab.session.steps.setup_steps import list_due_setup_steps
 from pghalab.session.task_runner import TaskRunner
 
 OPEN_STEP_INTERVAL = 2.0
@@ -90,7 +90,7 @@ class StepWatcher:
                 self.check_soon()
             case TaskStarted():
                 self._state.preparation_failures.clear()
-            case ClusterSeen(cluster, change):
+            case ClusterUpdated(cluster, change):
                 previous = self._last_cluster
                 self._last_cluster = _summarise_cluster(cluster)
                 # Commands in other terminals show up here first.
@@ -157,7 +157,7 @@ class StepWatcher:
         if time.monotonic() - attempt.ended_at >= MAX_LATE_EFFECT_SECONDS:
             return False
         lesson = runner.course.lesson_of(step_id)
-        if list_stage_work(state, lesson, step) or state.find_blocking_lesson(lesson) is not None:
+        if list_due_setup_steps(state, lesson, step) or state.find_blocking_lesson(lesson) is not None:
             return False
         if self._is_checked_anyway(step_id):
             return True
@@ -203,7 +203,7 @@ class StepWatcher:
         lesson = state.course.lesson_of(state.shown)
         # Before its stage work, the checks of an exercise pass because nothing is broken yet.
         may_check = _can_recheck(step) or self._expects_effect() or step.kind.exercise
-        can_be_done = may_check and not list_stage_work(state, lesson, step)
+        can_be_done = may_check and not list_due_setup_steps(state, lesson, step)
         # The changes of an unfinished lesson could complete steps that were never run.
         if can_be_done and not state.is_done(step.id) and state.find_blocking_lesson(lesson) is None:
             await self.check_now(step.id)

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import takewhile
 
-from pghalab.advice import NIGHT_LAB
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.story.entries import has_recent_entry
 from pghalab.cluster.story.situation import is_failing
 from pghalab.course.models import Step
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.session.state import SessionState
+from pghalab.suggested_commands import NIGHT_LAB
 
 
 def is_story_secret(state: SessionState) -> bool:
@@ -30,7 +30,7 @@ def is_story_secret(state: SessionState) -> bool:
 def _is_open_riddle(state: SessionState, steps: Sequence[Step]) -> bool:
     """Return whether the first step causes a failure unseen, and a question about it is still to come."""
     cause = steps[0]
-    if not (cause.disrupts and cause.kind.stage_work):
+    if not (cause.disrupts and cause.kind.is_setup):
         return False
     following = takewhile(lambda step: not step.disrupts, steps[1:])
     question = next((step for step in following if isinstance(step.kind, QuestionStep)), None)

@@ -11,7 +11,7 @@ from pghalab.course.events import CheckResult
 from pghalab.course.goals import Goal, list_goals, list_other_failures
 from pghalab.course.models import Step
 from pghalab.course.progress.step_status import StepStatus
-from pghalab.course.running.observations import MAX_EXPECTED_CHARACTERS
+from pghalab.course.running.failure_messages import MAX_EXPECTED_CHARACTERS
 from pghalab.text import shorten
 from pghalab.theme import BAD, OK, QUIET, WARN
 from pghalab.widgets.common import StableStatic

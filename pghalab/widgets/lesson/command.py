@@ -13,8 +13,8 @@ from textual.geometry import Size
 from textual.selection import Selection
 from textual.widgets import Static
 
+from pghalab.course.captured_values import name_value
 from pghalab.course.command_lines import split_commands
-from pghalab.course.kept_values import name_value
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.text import clean
 from pghalab.theme import ACCENT, QUIET, WARN

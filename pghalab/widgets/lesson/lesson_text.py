@@ -23,7 +23,7 @@ _DIFF_STYLES = {"-": "$text-error", "+": "$text-success"}
 """The style of a line in a diff, by its first character."""
 
 
-class FairTableContent(MarkdownTableContent):
+class BalancedTableContent(MarkdownTableContent):
     """A table that shortens its widest columns first. Textual's own leaves the others one word a line."""
 
     def on_resize(self) -> None:
@@ -41,12 +41,12 @@ def _measure_longest_word(cells: Sequence[str]) -> int:
     return max((cell_len(word) for cell in cells for word in cell.split()), default=0)
 
 
-class FairTable(MarkdownTable):
+class BalancedTable(MarkdownTable):
     """A table of a lesson."""
 
     def compose(self) -> ComposeResult:
         """Create the table."""
-        yield FairTableContent(*self._get_headers_and_rows())
+        yield BalancedTableContent(*self._get_headers_and_rows())
 
 
 class WrappedFence(MarkdownFence):
@@ -101,7 +101,7 @@ def wrap_code(line: Content, width: int) -> Content:
 class LessonText(Markdown):
     """The text of a lesson."""
 
-    BLOCKS = {**Markdown.BLOCKS, "table_open": FairTable, "fence": WrappedFence, "code_block": WrappedFence}  # noqa: RUF012
+    BLOCKS = {**Markdown.BLOCKS, "table_open": BalancedTable, "fence": WrappedFence, "code_block": WrappedFence}  # noqa: RUF012
 
     def __init__(self, text: str = "", *, classes: str | None = None) -> None:
         super().__init__(text, classes=classes, parser_factory=create_parser)

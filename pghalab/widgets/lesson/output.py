@@ -14,7 +14,7 @@ from textual.scroll_view import ScrollView
 from textual.selection import Selection
 from textual.strip import Strip
 
-from pghalab.course.output_diff.models import Comparison, Row, RowVerdict, summarize
+from pghalab.course.output_diff.models import DiffRow, OutputComparison, RowVerdict, summarize
 from pghalab.widgets.common import Remeasured, ScrollKeys
 from pghalab.widgets.keys import bindings, key
 from pghalab.widgets.lesson.output_layout import Mention, OutputRow, OutputWords, lay_out
@@ -26,7 +26,7 @@ LEGEND = "≈ may differ · ≠ differs · - is missing · + was not expected"
 _BETWEEN = " │ "
 
 
-def format_comparison(comparison: Comparison, width: int) -> list[str]:
+def format_comparison(comparison: OutputComparison, width: int) -> list[str]:
     """Return the comparison as lines: a summary, a legend, and both outputs."""
     head = [f"The output is {summarize(comparison)}." if comparison.fits else f"{summarize(comparison)}.", LEGEND, ""]
     cut = [f"… {comparison.uncompared_lines} more lines were not compared …"] if comparison.uncompared_lines else []
@@ -41,7 +41,7 @@ def format_comparison(comparison: Comparison, width: int) -> list[str]:
     return [*head, *titles, *rows, *cut]
 
 
-def _side_by_side(row: Row, left: int, right: int) -> Iterator[str]:
+def _side_by_side(row: DiffRow, left: int, right: int) -> Iterator[str]:
     """Return a row in two columns, or one below the other if they are too wide."""
     expected = row.expected or ""
     real = row.printed or ""
@@ -53,7 +53,7 @@ def _side_by_side(row: Row, left: int, right: int) -> Iterator[str]:
         yield f"  {' ' * left}{_BETWEEN}↳ {row.note}"
 
 
-def _stack(row: Row) -> Iterator[str]:
+def _stack(row: DiffRow) -> Iterator[str]:
     """Return expected and actual line below each other, or one line if they are equal."""
     mark = MARKS[row.verdict]
     if row.verdict == "same":

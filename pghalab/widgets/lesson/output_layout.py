@@ -11,8 +11,8 @@ from itertools import pairwise, takewhile
 import regex
 from rich.cells import cell_len, set_cell_size
 
+from pghalab.course.captured_values import TIMEOUT_SECONDS
 from pghalab.course.diagrams import remove_diagrams
-from pghalab.course.kept_values import TIMEOUT_SECONDS
 from pghalab.course.models import Lesson, Step
 from pghalab.course.steps import EstimateStep
 from pghalab.session.output_buffer import MAX_SHOWN_LINES

@@ -39,7 +39,7 @@ Role = Literal["leader", "replica", "dead"]
 
 
 @dataclass(frozen=True, slots=True)
-class Moment:
+class FrameRoles:
     """The role of each server in one frame."""
 
     roles: dict[str, Role]
@@ -52,7 +52,7 @@ class Moment:
         return "leader" in self.roles.values()
 
 
-def find_moments(recorded: CourseRecording) -> Iterator[Moment]:
+def find_moments(recorded: CourseRecording) -> Iterator[FrameRoles]:
     """Yield each frame, from before the crash until after another server accepts writes."""
     match = _GAP.search(recorded.steps[STEP].output)
     if match is None:
@@ -60,15 +60,15 @@ def find_moments(recorded: CourseRecording) -> Iterator[Moment]:
     old = match[1]
     new = match[2]
     replicas: dict[str, Role] = dict.fromkeys(recorded.node_names[:3], "replica")
-    yield from (Moment({**replicas, old: "leader"}, cell) for cell in _ORDERS)
-    yield from (Moment({**replicas, old: "dead"}, cell) for cell in _OUTAGE)
-    yield from (Moment({**replicas, old: "dead", new: "leader"}, cell) for cell in _ORDERS)
+    yield from (FrameRoles({**replicas, old: "leader"}, cell) for cell in _ORDERS)
+    yield from (FrameRoles({**replicas, old: "dead"}, cell) for cell in _OUTAGE)
+    yield from (FrameRoles({**replicas, old: "dead", new: "leader"}, cell) for cell in _ORDERS)
 
 
 _LOOKS: dict[Role, tuple[str, str]] = {"leader": ("leader", OK), "replica": ("replica", ""), "dead": ("crashed", BAD)}
 
 
-def draw(moments: list[Moment]) -> Content:
+def draw(moments: list[FrameRoles]) -> Content:
     """Draw the servers in the last of these moments, and a cell for each of them."""
     now = moments[-1]
     if not now.accepts_writes:
@@ -98,7 +98,7 @@ class RecordedFailover(Vertical):
 
     def __init__(self) -> None:
         super().__init__()
-        self._moments: list[Moment] = []
+        self._moments: list[FrameRoles] = []
         self._shown = 0
         self._timer: Timer | None = None
         self._picture = Static()

@@ -34,6 +34,7 @@ from pghalab.widgets.diagnosis import NOTICE_SIGN, PROBLEM_SIGN, render_advice
 from pghalab.widgets.key_links import add_leave_key
 from pghalab.widgets.keys import format_keys, keys
 from pghalab.widgets.lesson.checks import ChecksView, GoalLine
+from pghalab.widgets.lesson.compact_result import CompactResult
 from pghalab.widgets.lesson.conclusion import ConclusionView
 from pghalab.widgets.lesson.estimate import EstimateCard, format_predictions
 from pghalab.widgets.lesson.lesson_text import LessonText
@@ -43,7 +44,6 @@ from pghalab.widgets.lesson.paging import find_row, locate_diagrams, stop_at_dia
 from pghalab.widgets.lesson.question import QuestionCard, QuorumTable, format_answers
 from pghalab.widgets.lesson.step_card import StepCard
 from pghalab.widgets.lesson.step_widgets import create_widget
-from pghalab.widgets.lesson.task_result import TaskResult
 from pghalab.widgets.lesson.why import WhyView, find_reasons
 from pghalab.widgets.text import paragraph, plain
 
@@ -377,11 +377,11 @@ class StepView(KeyScroll, can_focus=True):
                     brief=self._hides_checks,
                 )
             # The checks of stage work are about the lab's machinery, which matters only if it fails.
-            if step.kind.stage_work and not step.has_goals:
+            if step.kind.is_setup and not step.has_goals:
                 view.display = view.display and run is not None and run.outcome == "failed"
         self._post_change()
 
-    def create_result(self, width: int) -> TaskResult:
+    def create_result(self, width: int) -> CompactResult:
         """Return the goals, the problems and the last hint, for the task above a shell."""
         goals = [
             GoalLine(line.sign, add_leave_key(self, line.text), [add_leave_key(self, text) for text in line.reasons])
@@ -395,7 +395,7 @@ class StepView(KeyScroll, can_focus=True):
         ]
         is_open = self._status is not None and not self._status.done
         hint = add_leave_key(self, self._format_hint(self.hints_shown)) if self.hints_shown and is_open else None
-        return TaskResult(width, goals, problems, hint)
+        return CompactResult(width, goals, problems, hint)
 
     def hide_answer(self, note: str) -> None:
         """Show a note instead of the verdict on the user's choice; an empty one shows the verdict."""

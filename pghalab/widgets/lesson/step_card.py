@@ -10,7 +10,7 @@ from textual.content import Content
 from textual.widgets import Button, ProgressBar, Static
 from textual.widgets.button import ButtonVariant
 
-from pghalab.course.output_diff.models import FITTING, Comparison, summarize
+from pghalab.course.output_diff.models import FITTING, OutputComparison, summarize
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import StepCardSpec
 from pghalab.lab.types import ProgressLine
@@ -22,9 +22,9 @@ from pghalab.widgets.key_links import add_leave_key, link_keys
 from pghalab.widgets.keys import format_keys, key, label
 from pghalab.widgets.lesson.checks import describe_status
 from pghalab.widgets.lesson.command import CommandView, name_unknown
+from pghalab.widgets.lesson.learner_commands import LearnerCommands
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.output_layout import OutputWords
-from pghalab.widgets.lesson.own_commands import OwnCommands
 from pghalab.widgets.text import plain
 
 
@@ -103,7 +103,7 @@ class StepCard(Vertical):
             if self.card.free_subnet:
                 yield self._button("Use the free subnet", "elsewhere", "run_elsewhere")
             yield self._button("■ Stop", "stop", "stop", "error")
-        yield OwnCommands()
+        yield LearnerCommands()
         yield StableStatic("", classes="status")
         yield TaskProgressBar()
         yield StableStatic("", classes="compared")
@@ -141,7 +141,7 @@ class StepCard(Vertical):
 
     def show_own_commands(self, commands: Sequence[tuple[str, str]], *, ran_solution: bool) -> None:
         """Show the user's commands beside the solution. The ones that ran last stand above the status and output."""
-        own = self.query_one(OwnCommands)
+        own = self.query_one(LearnerCommands)
         heading = self.query_one(".ours")
         own.show(commands)
         heading.display = bool(commands)
@@ -268,7 +268,7 @@ class StepCard(Vertical):
             log.set_text(keys + Content(f": {name}"))
 
 
-def _describe_comparison(comparison: Comparison, wide: str) -> Content:
+def _describe_comparison(comparison: OutputComparison, wide: str) -> Content:
     """Return the result of the comparison, with explanations for unexpected differences."""
     if comparison.fits:
         # Differences that are allowed, such as times, would only make the user look for a mistake.

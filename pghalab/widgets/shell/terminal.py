@@ -25,7 +25,7 @@ from textual.message import Message
 from textual.strip import Strip
 from textual.widget import Widget
 
-from pghalab.terminal import Terminal, warm_up
+from pghalab.terminal import TerminalEmulator, warm_up
 from pghalab.terminal.engine import NoEngineError
 from pghalab.terminal.screen import MIN_SIZE_CELLS
 from pghalab.widgets.keys import keys
@@ -63,7 +63,7 @@ class OutputThrottle:
     """Feeds a terminal; calls `paint` after each frame and `answer` with the terminal's replies to the program."""
 
     def __init__(self, paint: Callable[[], None], answer: Callable[[bytes], None]) -> None:
-        self.terminal: Terminal | None = None
+        self.terminal: TerminalEmulator | None = None
         self._paint = paint
         self._answer = answer
         self._waiting: deque[bytes] = deque()
@@ -80,7 +80,7 @@ class OutputThrottle:
         """The number of bytes that wait to be drawn."""
         return sum(map(len, self._waiting))
 
-    def start(self, terminal: Terminal) -> None:
+    def start(self, terminal: TerminalEmulator) -> None:
         """Set the terminal, and feed it what was received so far."""
         self.terminal = terminal
         terminal.reply = self._reply
@@ -229,7 +229,7 @@ class TerminalView(Widget, can_focus=True):
         """Columns and rows as last reported to the program."""
 
     @property
-    def terminal(self) -> Terminal | None:
+    def terminal(self) -> TerminalEmulator | None:
         """The terminal; None until the engine is loaded."""
         return self._throttle.terminal
 
@@ -244,7 +244,7 @@ class TerminalView(Widget, can_focus=True):
     async def _open(self) -> None:
         try:
             await asyncio.to_thread(warm_up)
-            self._throttle.start(Terminal(*self.available_size))
+            self._throttle.start(TerminalEmulator(*self.available_size))
         except NoEngineError as error:
             _log.warning("shells open on the whole screen: %s", error)
             self.missing = "Shells beside the lesson do not work on this machine."

@@ -15,7 +15,7 @@ from textual.keys import REPLACED_KEYS, key_to_character
 from textual.message import Message
 from textual.widgets import Input, Static
 
-from pghalab.terminal import Terminal
+from pghalab.terminal import TerminalEmulator
 from pghalab.terminal.keys import NAMED, NO_MODIFIERS, Modifiers
 from pghalab.terminal.selection import MAX_NEEDLE_CHARACTERS, Unit
 from pghalab.widgets.common import TextField
@@ -74,7 +74,7 @@ class Mouse:
         self._clicks: tuple[float, Offset, int] = (0.0, Offset(-1, -1), 0)
         self._moved_to = Offset(-1, -1)
 
-    def down(self, event: events.MouseDown, terminal: Terminal) -> None:
+    def down(self, event: events.MouseDown, terminal: TerminalEmulator) -> None:
         """Handle a pressed button."""
         at = event.get_content_offset_capture(self._view)
         button = _BUTTONS.get(event.button, "")
@@ -96,7 +96,7 @@ class Mouse:
         self._clicks = (now, at, clicks)
         return Unit(clicks)
 
-    def move(self, event: events.MouseMove, terminal: Terminal) -> None:
+    def move(self, event: events.MouseMove, terminal: TerminalEmulator) -> None:
         """Handle a mouse movement."""
         at = event.get_content_offset_capture(self._view)
         if at == self._moved_to:
@@ -112,7 +112,7 @@ class Mouse:
         elif terminal.screen.modes.mouse and not event.shift:
             self._view.send_input(terminal.encoder.move(self._pressed, at.x, at.y, get_modifiers(event)))
 
-    def up(self, event: events.MouseUp, terminal: Terminal) -> None:
+    def up(self, event: events.MouseUp, terminal: TerminalEmulator) -> None:
         """Handle a released button, and copy the selection."""
         at = event.get_content_offset_capture(self._view)
         if self._pressed or self._selecting:
@@ -124,7 +124,7 @@ class Mouse:
             self._selecting = False
             self._view.copy()
 
-    def wheel(self, event: events.MouseEvent, up: bool, terminal: Terminal) -> None:
+    def wheel(self, event: events.MouseEvent, up: bool, terminal: TerminalEmulator) -> None:
         """Send a step of the wheel to the program, as arrow keys if it shows its own screen, or scroll."""
         at = event.get_content_offset_capture(self._view)
         modes = terminal.screen.modes

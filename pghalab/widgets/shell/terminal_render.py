@@ -11,7 +11,7 @@ from rich.segment import Segment
 from rich.style import Style as RichStyle
 from textual.strip import Strip
 
-from pghalab.terminal.screen import PLAIN, Color, Run, Screen, Style
+from pghalab.terminal.screen import PLAIN, CellRun, Color, Screen, Style
 
 UNKNOWN = "\ufffd"
 """Replaces a character whose width may differ between the engine and the user's terminal."""
@@ -72,7 +72,7 @@ def render_row(screen: Screen, y: int, width: int, base: RichStyle, *, hollow: b
     return segments if cursor_column < 0 else _restyle(segments, width, cursor_column, cursor_column + 1, cursor_style)
 
 
-def _segment(run: Run, base: RichStyle) -> Segment:
+def _segment(run: CellRun, base: RichStyle) -> Segment:
     text = run.text
     if run.style.invisible:
         text = " " * run.width

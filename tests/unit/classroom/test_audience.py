@@ -9,7 +9,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from pghalab.classroom.audience import ClassAudience
-from pghalab.classroom.status.messages import Answer, ParticipantStatus
+from pghalab.classroom.status.messages import ParticipantAnswer, ParticipantStatus
 from pghalab.lab.host import json_lines
 from pghalab.session.events import EstimatesReceived, QuestionHidden, QuestionShown, VotesCounted
 from tests.fake_lab.backend import Bench
@@ -27,9 +27,9 @@ def bench(tmp_path, lab, sources, monkeypatch):
 
 async def test_votes_and_estimates_of_the_class_reach_the_presentation(bench):
     statuses = [
-        ParticipantStatus(answers=(Answer("asks", 1), Answer("guess", estimate=5.0))),
-        ParticipantStatus(answers=(Answer("asks", 1), Answer("guess", measured=30.0))),
-        ParticipantStatus(answers=(Answer("asks", 0), Answer("guess", estimate=2.5))),
+        ParticipantStatus(answers=(ParticipantAnswer("asks", 1), ParticipantAnswer("guess", estimate=5.0))),
+        ParticipantStatus(answers=(ParticipantAnswer("asks", 1), ParticipantAnswer("guess", measured=30.0))),
+        ParticipantStatus(answers=(ParticipantAnswer("asks", 0), ParticipantAnswer("guess", estimate=2.5))),
         ParticipantStatus(),
     ]
     async with opened(bench, ASKS, GUESS, MEASURES) as (session, published):
@@ -39,7 +39,7 @@ async def test_votes_and_estimates_of_the_class_reach_the_presentation(bench):
         session.progress_actions.open_step("asks")
         session.bus.publish(QuestionShown("asks", "How many?", ("one", "two"), 1.0))
         await published.until(lambda: VotesCounted("asks", (1, 2)) in published.events)
-        statuses.append(ParticipantStatus(answers=(Answer("asks", 0),)))
+        statuses.append(ParticipantStatus(answers=(ParticipantAnswer("asks", 0),)))
         await published.until(lambda: VotesCounted("asks", (2, 2)) in published.events)
         session.bus.publish(QuestionHidden("asks"))
         session.progress_actions.open_step("guess")

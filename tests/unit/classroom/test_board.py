@@ -10,7 +10,7 @@ from pghalab.classroom.board import (
 )
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.screens.board_widgets import Columns, render_details, render_row
-from pghalab.classroom.status.messages import Answer, ParticipantStatus, UndoneStep
+from pghalab.classroom.status.messages import ParticipantAnswer, ParticipantStatus, UndoneStep
 from pghalab.course.audience_answers import AudienceAnswers, ValueCount
 from pghalab.course.steps import EstimateStep, QuestionStep
 from tests.shipped import shipped_course
@@ -106,10 +106,16 @@ def test_answers_of_the_class_are_beside_the_measured_value():
     estimate = next(step for step in course.steps if isinstance(step.kind, EstimateStep))
     assert isinstance(question.kind, QuestionStep) and isinstance(estimate.kind, EstimateStep)
     statuses = [
-        replace(STATUS, answers=(Answer(question.id, 1), Answer(estimate.id, estimate=5.0, measured=30.0))),
-        replace(STATUS, answers=(Answer(question.id, 0), Answer(estimate.id, estimate=60.0, measured=32.0))),
-        replace(STATUS, answers=(Answer(question.id, 1), Answer(estimate.id, measured=40.0))),
-        replace(STATUS, answers=(Answer("removed-step", 1),)),
+        replace(
+            STATUS,
+            answers=(ParticipantAnswer(question.id, 1), ParticipantAnswer(estimate.id, estimate=5.0, measured=30.0)),
+        ),
+        replace(
+            STATUS,
+            answers=(ParticipantAnswer(question.id, 0), ParticipantAnswer(estimate.id, estimate=60.0, measured=32.0)),
+        ),
+        replace(STATUS, answers=(ParticipantAnswer(question.id, 1), ParticipantAnswer(estimate.id, measured=40.0))),
+        replace(STATUS, answers=(ParticipantAnswer("removed-step", 1),)),
     ]
     answers = collect_answers(statuses, course)
     votes = (1, 2, *[0] * (len(question.kind.choices) - 2))

@@ -8,14 +8,14 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.classroom import lab_changes, store
+from pghalab.classroom import lab_operations, store
 from pghalab.classroom import service as service_module
-from pghalab.classroom.board_server import Command
-from pghalab.classroom.lab_changes import CREATING, FULL, PAUSED, REMOVED
+from pghalab.classroom.board_server import BoardCommand
+from pghalab.classroom.lab_operations import CREATING, FULL, PAUSED, REMOVED
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.service import ENDED, ClassService
 from pghalab.classroom.status.client import StatusClient
-from pghalab.classroom.status.messages import Answer, ParticipantStatus
+from pghalab.classroom.status.messages import ParticipantAnswer, ParticipantStatus
 from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import Answered
 from pghalab.lab.host.paths import lab_folder
@@ -112,15 +112,15 @@ async def test_participants_join_while_their_labs_are_created():
 async def test_personal_address_is_returned_only_on_request():
     service = ClassService(classroom(2), shipped_course(), FakeLabs(), FakeConsoles(), "https://here/class/join/")
     await service.join("Ada")
-    assert (await service.run_command(Command("address", (1,)))).startswith("https://here/class/code1/\n")
+    assert (await service.run_command(BoardCommand("address", (1,)))).startswith("https://here/class/code1/\n")
     assert "code1" not in repr(service.build_board())
     for numbers in ((), (1, 2), (2,), (9,)):
         with pytest.raises(LabError):
-            await service.run_command(Command("address", numbers))
+            await service.run_command(BoardCommand("address", numbers))
 
 
 async def test_failed_labs_are_created_again(monkeypatch):
-    monkeypatch.setattr(lab_changes, "RETRY_SECONDS", 0.01)
+    monkeypatch.setattr(lab_operations, "RETRY_SECONDS", 0.01)
     async with running(classroom(2), closed_gate=True) as started:
         started.labs.fails["class-a2"] = "There is no free subnet."
         started.labs.gate.set()
@@ -150,7 +150,7 @@ def joined(**changes):
 async def test_all_move_to_a_lesson_and_a_failure_is_on_the_board():
     async with running(joined()) as started:
         started.labs.fails["class-a2"] = "The disk is full."
-        assert await started.service.run_command(Command("lesson", (), "15")) == "Moving 3 labs to lesson 15."
+        assert await started.service.run_command(BoardCommand("lesson", (), "15")) == "Moving 3 labs to lesson 15."
         await until(lambda: len(started.labs.done) == 4 and not started.consoles.reasons)
         assert started.labs.done[0] == ("prepare", "failover")
         assert ("move", "class-a3", "snapshot of failover") in started.labs.done
@@ -165,14 +165,14 @@ async def test_participants_are_warned_before_a_move(monkeypatch):
     monkeypatch.setattr(StatusClient, "send_notice", lambda client, text: sent.append((client._folder.name, text)))
     async with running(joined(), closed_gate=True) as started:
         await until(lambda: started.service._clients)
-        await started.service.run_command(Command("lesson", (), "15"))
+        await started.service.run_command(BoardCommand("lesson", (), "15"))
     text = "Your lab moves to lesson 15 soon. What you did is saved."
     assert sent == [("class-a1", text), ("class-a3", text)], "a console that opens later has moved already"
 
 
 async def test_restarted_server_finishes_a_move():
     async with running(joined(), closed_gate=True) as started:
-        await started.service.run_command(Command("lesson", (2,), "failover"))
+        await started.service.run_command(BoardCommand("lesson", (2,), "failover"))
     async with running(store.load_classroom()) as started:
         await until(lambda: ("move", "class-a2", "snapshot of failover") in started.labs.done)
         assert not [done for done in started.labs.done if done[0] == "create" or done[1] == "class-a1"]
@@ -181,19 +181,19 @@ async def test_restarted_server_finishes_a_move():
 
 async def test_paused_lab_stays_paused_after_a_restart():
     async with running(joined()) as started:
-        await started.service.run_command(Command("pause", (1,)))
+        await started.service.run_command(BoardCommand("pause", (1,)))
         await until(lambda: started.rows["A"].paused)
         await until(lambda: started.consoles.reasons == {"class-a1": PAUSED})
     async with running(store.load_classroom()) as started:
         await until(lambda: started.labs.done == [("pause", "class-a1")])
         assert started.consoles.reasons == {"class-a1": PAUSED}
-        await started.service.run_command(Command("resume"))
+        await started.service.run_command(BoardCommand("resume"))
         await until(lambda: started.labs.done[1:] == [("resume", "class-a1")] and not started.consoles.reasons)
         assert not started.rows["A"].paused
 
 
 async def test_restarted_server_finishes_every_change():
-    commands = [Command("restore", (1,)), Command("reset", (2,)), Command("remove", (3,))]
+    commands = [BoardCommand("restore", (1,)), BoardCommand("reset", (2,)), BoardCommand("remove", (3,))]
     async with running(joined(), closed_gate=True) as started:
         for command in commands:
             await started.service.run_command(command)
@@ -210,7 +210,7 @@ async def test_restarted_server_finishes_every_change():
 
 
 async def test_lab_that_fills_the_disk_is_paused(monkeypatch):
-    monkeypatch.setattr(lab_changes, "DISK_SECONDS", 0.01)
+    monkeypatch.setattr(lab_operations, "DISK_SECONDS", 0.01)
     async with running(joined()) as started:
         started.labs.large = {"class-a3", "another-lab"}
         await until(lambda: started.consoles.reasons == {"class-a3": FULL})
@@ -220,13 +220,13 @@ async def test_lab_that_fills_the_disk_is_paused(monkeypatch):
 async def test_removed_participant_frees_the_lab():
     async with running(joined()) as started:
         with pytest.raises(LabError, match="Choose whom to remove"):
-            await started.service.run_command(Command("remove"))
-        await started.service.run_command(Command("remove", (2,)))
+            await started.service.run_command(BoardCommand("remove"))
+        await started.service.run_command(BoardCommand("remove", (2,)))
         assert await started.service.join("D") is None
         await until(lambda: "B" not in started.rows)
         assert started.labs.done == [("remove", "class-a2")]
         with pytest.raises(LabError, match="was removed"):
-            await started.service.run_command(Command("reset", (2,)))
+            await started.service.run_command(BoardCommand("reset", (2,)))
 
 
 async def test_work_of_a_removed_participant_is_kept():
@@ -235,8 +235,8 @@ async def test_work_of_a_removed_participant_is_kept():
     state = state.with_participant(replace(state.participants[1], name="Ada", ready=True))
     async with running(state) as started:
         statuses = started.service._state.statuses
-        statuses["class-a2"] = ParticipantStatus(answers=(Answer("quorum-question-three", 1),))
-        await started.service.run_command(Command("remove", (2,)))
+        statuses["class-a2"] = ParticipantStatus(answers=(ParticipantAnswer("quorum-question-three", 1),))
+        await started.service.run_command(BoardCommand("remove", (2,)))
         await until(lambda: len(started.service.classroom.participants) == 1)
         (poll,) = started.service.build_board().polls
         assert poll.answered == 1
@@ -248,10 +248,10 @@ async def test_work_of_a_removed_participant_is_kept():
 
 async def test_removed_lab_is_not_created_again_by_a_move():
     async with running(joined(), closed_gate=True) as started:
-        await started.service.run_command(Command("remove", (2,)))
+        await started.service.run_command(BoardCommand("remove", (2,)))
         await until(lambda: started.rows["B"].activity == "removing")
-        await started.service.run_command(Command("reset", (2,)))
-        await started.service.run_command(Command("lesson", (), "failover"))
+        await started.service.run_command(BoardCommand("reset", (2,)))
+        await started.service.run_command(BoardCommand("lesson", (), "failover"))
         started.labs.gate.set()
         await until(lambda: ("move", "class-a3", "snapshot of failover") in started.labs.done)
         await until(lambda: not started.consoles.reasons)
@@ -277,8 +277,8 @@ async def test_last_of_two_moves_wins():
             return await prepare(lesson, report)
 
         started.labs.prepare = prepare_slowly
-        await started.service.run_command(Command("lesson", (1,), "failover"))
-        await started.service.run_command(Command("lesson", (1,), "etcd-start"))
+        await started.service.run_command(BoardCommand("lesson", (1,), "failover"))
+        await started.service.run_command(BoardCommand("lesson", (1,), "etcd-start"))
         await until(lambda: not started.service.classroom.participants[0].target)
         preparing.set()
         await until(lambda: ("prepare", "failover") in started.labs.done)
@@ -291,7 +291,7 @@ async def test_labs_that_become_ready_after_a_move_follow():
     state = state.with_participant(replace(state.participants[0], ready=False))
     async with running(state, closed_gate=True) as started:
         await until(lambda: started.service.build_board().activity)
-        await started.service.run_command(Command("lesson", (), "failover"))
+        await started.service.run_command(BoardCommand("lesson", (), "failover"))
         started.labs.gate.set()
         await until(lambda: ("move", "class-a1", "snapshot of failover") in started.labs.done)
         await until(lambda: not started.consoles.reasons)
@@ -303,7 +303,7 @@ async def test_unexpected_failure_opens_the_console_again():
 
     async with running(joined()) as started:
         started.labs.move_back = crash
-        await started.service.run_command(Command("restore", (1,)))
+        await started.service.run_command(BoardCommand("restore", (1,)))
         await until(lambda: started.rows["A"].activity == "restoring failed: ZeroDivisionError('broken')")
         await until(lambda: not started.consoles.reasons)
 
@@ -322,15 +322,15 @@ async def test_class_continues_while_it_cannot_be_saved(monkeypatch):
 
 
 async def test_reset_returns_to_the_start_of_the_lesson_with_help_and_answers():
-    answers = (Answer("question", 1),)
+    answers = (ParticipantAnswer("question", 1),)
     async with running(joined()) as started:
         status = ParticipantStatus("leader", 10, "The first leader", "step", help_since=4500.0, answers=answers)
         started.service._state.statuses["class-a1"] = status
-        await started.service.run_command(Command("reset", (1,)))
+        await started.service.run_command(BoardCommand("reset", (1,)))
         move = "move", "class-a1", "snapshot of leader"
         await until(lambda: move in started.labs.done and not started.consoles.reasons)
         assert started.service.statuses["class-a1"] == ParticipantStatus(help_since=4500.0, answers=answers)
-        await started.service.run_command(Command("helped", (1,)))
+        await started.service.run_command(BoardCommand("helped", (1,)))
         assert not started.service.statuses["class-a1"].help_since
 
 
@@ -341,7 +341,7 @@ async def test_page_asks_for_help_also_while_the_console_is_closed():
         service.set_help(ada, needed=True)
         assert service.classroom.find_lab(ada.lab).help_since == 5000.0
         assert service.statuses[ada.lab] == ParticipantStatus(help_since=5000.0), "the next console continues with it"
-        await service.run_command(Command("helped", (ada.number,)))
+        await service.run_command(BoardCommand("helped", (ada.number,)))
         assert not service.classroom.find_lab(ada.lab).help_since
         assert started.consoles.sent == [(ada.lab, "help", True), (ada.lab, "help", False)]
 
@@ -349,13 +349,13 @@ async def test_page_asks_for_help_also_while_the_console_is_closed():
 async def test_places_are_added_to_a_full_class():
     async with running(joined()) as started:
         assert await started.service.join("Dan") is None
-        assert await started.service.run_command(Command("add", text="2")) == "Creating 2 more labs."
+        assert await started.service.run_command(BoardCommand("add", text="2")) == "Creating 2 more labs."
         assert (await started.service.join("Dan")).lab == "class-a4"
         await until(lambda: started.service.build_board().ready == 5)
         assert started.rows["Dan"].lab == "class-a4" and not started.consoles.reasons
         for count in ("0", "many", "400"):
             with pytest.raises(LabError, match="at most 200"):
-                await started.service.run_command(Command("add", text=count))
+                await started.service.run_command(BoardCommand("add", text=count))
 
 
 async def test_participants_get_their_handouts_before_the_class_ends(monkeypatch):
@@ -369,14 +369,14 @@ async def test_participants_get_their_handouts_before_the_class_ends(monkeypatch
         await started.service.close()
         assert started.consoles.sent == [], "the class continues"
         started.consoles.left = "class-a3"
-        await started.service.run_command(Command("end"))
+        await started.service.run_command(BoardCommand("end"))
         await started.service.close()
         assert started.consoles.sent == [("class-a1", "handout", "A in class-a1")]
 
 
 async def test_class_ends_with_a_reason_on_every_page():
     async with running(joined()) as started:
-        await started.service.run_command(Command("end"))
+        await started.service.run_command(BoardCommand("end"))
         assert started.service.ended.is_set()
         await started.service.close()
         assert set(started.consoles.reasons.values()) == {ENDED}

@@ -7,7 +7,7 @@ import aiohttp
 import pytest
 
 from pghalab.classroom.board import Board
-from pghalab.classroom.board_server import Command
+from pghalab.classroom.board_server import BoardCommand
 from pghalab.presenter.audience.address import new_code
 from pghalab.presenter.audience.code_server import MAX_WRONG_CODES
 from tests.recorded_class import BOARD, JOIN, RecordedClass
@@ -65,7 +65,7 @@ async def test_each_code_opens_its_own_pages_only(served, client):
     assert await status(client, f"{base}/{BOARD}/watch?number=2") == 200
     assert await status(client, f"{base}/{BOARD}/order", "POST", json={"action": "notice"}) == 200
     assert await status(client, f"{base}/{BOARD}/order", "POST", json={"action": "end"}) == 400
-    assert made.orders == [Command("notice")]
+    assert made.orders == [BoardCommand("notice")]
     async with client.get(f"{base}/{BOARD}/events") as events:
         assert json.loads((await events.content.readline()).removeprefix(b"data: "))["rows"] == []
     for name in ("textual.js", "xterm.css", "mono.ttf", "class.css", "console.js", "icon.svg"):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pghalab.cluster.file_load import parse_load
+from pghalab.cluster.config_load import parse_load
 from tests.fake_lab.node import FakeNode
 
 EDITED = "100 61 70 10 20"

@@ -21,7 +21,7 @@ from pghalab.classroom.labs import engine_labs
 from pghalab.classroom.labs.capacity import Capacity, Resource
 from pghalab.classroom.labs.isolation import describe_missing_isolation
 from pghalab.classroom.labs.lesson_snapshots import find_start
-from pghalab.classroom.models import Classroom, Machine, Participant
+from pghalab.classroom.models import Classroom, Participant, SwarmMachine
 from pghalab.classroom.store import load_classroom, save_classroom
 from pghalab.commands import classroom as verb
 from pghalab.lab.docker.client import Engine
@@ -154,7 +154,7 @@ def test_terminal_does_not_get_the_address_of_the_board(engine_info, capsys, mon
     monkeypatch.setattr(verb, "is_terminal", lambda: True)
     assert run("start", "1", "--listen", "127.0.0.1") == 0
     saved = load_classroom()
-    remote = Machine("id-two", "two", "127.0.0.2", (Participant(2, "class-b2", "code"),))
+    remote = SwarmMachine("id-two", "two", "127.0.0.2", (Participant(2, "class-b2", "code"),))
     save_classroom(replace(saved, machines=(remote,)))
     assert run("watch", "2") == 1
     printed = "".join(capsys.readouterr())
@@ -290,7 +290,7 @@ def test_address_has_the_name_in_the_certificate(tmp_path):
 
 
 def test_only_one_server_holds_the_class():
-    with server_process.lock_server(), pytest.raises(server_process.ServerRuns), server_process.lock_server():
+    with server_process.lock_server(), pytest.raises(server_process.ServerAlreadyRunning), server_process.lock_server():
         pass
     with server_process.lock_server():
         pass

@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import pytest
 
-from pghalab import advice
+from pghalab import suggested_commands
 from pghalab.cluster.models import ClusterState, NodeHealth, Reading
 from pghalab.commands.console import describe_leaving, format_demo_command
 from tests.shipped import shipped_course
@@ -21,7 +21,7 @@ def test_nodes_are_not_mentioned_unless_they_run(cluster):
 
 
 def test_commands_name_the_program_the_lab_and_the_course():
-    with advice.use_lab("mine", ".venv/bin/pghalab", "my course"):
+    with suggested_commands.use_lab("mine", ".venv/bin/pghalab", "my course"):
         lines = describe_leaving(cluster_with("running", "absent", "running")).splitlines()
     assert lines[0].endswith(": .venv/bin/pghalab --lab mine --course 'my course'")
     assert lines[1] == "2 nodes are still running."
@@ -30,7 +30,7 @@ def test_commands_name_the_program_the_lab_and_the_course():
 
 def test_unfinished_presentation_is_continued_with_its_lab_course_and_options():
     course = shipped_course()
-    with advice.use_lab("mine", ".venv/bin/pghalab", "my course"):
+    with suggested_commands.use_lab("mine", ".venv/bin/pghalab", "my course"):
         command = format_demo_command(course, course.find_route("evening"), ["evening", "--auto"])
     assert describe_leaving(ClusterState(), command) == (
         "To continue the presentation: .venv/bin/pghalab --lab mine --course 'my course' demo evening --auto"

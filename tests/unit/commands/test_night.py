@@ -14,12 +14,12 @@ from pghalab.cluster.models import ClusterState
 from pghalab.commands import console, night_launcher
 from pghalab.commands import course as course_command
 from pghalab.commands import night as night_command
-from pghalab.course.parsing.selection import NIGHTS_FOLDER
+from pghalab.course.parsing.discovery import NIGHTS_FOLDER
 from pghalab.course.templating import LabNames
 from pghalab.lab.lab_lock import NIGHT, LabLock
 from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.oncall import proof
-from pghalab.oncall.attempt import Attempt
+from pghalab.oncall.attempt import NightAttempt
 from pghalab.screens.next_app import OpenNight
 from tests.fake_lab.lab import FakeLab
 
@@ -44,7 +44,7 @@ def lab(monkeypatch):
     async def opened(*arguments):
         yield lab
 
-    async def return_to_evening(*arguments, wipe):
+    async def restore_initial_state(*arguments, wipe):
         pass
 
     async def play(runner, attempt, act, patience=0.0):
@@ -54,7 +54,7 @@ def lab(monkeypatch):
     for module in (night_launcher, course_command):
         monkeypatch.setattr(module, "open_lab_for_course", opened)
     for module in (night_command, course_command):
-        monkeypatch.setattr(module, "return_to_evening", return_to_evening)
+        monkeypatch.setattr(module, "restore_initial_state", restore_initial_state)
     for module in (night_command, proof):
         monkeypatch.setattr(module, "play", play)
     monkeypatch.setattr("sys.stdin", io.StringIO())
@@ -91,7 +91,7 @@ def test_problem_of_a_night_is_printed(folder, capsys):
     assert "01-gitlab.md:4: " in printed and "This course has no nights." in printed
 
 
-@pytest.mark.parametrize("failing", ["return_to_evening", "play"])
+@pytest.mark.parametrize("failing", ["restore_initial_state", "play"])
 def test_lab_is_stopped_after_an_error(own_state, lab, monkeypatch, capsys, failing):
     async def fail(*arguments, **options):
         raise LabError("The shell was lost.")
@@ -101,7 +101,7 @@ def test_lab_is_stopped_after_an_error(own_state, lab, monkeypatch, capsys, fail
     assert "The shell was lost." in capsys.readouterr().err and lab.acted == ["stop"]
 
 
-@pytest.mark.parametrize("fails", ["return_to_evening", "console"])
+@pytest.mark.parametrize("fails", ["restore_initial_state", "console"])
 def test_lab_is_stopped_after_an_error_in_a_presentation(own_state, lab, monkeypatch, fails):
     def fail(*arguments, **options):
         assert lab.acted == []
@@ -136,7 +136,7 @@ def test_evening_that_cannot_be_prepared_is_a_failure(folder, lab, tmp_path, mon
     async def fail(*arguments, wipe):
         raise LabError("etcd does not start.")
 
-    monkeypatch.setattr(course_command, "return_to_evening", fail)
+    monkeypatch.setattr(course_command, "restore_initial_state", fail)
     report = tmp_path / "report.xml"
     assert cli.main(["course", "test", str(folder), "--junit", str(report)]) == 1
     assert "Bail out!" in capsys.readouterr().out
@@ -150,7 +150,7 @@ def screen(own_state, monkeypatch):
     app = SimpleNamespace(finished=None, error=None, return_code=0, is_left=False)
 
     def run(course, night):
-        attempt = Attempt(night, safe=True, report="0 orders lost\nmore", hints=1)
+        attempt = NightAttempt(night, safe=True, report="0 orders lost\nmore", hints=1)
         app.finished = None if app.is_left else SimpleNamespace(attempt=attempt, names=LabNames(), is_best=True)
         return app
 

@@ -16,7 +16,7 @@ import pytest
 from pghalab import cli
 from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
-from pghalab.course.running import cause_watch, reporting
+from pghalab.course.running import reporting, stall_diagnosis
 from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
@@ -164,7 +164,7 @@ def test_goto_shows_why_it_waits(monkeypatch):
 
     monkeypatch.setattr(sys, "stdout", out)
     monkeypatch.setattr("pghalab.lab.wait.MAX_SILENCE_SECONDS", 0.01)
-    monkeypatch.setattr(cause_watch, "STALL_SECONDS", 0.0)
+    monkeypatch.setattr(stall_diagnosis, "STALL_SECONDS", 0.0)
     monkeypatch.setattr(Runner, "diagnose_lab", AsyncMock(return_value=LabDiagnosis((cause,))))
     monkeypatch.setattr(reporting, "prepare", wait_for_cause)
     assert cli.main(["goto", "welcome"]) == 0

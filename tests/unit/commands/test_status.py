@@ -196,7 +196,7 @@ def test_status_with_diagnoses(lab, as_json, capsys, tmp_path):
 
 def test_doctor_diagnoses_the_lab_on_request(lab, monkeypatch, capsys):
     async def examine(settings):
-        return [doctor.Finding("engine", True, f"answers for {settings.name}")]
+        return [doctor.DoctorFinding("engine", True, f"answers for {settings.name}")]
 
     monkeypatch.setattr(doctor_command, "check_machine", examine)
     assert cli.main(["--lab", "demo", "doctor"]) == 0

@@ -3,7 +3,7 @@
 import pytest
 
 from pghalab.course.by_heart import find_listed, list_named
-from pghalab.course.kept_values import find_values
+from pghalab.course.captured_values import find_values
 from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.loader import load_course
 from tests.fake_lab.course import write_course

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from pghalab.course.conclusion import OwnFigure, build_conclusion
+from pghalab.course.conclusion import LearnerFigure, build_conclusion
 from pghalab.course.estimates import Prediction
 from pghalab.course.failures import list_failures
 from pghalab.course.figures import Figures
@@ -26,12 +26,14 @@ def test_each_built_in_lesson_has_a_rule_and_a_link():
 def test_figure_of_a_failure_and_an_estimate_appears_once():
     figures = {"lost-count": Figures(27.2, 703), "failover-measure": Figures(1.0, 0)}
     conclusion = conclude("lost-estimate", 703, figures)
-    assert conclusion.figures == (OwnFigure("The leader is cut off, then crashes:", "27.2 s outage, 703 rows lost"),)
+    assert conclusion.figures == (
+        LearnerFigure("The leader is cut off, then crashes:", "27.2 s outage, 703 rows lost"),
+    )
 
 
 def test_estimate_without_a_failure_has_its_question():
     (figure,) = conclude("first-estimate", 28.6, {}).figures
-    assert figure == OwnFigure(shipped_course().step("first-estimate").kind.text, "28.6 s")
+    assert figure == LearnerFigure(shipped_course().step("first-estimate").kind.text, "28.6 s")
 
 
 def test_figures_that_the_learner_has_not_measured_are_left_out():

@@ -11,7 +11,7 @@ from pghalab.course.authoring.output_recorder import RecordedOutput, update_less
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.definition import CourseDefinition, read_definition
 from pghalab.course.diagnostics import diagnose
-from pghalab.course.diagnostics.from_course import create_mistakes
+from pghalab.course.diagnostics.course_defined import create_mistakes
 from pghalab.course.node_files import NodeFiles, list_node_files, list_programs, pack_files
 from pghalab.course.parsing.course_folder import parse_course
 from pghalab.course.parsing.lab_settings import fit_settings

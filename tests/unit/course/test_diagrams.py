@@ -6,7 +6,7 @@ import re
 import pytest
 
 from pghalab.course.diagrams import MAX_COLUMNS, find_diagrams, remove_diagrams
-from pghalab.course.parsing.timing import DIAGRAM_SECONDS, reading_time
+from pghalab.course.parsing.step_durations import DIAGRAM_SECONDS, reading_time
 from pghalab.course.templating import LabNames, use_lesson_prefix
 from pghalab.markdown import parse_markdown, to_html
 from tests.diagrams import fence, list_joints

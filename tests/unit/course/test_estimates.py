@@ -15,7 +15,7 @@ from pghalab.course.estimates import (
 )
 from pghalab.course.journal.reader import GivenEstimate, read_journal
 from pghalab.course.parsing.lint import lint
-from pghalab.course.parsing.timing import THINKING_SECONDS, talk_time
+from pghalab.course.parsing.step_durations import THINKING_SECONDS, talk_time
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.lab.types import CommandResult, Output

@@ -7,17 +7,17 @@ import pytest
 from pghalab.course.models import Step
 from pghalab.course.steps import CommandStep, LabStep, is_page
 
-STAGE_WORK = Step("open", "Open the shop", LabStep("pgha4", "postgres", "writer start"), prose="")
+SETUP_STEP = Step("open", "Open the shop", LabStep("pgha4", "postgres", "writer start"), prose="")
 
 
 def test_stage_work_without_text_or_result_is_no_page():
-    assert not is_page(STAGE_WORK)
+    assert not is_page(SETUP_STEP)
 
 
 @pytest.mark.parametrize("part", ["prose", "after", "expect"])
 def test_stage_work_with_a_text_or_a_result_is_a_page(part):
-    assert is_page(replace(STAGE_WORK, **{part: "20 rows"}))
+    assert is_page(replace(SETUP_STEP, **{part: "20 rows"}))
 
 
 def test_command_without_text_is_a_page():
-    assert is_page(replace(STAGE_WORK, kind=CommandStep("pgha4", "postgres", "writer start")))
+    assert is_page(replace(SETUP_STEP, kind=CommandStep("pgha4", "postgres", "writer start")))

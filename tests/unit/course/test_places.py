@@ -4,7 +4,7 @@ import pytest
 
 from pghalab import cli
 from pghalab.course.models import Lesson
-from pghalab.course.places import find_lesson, find_place
+from pghalab.course.step_lookup import find_lesson, find_place
 from pghalab.lab.types import LabError
 from pghalab.presenter.playlist import create_playlist
 from tests.shipped import shipped_course

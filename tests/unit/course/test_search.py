@@ -6,9 +6,9 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from pghalab.course.places import find_practice_lesson
 from pghalab.course.search import MAX_TEXT_CHARACTERS, CourseSearch
 from pghalab.course.search.steps import list_questions
+from pghalab.course.step_lookup import find_practice_lesson
 from tests.messages import RECORDING, find_lines, list_messages, read_outputs
 from tests.paths import DATA, RECORDINGS
 from tests.shipped import shipped_course

@@ -7,15 +7,15 @@ from dataclasses import replace
 import pytest
 
 from pghalab.drill.causes import find_cause
-from pghalab.drill.models import Comparison, Evidence, Rate, Socket
+from pghalab.drill.models import Rate, RecoveryEvidence, Socket, WorkloadComparison
 
 NAMES = {"a": "pgha1", "b": "pgha2", "c": "pgha3"}
-DOWN = Evidence("power-cut", "direct", None, "a", "c", NAMES, (), None, ("last line",), {})
+DOWN = RecoveryEvidence("power-cut", "direct", None, "a", "c", NAMES, (), None, ("last line",), {})
 IDLE = Socket("a", connecting=False, unsent=0, keepalive=None)
 SENDING = replace(IDLE, unsent=42)
 AT_LEADER = replace(IDLE, address="c")
 REFUSAL = "ERROR:  cannot execute INSERT in a read-only transaction"
-BACK, READING = (Comparison((Rate(work, 5, 5, is_back=True),)) for work in ("writes", "answers"))
+BACK, READING = (WorkloadComparison((Rate(work, 5, 5, is_back=True),)) for work in ("writes", "answers"))
 LEFT_REPLICA = {"server_errors": {"pgha2": [REFUSAL]}, "sockets": [AT_LEADER]}
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from pghalab.drill import process_tree
 from pghalab.drill.host_program import RECORD_NAME, HostProgram, end_leftover
-from pghalab.drill.models import Socket, Target
+from pghalab.drill.models import ConnectionTarget, Socket
 from pghalab.drill.output_file import OutputFile
 from pghalab.drill.program_spec import ProgramSpec
 from pghalab.lab.host import environment, paths
@@ -18,7 +18,7 @@ from pghalab.lab.host.process import started
 from pghalab.lab.types import LabError
 
 pytestmark = pytest.mark.linux_only("programs that a drill runs on the host")
-TARGET = Target(("127.0.0.1",), 5432, "shop", "app", "Xk29fjq81LmZ")
+TARGET = ConnectionTarget(("127.0.0.1",), 5432, "shop", "app", "Xk29fjq81LmZ")
 
 
 @pytest.fixture

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from pghalab.drill.models import Target
+from pghalab.drill.models import ConnectionTarget
 from pghalab.drill.program_spec import ProgramSpec, split_command
 
-TARGET = Target(("10.0.0.1", "10.0.0.2"), 5432, "shop", "app", "p@ss/{user}")
+TARGET = ConnectionTarget(("10.0.0.1", "10.0.0.2"), 5432, "shop", "app", "p@ss/{user}")
 URL = "postgresql://app:p%40ss%2F%7Buser%7D@10.0.0.1:5432,10.0.0.2:5432/shop"
 CONNECTION = {
     "PGHOST": "10.0.0.1,10.0.0.2",

@@ -10,12 +10,21 @@ from xml.etree import ElementTree
 
 import pytest
 
-from pghalab.drill.models import Cause, Check, Comparison, DrillResult, Limits, Outcome, Rate, SettingsResult
+from pghalab.drill.models import (
+    Check,
+    DelayCause,
+    DrillResult,
+    Limits,
+    Outcome,
+    Rate,
+    SettingsResult,
+    WorkloadComparison,
+)
 from pghalab.drill.report import format_report, to_json, write_junit
 from pghalab.drill.verdict import list_faults, passes, passes_all
 from pghalab.text import to_ascii
 
-CAUSE = Cause(
+CAUSE = DelayCause(
     "waits-for-dead-server",
     "2 connections still wait for pgha1.",
     ("\x1b[31m<b>\x00 postgresql://app:hunter2@db/app " + "x" * 500,),
@@ -23,8 +32,8 @@ CAUSE = Cause(
 )
 GOOD = Outcome("crash", 26.04, 27.26, 40, 0, "pgha3")
 HUNG = Outcome("power-cut", 24, None, 90, 0, "pgha3", cause=CAUSE)
-WORK = Comparison((Rate("writes", 8, 8, True),))
-HALF = Comparison((Rate("writes", 8, 4, True),), connections=(10, 5))
+WORK = WorkloadComparison((Rate("writes", 8, 8, True),))
+HALF = WorkloadComparison((Rate("writes", 8, 4, True),), connections=(10, 5))
 RESULT = DrillResult("shop:dev", "direct", False, Limits(), (GOOD, HUNG), 0.2, None, {"ttl": 30}, {"Patroni": "4.1.5"})
 
 
@@ -94,7 +103,10 @@ LOSS = {"outcomes": (replace(GOOD, lost=3),)}
         ({"usual_pause": 5}, "up to 5.0 s"),
         ({"outcomes": (replace(GOOD, work=WORK),)}, "can write a row twice"),
         ({"outcomes": (replace(GOOD, work=replace(WORK, irregular_tables=("logs",))),)}, "regularly: logs."),
-        ({"outcomes": (replace(GOOD, work=Comparison((Rate("answers", 3, 3, True),))),)}, "1 of 1 passed, reads only"),
+        (
+            {"outcomes": (replace(GOOD, work=WorkloadComparison((Rate("answers", 3, 3, True),))),)},
+            "1 of 1 passed, reads only",
+        ),
         ({"outcomes": (replace(GOOD, work=replace(WORK, answer_time=2.3)),)}, "slow: an answer takes 2.3 s"),
         ({"outcomes": (replace(GOOD, work=HALF),)}, "from 8 to 4 a second. It has 5 connections, and had 10."),
         ({"outcomes": (replace(GOOD, restarts=2),)}, "had 2 restarts"),

@@ -14,7 +14,7 @@ import yaml
 from pghalab.drill.models import SettingsResult
 from pghalab.drill.report import _format_settings
 from pghalab.drill.setting_names import is_mistake
-from pghalab.drill.settings import UserSettings, describe_settings, find_effective, read_user_settings
+from pghalab.drill.settings import PatroniSettings, describe_settings, find_effective, read_user_settings
 from pghalab.lab.types import LabError
 
 SHOWN = """\
@@ -57,7 +57,7 @@ def _folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
 
 
-def read(content: str | bytes) -> UserSettings:
+def read(content: str | bytes) -> PatroniSettings:
     Path("s.yaml").write_bytes(content.encode() if isinstance(content, str) else content)
     return read_user_settings("s.yaml")
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from pghalab.drill.models import Socket, Target
+from pghalab.drill.models import ConnectionTarget, Socket
 from pghalab.drill.sockets import parse_sockets
 
-TARGET = Target(("192.168.64.10", "192.168.64.11"), 5432, "shop", "app", "")
+TARGET = ConnectionTarget(("192.168.64.10", "192.168.64.11"), 5432, "shop", "app", "")
 TABLES = """\
   sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    0: 0940A8C0:A001 0A40A8C0:1538 01 0000002A:00000000 01:000026AC 00000009 0 0 11 2

@@ -7,11 +7,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from pghalab.drill import monitor, recovery, startup, trial
+from pghalab.drill import recovery, startup, supervisor, trial
 from pghalab.drill.commits import CommitLog
-from pghalab.drill.models import DrillResult, Limits, Plan, Probe, Socket, Target
-from pghalab.drill.monitor import Setup
-from pghalab.drill.notes import list_notes
+from pghalab.drill.models import ConnectionTarget, DrillResult, Limits, Plan, Probe, Socket
+from pghalab.drill.report_notes import list_notes
+from pghalab.drill.supervisor import Setup
 from pghalab.drill.trial import Trial
 from pghalab.drill.verdict import list_faults
 from pghalab.lab.types import LabError
@@ -126,11 +126,11 @@ def prepare(monkeypatch):
 
         for module in (trial, startup, recovery):
             monkeypatch.setattr(module, "asyncio", SimpleNamespace(sleep=tick))
-        monkeypatch.setattr(monitor, "asyncio", SimpleNamespace(**{**vars(asyncio), "sleep": follow}))
-        monkeypatch.setattr(monitor, "fetch_table_names", fetch_table_names)
+        monkeypatch.setattr(supervisor, "asyncio", SimpleNamespace(**{**vars(asyncio), "sleep": follow}))
+        monkeypatch.setattr(supervisor, "fetch_table_names", fetch_table_names)
         monkeypatch.setattr(startup, "lock_out", lambda cluster: nullcontext())
         monkeypatch.setattr(trial, "TRIGGERS", {"power-cut": world.fail})
-        target = Target(tuple(node.address for node in NODES), 5432, "drill", "drill", "secret")
+        target = ConnectionTarget(tuple(node.address for node in NODES), 5432, "drill", "drill", "secret")
         world.tick()
         return Setup(Plan(**plan), world, world, target, (), synchronous)
 

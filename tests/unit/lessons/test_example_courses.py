@@ -6,9 +6,9 @@ import pytest
 
 from pghalab.course.node_files import list_node_files
 from pghalab.course.parsing.course_folder import parse_course
+from pghalab.course.parsing.discovery import GROUP
 from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import GROUP
 from tests.paths import ROOT
 
 EXAMPLES = ROOT / "examples"

@@ -3,10 +3,10 @@ import re
 import pytest
 import yaml
 
+from pghalab.course.captured_values import find_values
 from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.output import output
-from pghalab.course.kept_values import find_values
-from pghalab.course.parsing.selection import LESSONS_FOLDER
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.course.running.preparation import find_building_steps
 from pghalab.course.steps import EditStep, QuestionStep, ReadStep, WaitStep
 from pghalab.presenter.pages import MAX_TEXT_ROWS, USUAL_COLUMNS
@@ -87,7 +87,7 @@ def test_author_is_credited(course):
 def test_steps_have_hints_and_lessons_have_notes(course):
     for step in steps(course):
         # Stage work has nothing to type. If it fails, its diagnoses name the cause.
-        if step.kind.acts and not step.kind.stage_work:
+        if step.kind.acts and not step.kind.is_setup:
             assert len(step.hints) == 3, step.id
     assert [lesson.id for lesson in course.lessons if not any(step.notes for step in lesson.steps)] == []
 
@@ -168,7 +168,7 @@ def test_services_are_not_started_twice(course):
     looks_first = re.compile(r"pgrep -x (\w+) > /dev/null \|\| { nohup \1 ")
     for step in starts:
         command = step.kind.target.command
-        if step.kind.stage_work:
+        if step.kind.is_setup:
             assert command.count("nohup") == len(looks_first.findall(command)), step.id
             continue
         stopped = {"name": "etcd" if "nohup etcd" in command else "patroni", "running": False}
@@ -272,7 +272,7 @@ def test_page_to_read_has_no_text_after_its_block(course):
 
 def test_stage_work_that_is_a_page_has_a_text(course):
     pages = [page for lesson in course.lessons for page in lesson.pages]
-    assert [page.id for page in pages if page.kind.stage_work and not page.prose] == []
+    assert [page.id for page in pages if page.kind.is_setup and not page.prose] == []
 
 
 def test_exercise_with_pg_hba_restores_the_rules_of_the_lesson(course):

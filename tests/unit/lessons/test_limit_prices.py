@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
+from pghalab.course.parsing.discovery import NIGHTS_FOLDER
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import NIGHTS_FOLDER
 from tests.shipped import shipped_course
 
 # Each limit, and the words of its price.
@@ -35,7 +35,7 @@ LIMIT = re.compile(
 def find_limits_without_price(step):
     """Return the limits that the reader of a step sees without their price, and those that `PRICES` lacks."""
     page = " ".join(f"{step.prose} {step.after}".split())
-    command = "" if step.kind.stage_work else step.kind.target.command
+    command = "" if step.kind.is_setup else step.kind.target.command
     limits = set(LIMIT.findall("\n".join((page, command, step.notes, *step.hints)))) - HARMLESS
     return {limit for limit in limits if limit not in PRICES or PRICES[limit] not in page}
 

@@ -2,8 +2,8 @@
 
 import pytest
 
+from pghalab.course.captured_values import fill_params
 from pghalab.course.checks.output import is_printed
-from pghalab.course.kept_values import fill_params
 from pghalab.course.output_diff.compare import compare_step, describe_differences
 from pghalab.course.templating import LabNames
 from tests.shipped import shipped_course

@@ -51,7 +51,7 @@ def list_texts(lessons):
             task = [*step.hints]
             result = [step.after]
             task += [text for check in step.checks for text in (check.goal, check.otherwise)]
-            if not step.kind.stage_work:
+            if not step.kind.is_setup:
                 task.append(step.kind.target.command)
             if isinstance(step.kind, QuestionStep):
                 task += [step.kind.text, *step.kind.choices]

@@ -4,9 +4,9 @@ import re
 from dataclasses import replace
 
 from pghalab import cli
+from pghalab.course.parsing.discovery import NIGHTS_FOLDER
 from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import NIGHTS_FOLDER
 from pghalab.oncall.night import draw_night, list_nights
 from pghalab.oncall.results import save_results
 

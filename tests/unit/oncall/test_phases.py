@@ -8,7 +8,7 @@ import pytest
 
 from pghalab.cluster.models import Reading, WriterStatus
 from pghalab.codec import to_json
-from pghalab.course.figures import READ, Figures, Outage
+from pghalab.course.figures import READ, Figures, ShopOutage
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.run import Run
 from pghalab.course.running import evaluator
@@ -16,7 +16,7 @@ from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.types import CommandOutput, CommandResult, LabError, Output
 from pghalab.oncall import observation, proof
-from pghalab.oncall.attempt import Attempt, Mark
+from pghalab.oncall.attempt import Mark, NightAttempt
 from pghalab.oncall.debrief import build_timeline, describe_result, format_report
 from pghalab.oncall.night import list_nights
 from pghalab.oncall.observation import NightObserver
@@ -97,7 +97,7 @@ class Game:
         return [Output("stdout", f"{self.prints[name]}\n"), CommandResult("exited", self.statuses.get(name, 0), 0.1)]
 
     async def play(self, act=lambda attempt: asyncio.sleep(0), **options):
-        return await play(self.runner, Attempt(self.night), act, **options)
+        return await play(self.runner, NightAttempt(self.night), act, **options)
 
 
 @pytest.fixture
@@ -206,7 +206,7 @@ async def test_mark_that_does_not_last_says_so(game):
 
 
 def test_shop_marks_its_changes(game):
-    attempt = Attempt(game.night)
+    attempt = NightAttempt(game.night)
     observer = NightObserver(game.runner, attempt)
     of_player = WriterStatus("mine", True, started=2.0, rate=20, server="pgha3")
     for server, silent in (("pgha1", 0), ("pgha1", 1), ("pgha1", 3), ("pgha1", 9), ("pgha2", 0), ("pgha2", 0)):
@@ -224,11 +224,11 @@ async def test_timeline_has_the_outages_of_the_count(game, monkeypatch):
 
     monkeypatch.setattr(observation.WriterWatch, "run", follow)
     outages = [
-        Outage(-30.0, -20.0, 0, "pgha3"),
-        Outage(-9.0, 7.6, 8, "pgha1"),
-        Outage(69.9, 103.3, 33, "pgha2"),
-        Outage(110.2, 110.5, 0, "pgha3"),
-        Outage(120.5, 130.0, 10, ""),
+        ShopOutage(-30.0, -20.0, 0, "pgha3"),
+        ShopOutage(-9.0, 7.6, 8, "pgha1"),
+        ShopOutage(69.9, 103.3, 33, "pgha2"),
+        ShopOutage(110.2, 110.5, 0, "pgha3"),
+        ShopOutage(120.5, 130.0, 10, ""),
     ]
     game.node.answers[READ] = json.dumps({"0 orders lost": to_json(Figures(8, 0, tuple(outages)))})
     attempt = await game.play()
@@ -246,7 +246,7 @@ async def test_timeline_has_the_outages_of_the_count(game, monkeypatch):
 
 
 def test_comment_follows_the_first_command_that_succeeded(game):
-    attempt = Attempt(game.night, began=1000.0, marks=[Mark(1070.0, "It is safe.")])
+    attempt = NightAttempt(game.night, began=1000.0, marks=[Mark(1070.0, "It is safe.")])
     attempt.commands = [
         Run(at=1000.0 + 61 * number, node="shop4", command="patronictl list", status=status)
         for number, status in enumerate((1, None, 0, 0))
@@ -262,7 +262,7 @@ def test_comment_follows_the_first_command_that_succeeded(game):
 
 
 def test_hints_are_counted_in_the_result(game):
-    attempt = Attempt(game.night, after_solution=True, report="0 orders lost\nmore")
+    attempt = NightAttempt(game.night, after_solution=True, report="0 orders lost\nmore")
     assert [attempt.take_hint() for _ in range(4)] == [True, True, True, False]
     assert describe_result(attempt) == "0 orders lost, 3 hints, after the solution"
 
@@ -276,12 +276,14 @@ def test_hints_are_counted_in_the_result(game):
     ],
 )
 async def test_proof_needs_a_debrief_that_ran(game, count, status, faults):
-    async def return_to_evening():
+    async def restore_initial_state():
         game.ran.append("evening")
 
     game.prints["count"] = count
     game.statuses["count"] = status
-    assert [result.faults async for result in proof.prove_night(game.runner, game.night, return_to_evening)] == faults
+    assert [
+        result.faults async for result in proof.prove_night(game.runner, game.night, restore_initial_state)
+    ] == faults
     assert " ".join(game.ran) == "evening begin ending count evening begin solution ending count"
 
 

@@ -4,15 +4,15 @@ import json
 
 import pytest
 
-from pghalab.advice import NIGHT_LAB
 from pghalab.course.figures import Figures
+from pghalab.course.parsing.discovery import LESSONS_FOLDER, NIGHTS_FOLDER
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import LESSONS_FOLDER, NIGHTS_FOLDER
 from pghalab.lab.host.paths import lab_folder
-from pghalab.oncall.attempt import Attempt
+from pghalab.oncall.attempt import NightAttempt
 from pghalab.oncall.listing import list_playable_nights
 from pghalab.oncall.night import list_nights
-from pghalab.oncall.results import Result, describe_best, read_results, save_if_best, save_results
+from pghalab.oncall.results import NightResult, describe_best, read_results, save_if_best, save_results
+from pghalab.suggested_commands import NIGHT_LAB
 from tests.unit.oncall.test_phases import NIGHT, load
 
 pytestmark = pytest.mark.usefixtures("own_state")
@@ -24,7 +24,7 @@ UNCHECKED = {"unchecked": ["a"]}
 
 def win(seconds, night=PASSWORD, **options):
     report = f"0 orders lost, {seconds} s without the shop"
-    return Attempt(night, **{"safe": True, **options}, report=report, figures=Figures(seconds, 0))
+    return NightAttempt(night, **{"safe": True, **options}, report=report, figures=Figures(seconds, 0))
 
 
 def write_file(entries):
@@ -46,7 +46,7 @@ def write_file(entries):
 )
 def test_best_result_has_the_fewest_faults_then_the_least_help_then_the_shortest_outage(better, worse):
     assert [save_if_best(attempt) for attempt in (worse, better, better, worse)] == [True, True, False, False]
-    assert read_results() == {"password": Result.of(better)}
+    assert read_results() == {"password": NightResult.of(better)}
 
 
 def test_lost_night_is_not_saved():

@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.cluster.models import Reading, WriterStatus
 from pghalab.cluster.tables import format_cell, measure_line
-from pghalab.course.parsing.selection import LESSONS_FOLDER
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.play.experiment import Experiment
 from pghalab.play.moves import LESSON_TITLES, MOVES, find_obstacle
 from pghalab.play.notebook import Notebook, find_answered_question
@@ -14,7 +14,7 @@ from pghalab.play.observation import Observation, observe
 from pghalab.play.questions import QUESTIONS
 from pghalab.play.results import describe_cost, describe_leader
 from pghalab.play.settings import Settings
-from pghalab.play.shop import Gap, Measurement
+from pghalab.play.shop import WriteGap, WriterMeasurement
 from pghalab.screens.play.result import draw_bar, draw_result
 from tests.map_states import load_state
 
@@ -33,7 +33,7 @@ def run(move, *changes, **settings):
 
 
 def describe(experiment, lost, *gaps):
-    result = experiment.build_result(Measurement(gaps, lost, 1, 60))
+    result = experiment.build_result(WriterMeasurement(gaps, lost, 1, 60))
     return f"{describe_leader(result)} {describe_cost(result)}"
 
 
@@ -58,7 +58,7 @@ def test_experiment_waits_for_a_key_that_is_expiring():
 
 def test_later_change_withdraws_the_result():
     experiment = run("crash", (29, VACANT))
-    experiment.result = experiment.build_result(Measurement((), None, 1, 50))
+    experiment.result = experiment.build_result(WriterMeasurement((), None, 1, 50))
     experiment.update(REPLACED, 55, is_healthy=False)
     assert experiment.result is None
 
@@ -71,7 +71,7 @@ def test_second_failure_waits_for_its_own_successor():
 
 def test_bar_splits_the_outage_at_the_changes_of_the_key():
     experiment = run("crash", (3, EXPIRING), (25.4, VACANT), (26.8, REPLACED))
-    result = experiment.build_result(Measurement((Gap(0, 28.1, "b"),), 0, 1, 60))
+    result = experiment.build_result(WriterMeasurement((WriteGap(0, 28.1, "b"),), 0, 1, 60))
     assert result.phases == pytest.approx({"waiting for the key": 25.4, "no leader": 1.4, "takeover": 1.3})
     bar = "".join(map(format_cell, *draw_bar(result.phases, 78)))
     assert len(bar) <= 78
@@ -91,7 +91,7 @@ def test_wait_for_a_replica_is_not_a_wait_for_the_key():
     experiment.update(EXPIRING, 36, is_healthy=False)
     experiment.add_move("power-cut", "a", 37)
     experiment.update(REPLACED, 65, is_healthy=False)
-    result = experiment.build_result(Measurement((Gap(0, 67, "b"),), 0, 1, 80))
+    result = experiment.build_result(WriterMeasurement((WriteGap(0, 67, "b"),), 0, 1, 80))
     assert result.phases == {"waiting for a": 35, "waiting for the key": 30, "takeover": 2}
 
 
@@ -102,7 +102,7 @@ def test_switchover_needs_a_leader_that_answers():
 
 def test_no_outage_no_successor_and_two_writers_are_results():
     assert describe(run("cut-etcd"), 0) == "No failover. The shop had no outage, and lost no orders."
-    assert describe(run("crash", (29, VACANT)), None, Gap(0, 60, "")) == (
+    assert describe(run("crash", (29, VACANT)), None, WriteGap(0, 60, "")) == (
         "No server took over. The shop is still down after 60 s, and its loss is not known yet."
     )
     split = replace(REPLACED, writable=("a", "b"))
@@ -134,7 +134,7 @@ def test_deeper_lessons_have_the_titles_of_the_course():
 
 
 def draw(experiment, *gaps):
-    result = experiment.build_result(Measurement(gaps, 0, 1, 200))
+    result = experiment.build_result(WriterMeasurement(gaps, 0, 1, 200))
     return "".join(format_cell(cell) for line in draw_result(experiment, result, Notebook(), 500) for cell in line)
 
 
@@ -146,8 +146,8 @@ def test_lost_quorum_leads_to_the_lesson_about_etcd(move):
 @pytest.mark.parametrize(("term", "reason"), [(2, "last renewal"), (3, "etcd elected")])
 def test_wait_that_exceeds_the_ttl_has_a_reason(term, reason):
     changes = [(1, replace(HEALTHY, etcd_term=2)), (4, replace(EXPIRING, etcd_term=term))]
-    assert reason in draw(run("power-cut", *changes, (35, REPLACED)), Gap(0, 37, "b"))
-    assert reason not in draw(run("power-cut", *changes, (28, REPLACED)), Gap(0, 30, "b"))
+    assert reason in draw(run("power-cut", *changes, (35, REPLACED)), WriteGap(0, 37, "b"))
+    assert reason not in draw(run("power-cut", *changes, (28, REPLACED)), WriteGap(0, 30, "b"))
 
 
 def test_finished_outage_is_kept_apart_and_lost_protection_is_stated():
@@ -155,7 +155,7 @@ def test_finished_outage_is_kept_apart_and_lost_protection_is_stated():
     experiment.begin_move("c", 100)
     experiment.add_move("power-cut", "c", 102)
     experiment.update(replace(REPLACED, protection="none"), 138, is_healthy=False)
-    assert draw(experiment, Gap(0, 45, "b"), Gap(101, 138, "b")).startswith(
+    assert draw(experiment, WriteGap(0, 45, "b"), WriteGap(101, 138, "b")).startswith(
         "No further failover. The shop was down for 37 s, and lost no orders. "
         "Before the last failure, it was down for 45 s. No replica is streaming, so new orders have only one copy."
     )
@@ -206,6 +206,6 @@ def test_old_primary_that_blocks_the_shop_is_a_split_brain():
     state = replace(REPLACED, is_selling=False, primaries=("a", "b"), replicas=("c",))
     experiment = run("kill-patroni", (21, state), synchronous=True)
     assert experiment.find_timer(50) is None
-    text = draw(experiment, Gap(23, 50, ""))
+    text = draw(experiment, WriteGap(23, 50, ""))
     assert text.startswith("Split brain: b leads, but orders sent to a hang. The shop is still down")
     assert "two primaries 27 s" in text

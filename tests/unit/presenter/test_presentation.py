@@ -16,7 +16,7 @@ from pghalab.presenter.playlist import Playlist, create_playlist, playlist_from
 from pghalab.presenter.presentation import CONTINUED, MIN_PAGE_SECONDS, RESTART_SECONDS, Presentation
 from pghalab.presenter.status import PresentationChanged
 from pghalab.presenter.typing_simulator import TypingSpeed
-from pghalab.session.events import CommandTyped, Noticed, QuestionHidden, QuestionShown, VotesCounted
+from pghalab.session.events import CommandTyped, NoticePosted, QuestionHidden, QuestionShown, VotesCounted
 from pghalab.session.shells.command_tracker import EFFECT_SECONDS
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.board import BECOMES, BashTerminal, FakeBoard
@@ -988,7 +988,7 @@ async def test_notices_are_warnings_for_the_presenter(bench):
     async with presentation(bench, START) as tester:
         await tester.wait_for("say")
         for number in range(5):
-            tester.session.bus.publish(Noticed(f"word {number}", "warning"))
+            tester.session.bus.publish(NoticePosted(f"word {number}", "warning"))
         assert tester.status.warnings[-3:] == ("word 2", "word 3", "word 4")
 
 

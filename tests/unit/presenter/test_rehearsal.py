@@ -15,7 +15,7 @@ from pghalab import cli
 from pghalab.cluster.tables import format_duration
 from pghalab.commands.rehearse import summary
 from pghalab.course.journal import Journal
-from pghalab.course.parsing import timing
+from pghalab.course.parsing import step_durations
 from pghalab.course.parsing.course_folder import parse_course
 from pghalab.course.running.reporting import SilentReporter, run_steps, select_steps
 from pghalab.lab.host.paths import lab_folder
@@ -92,7 +92,7 @@ async def test_duration_is_commands_typing_and_reading(tmp_path):
     assert [report.outcome for report in one.reports] == ["done", "done"]
     assert one.commands == sum(report.run.duration for report in one.reports) > 0
     assert one.typing == typing_seconds(on, on.course.step("start-etcd"), TypingSpeed()) > 0
-    assert one.reading == sum(timing.talk_time(step) + timing.pause_time(step) for step in one.steps)
+    assert one.reading == sum(step_durations.talk_time(step) + step_durations.pause_time(step) for step in one.steps)
     assert one.takes == one.commands + one.typing + one.reading
     assert one.planned == 300
 

@@ -8,7 +8,7 @@ import pytest
 
 from pghalab.lab.types import CommandResult, Output
 from pghalab.presenter.pages import only_reports
-from pghalab.presenter.status import describe_stage_work
+from pghalab.presenter.status import describe_setup_step
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
@@ -63,7 +63,7 @@ async def test_one_key_shows_the_next_page_and_runs_its_stage_work(bench):
     async with presentation(bench) as tester:
         assert tester.status.next_title == "Kill it"
         tester.show.next()
-        assert tester.show.page.id == "kill" and describe_stage_work(tester.show) == "◐ Open the shop…"
+        assert tester.show.page.id == "kill" and describe_setup_step(tester.show) == "◐ Open the shop…"
         await tester.wait_for("ready", "kill")
         assert has_shop(bench) and tester.status.command.who == "postgres@pgha2"
         tester.advance(600)
@@ -76,7 +76,7 @@ async def test_stage_work_that_was_only_opened_waits_for_a_key(bench):
     async with presentation(bench) as tester:
         tester.show.skip()
         tester.advance(600)
-        assert tester.show.page.id == "kill" and describe_stage_work(tester.show) == "○ First: Open the shop"
+        assert tester.show.page.id == "kill" and describe_setup_step(tester.show) == "○ First: Open the shop"
         assert not tester.show.player.preparing
     async with presentation(bench) as tester:
         assert tester.show.is_continued and tester.show.step.id == "open"
@@ -91,7 +91,7 @@ async def test_failed_stage_work_keeps_the_page_and_can_run_again(bench):
         bench.lab.nodes["pgha4"].script = lambda *_: [Output("stderr", "no room\n"), CommandResult("exited", 0, 0.1)]
         tester.show.next()
         await tester.wait_for("stopped", "open")
-        assert tester.show.page.id == "kill" and describe_stage_work(tester.show) == "◇ Open the shop: not done"
+        assert tester.show.page.id == "kill" and describe_setup_step(tester.show) == "◇ Open the shop: not done"
         assert "The shop is closed." in tester.status.warnings[0]
         play_on(bench.lab)
         tester.show.again()

@@ -6,10 +6,10 @@ from itertools import product
 import pytest
 
 from pghalab.actions import ACTIONS
-from pghalab.screens.lesson.keys import PageState, ShellState, decide_enter, list_page_keys, list_shell_keys
+from pghalab.screens.lesson.keys import LessonPageState, ShellState, decide_enter, list_page_keys, list_shell_keys
 from pghalab.widgets.keys import find_named_actions
 
-COMMAND = PageState("command", is_due=True)
+COMMAND = LessonPageState("command", is_due=True)
 
 
 @pytest.mark.parametrize(
@@ -20,7 +20,7 @@ COMMAND = PageState("command", is_due=True)
         ({"is_asked": True}, "reveal", "show the command"),
         ({"is_command_visible": False}, "scroll to command", "show the command"),
         ({"is_command_visible": False, "is_asked": True}, "scroll to command", "show the task"),
-        ({"has_failed_stage_work": True}, "show failure", "show why"),
+        ({"has_failed_setup": True}, "show failure", "show why"),
         ({"is_due": False}, "continue", "continue"),
         ({"is_due": False, "has_unseen_rows": True}, "scroll", "continue"),
     ],
@@ -43,7 +43,7 @@ def test_run_is_not_offered_while_it_would_be_refused(fact):
 
 def test_shell_offers_only_keys_that_it_does_not_get():
     for is_due, is_asked, is_visible, *facts in product((False, True), repeat=7):
-        page = PageState("command", "shell", is_visible, is_due=is_due, is_asked=is_asked, is_optional=True)
+        page = LessonPageState("command", "shell", is_visible, is_due=is_due, is_asked=is_asked, is_optional=True)
         shell = ShellState(*facts)
         names = find_named_actions(" ".join(list_shell_keys(page, shell)))
         assert "shell.leave" in names

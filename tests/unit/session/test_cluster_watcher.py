@@ -7,7 +7,7 @@ import pytest
 from pghalab.cluster import monitor, polling
 from pghalab.course.journal.cluster_history import ClusterStateReader
 from pghalab.course.journal.reader import read_recent_events
-from pghalab.session.events import ClusterSeen, CourseRead
+from pghalab.session.events import ClusterUpdated, CourseRead
 from pghalab.session.repair import has_stopped
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
@@ -77,7 +77,7 @@ async def test_leader_change_is_recorded(watched):
     state = watched.session.state
     watched.wired.put("leader", "pgha2")
     await watched.published.until(lambda: "leader changed: pgha1 -> pgha2" in watched.events())
-    changes = [event.change for event in watched.published.events if isinstance(event, ClusterSeen)]
+    changes = [event.change for event in watched.published.events if isinstance(event, ClusterUpdated)]
     assert state.cluster.events[-1] in changes
     assert state.cluster.patroni.value is not None and state.cluster.patroni.value.leader == "pgha2"
     assert "leader changed: pgha1 -> pgha2" in [one.text for one in read_recent_events(watched.bench.runner.journal)]

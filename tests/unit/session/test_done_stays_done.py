@@ -127,7 +127,7 @@ class Learner(ShellTester):
         self.session.progress_actions.open_step(step)
 
     def go_on(self):
-        self.session.stage_work.go_on(self.step)
+        self.session.setup_steps.go_on(self.step)
 
     def send(self, command):
         self.terminal.ran(command, self.apply(command))
@@ -140,14 +140,14 @@ class Learner(ShellTester):
     async def take(self, *steps):
         self.show("one-begin")
         self.go_on()
-        await self.session.stage_work.wait()
+        await self.session.setup_steps.wait()
         for step in steps:
             await self.type_step(step)
 
     async def close_shop(self):
         self.show("one-history")
         self.go_on()
-        await self.session.stage_work.wait()
+        await self.session.setup_steps.wait()
 
     def list_open(self):
         return [step.id for step in self.course.lessons[0].steps if step.kind.acts and not self.state.is_done(step.id)]
@@ -215,7 +215,7 @@ async def test_finished_step_is_never_opened(bench, seed):
 
         async def settle():
             learner.may_run.set()
-            await learner.session.stage_work.wait()
+            await learner.session.setup_steps.wait()
             await learner.session.task_runner.wait()
             await learner.wait_for_checks()
 
@@ -247,7 +247,7 @@ async def test_command_that_is_judged_after_the_end_changes_nothing(bench):
         learner.terminal.finish()
         await until(lambda: len(learner.typed) == 4)
         learner.may_run.set()
-        await learner.session.stage_work.wait()
+        await learner.session.setup_steps.wait()
         await learner.wait_for_checks()
         assert learner.list_open() == [] and bench.runner.find_unfinished_lesson() is None
 

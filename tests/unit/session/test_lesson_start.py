@@ -7,9 +7,9 @@ import pytest
 
 from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
+from pghalab.course.parsing.discovery import NIGHTS_FOLDER
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import NIGHTS_FOLDER
-from pghalab.course.running import cause_watch
+from pghalab.course.running import stall_diagnosis
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.snapshots.store import require_name
@@ -206,7 +206,7 @@ async def test_night_wipes_only_a_lab_that_a_night_has_changed(lab, monkeypatch)
     monkeypatch.setattr(night_lab, "return_to_start", record)
     runner = Runner.open(lab, state_dir(lab.name), course=load_course(NIGHTS_FOLDER))
     for night in list_nights(runner.course)[:2]:
-        await night_lab.return_to_evening(lab, runner, night)
+        await night_lab.restore_initial_state(lab, runner, night)
     assert wiped == [False, True]
 
 
@@ -231,7 +231,7 @@ async def test_cause_is_reported_while_a_start_waits(folder, lab, monkeypatch):
     async def wait_for_cause(*arguments):
         await until(lambda: CauseLine("The lock file is empty.\n") in lines)
 
-    monkeypatch.setattr(cause_watch, "STALL_SECONDS", 0.0)
+    monkeypatch.setattr(stall_diagnosis, "STALL_SECONDS", 0.0)
     monkeypatch.setattr(Runner, "diagnose_lab", AsyncMock(return_value=LabDiagnosis((cause,))))
     monkeypatch.setattr(lesson_start, "run_prerequisites", wait_for_cause)
     await go(lab, load_start(folder), report=lines.append)

@@ -15,7 +15,7 @@ from pghalab.session.events import (
     CourseRead,
     LabErrorChanged,
     LabOpened,
-    Noticed,
+    NoticePosted,
     RunFinished,
     RunProgressed,
     SessionEvent,
@@ -46,7 +46,7 @@ class PublishedEvents:
         session.bus.listen(self.events.append)
 
     def notices(self):
-        return [event.text for event in self.events if isinstance(event, Noticed)]
+        return [event.text for event in self.events if isinstance(event, NoticePosted)]
 
     async def until(self, holds):
         await until(holds)
@@ -93,7 +93,7 @@ def test_failing_listener_does_not_stop_the_others(caplog):
     bus.listen(fails)
     bus.listen(seen.append)
     bus.notice("A node is down.")
-    assert seen == [Noticed("A node is down.")] and "a fault of ours" in caplog.text
+    assert seen == [NoticePosted("A node is down.")] and "a fault of ours" in caplog.text
 
 
 async def test_opening_publishes_events(bench):

@@ -13,7 +13,7 @@ import pytest
 
 from pghalab.commands import reset, restore
 from pghalab.course.journal import Journal
-from pghalab.course.parsing.selection import use_course
+from pghalab.course.parsing.discovery import use_course
 from pghalab.course.progress.progress import Progress
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
@@ -543,9 +543,9 @@ async def test_restore_does_not_count_stage_work(bench):
     lesson = COURSE.first_failure
     await output_of(save_without_console, bench.lab)
     progress = Progress(lab_folder(bench.lab.settings.name) / "progress.json")
-    stage_work = next(step for step in lesson.steps if step not in lesson.pages)
+    setup_step = next(step for step in lesson.steps if step not in lesson.pages)
     page = next(step for step in lesson.pages if step.kind.acts)
-    for step in (stage_work, page):
+    for step in (setup_step, page):
         progress.mark_done(step.id)
     progress.save()
     assert "1 step is marked as not done" in await output_of(restore_without_console, bench.lab)

@@ -16,7 +16,7 @@ from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.session.events import (
     Bus,
     LabCommandFinished,
-    Noticed,
+    NoticePosted,
     OutputContinued,
     RunFinished,
     RunProgressed,
@@ -66,7 +66,7 @@ async def test_error_is_reported(error, words):
 
     await Background(bus).spawn(fails(), "watch")
     (notice,) = told
-    assert isinstance(notice, Noticed) and notice.severity == "error" and notice.text.startswith(words)
+    assert isinstance(notice, NoticePosted) and notice.severity == "error" and notice.text.startswith(words)
 
 
 @pytest.fixture

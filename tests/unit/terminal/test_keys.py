@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from pghalab.terminal import Terminal
+from pghalab.terminal import TerminalEmulator
 from pghalab.terminal.keys import NO_MODIFIERS, Modifiers
 
 CTRL = Modifiers(ctrl=True)
@@ -15,8 +15,8 @@ SHIFT = Modifiers(shift=True)
 
 
 @pytest.fixture
-def terminal() -> Iterator[Terminal]:
-    made = Terminal(40, 10, lambda data: None)
+def terminal() -> Iterator[TerminalEmulator]:
+    made = TerminalEmulator(40, 10, lambda data: None)
     yield made
     made.close()
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from pghalab.terminal.screen import MIN_SCROLLBACK_LINES, PLAIN, Cursor, Run, Screen, Style
+from pghalab.terminal.screen import MIN_SCROLLBACK_LINES, PLAIN, CellRun, Cursor, Screen, Style
 from pghalab.text import remove_control_characters
 
 
@@ -34,10 +34,10 @@ def screen() -> Iterator[Drawn]:
 def test_rows_are_runs_of_one_style(screen):
     screen.drawn("a \x1b[1;31mred\x1b[0;38;2;1;2;3;48;5;200;4mrgb\x1b[m z")
     assert screen.lines[0] == (
-        Run("a ", 2),
-        Run("red", 3, Style(foreground=1, bold=True)),
-        Run("rgb", 3, Style(foreground=(1, 2, 3), background=200, underline=1)),
-        Run(" z", 2),
+        CellRun("a ", 2),
+        CellRun("red", 3, Style(foreground=1, bold=True)),
+        CellRun("rgb", 3, Style(foreground=(1, 2, 3), background=200, underline=1)),
+        CellRun(" z", 2),
     )
     assert screen.lines[1:] == [(), (), ()]
 
@@ -58,13 +58,13 @@ def test_rows_are_runs_of_one_style(screen):
 )
 def test_styles(screen, code, style):
     screen.drawn(f"\x1b[{code}mx")
-    assert screen.lines[0] == (Run("x", 1, style),)
+    assert screen.lines[0] == (CellRun("x", 1, style),)
 
 
 def test_erased_line_is_one_run(screen):
     screen.drawn("\x1b[44m\x1b[K\r\n\x1b[48;2;9;8;7m\x1b[K\x1b[m")
-    assert screen.lines[0] == (Run(" " * 20, 20, Style(background=4)),)
-    assert screen.lines[1] == (Run(" " * 20, 20, Style(background=(9, 8, 7))),)
+    assert screen.lines[0] == (CellRun(" " * 20, 20, Style(background=4)),)
+    assert screen.lines[1] == (CellRun(" " * 20, 20, Style(background=(9, 8, 7))),)
 
 
 def test_only_rows_that_changed_are_read_again(screen):
@@ -77,14 +77,20 @@ def test_only_rows_that_changed_are_read_again(screen):
 
 def test_wide_characters_and_clusters_keep_their_cells(screen):
     screen.drawn("a中b e\u0301x")
-    assert screen.lines[0] == (Run("a", 1), Run("中", 2), Run("b ", 2), Run("e\u0301", 1), Run("x", 1))
+    assert screen.lines[0] == (
+        CellRun("a", 1),
+        CellRun("中", 2),
+        CellRun("b ", 2),
+        CellRun("e\u0301", 1),
+        CellRun("x", 1),
+    )
     screen.drawn("\r\n" + "é" * 3 + "├─")
-    assert screen.lines[1] == (Run("ééé├─", 5),)
+    assert screen.lines[1] == (CellRun("ééé├─", 5),)
 
 
 def test_invisible_wide_character_is_blank(screen):
     screen.drawn("a\u3000b")
-    assert screen.lines[0] == (Run("a", 1), Run("  ", 2), Run("b", 1))
+    assert screen.lines[0] == (CellRun("a", 1), CellRun("  ", 2), CellRun("b", 1))
 
 
 def test_control_characters_are_removed(screen):
@@ -115,7 +121,7 @@ def test_scrollback_has_ten_thousand_lines(screen):
         assert MIN_SCROLLBACK_LINES <= screen.scroll_position.total - 4 <= 3 * MIN_SCROLLBACK_LINES, columns
         screen.scroll(-MIN_SCROLLBACK_LINES)
         screen.update()
-        assert screen.lines[0] == (Run(str(2 * MIN_SCROLLBACK_LINES - 3), 5),), columns
+        assert screen.lines[0] == (CellRun(str(2 * MIN_SCROLLBACK_LINES - 3), 5),), columns
         assert screen.scroll_position.below == MIN_SCROLLBACK_LINES
         screen.scroll_to_end()
         screen.update()
@@ -178,7 +184,7 @@ def test_titles_clipboard_and_links_are_ignored(screen):
         "\x1b]8;;http://evil/\x07g\x1b]8;;\x07h\x1b[21ti\x1b]7;file:///x\x07j\x1b_Gf=100,a=T;AAAA\x1b\\k\x05l"
         "\x1b]1337;SetUserVar=a=b\x07m\x1bP+q544e\x1b\\n"
     )
-    assert screen.lines[0] == (Run("abcdefghijklmn", 14),)
+    assert screen.lines[0] == (CellRun("abcdefghijklmn", 14),)
     assert screen.replies == []
 
 
@@ -230,11 +236,11 @@ def test_compressed_scrollback_stays_readable(screen):
     assert steps > 1
     screen.scroll(-4000)
     screen.update()
-    assert screen.lines[0] == (Run("line 997", 8),)
+    assert screen.lines[0] == (CellRun("line 997", 8),)
 
 
 def test_closed_screen_stays_readable(screen):
     screen.drawn("last words")
     screen.close()
     screen.close()
-    assert screen.lines[0] == (Run("last words", 10, PLAIN),)
+    assert screen.lines[0] == (CellRun("last words", 10, PLAIN),)

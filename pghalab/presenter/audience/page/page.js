@@ -96,7 +96,7 @@ function showStatus(status) {
   setText("recording", status.recording);
   setText("cluster", status.cluster || "pghalab");
   byId("cluster").classList.toggle("alarm", status.alarm);
-  setText("stage-work", status.stage_work);
+  setText("setup-progress", status.stage_work);
   showMap(status.map);
   if (current !== status.current) {
     current = status.current;

@@ -13,7 +13,7 @@ import pytest
 from pghalab.classroom.labs import clones, disk_guard
 from pghalab.classroom.labs.capacity import NODE_LIMITS, Capacity, Resource
 from pghalab.classroom.labs.engine_labs import EngineLabs
-from pghalab.course.parsing.selection import use_course
+from pghalab.course.parsing.discovery import use_course
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy import planning

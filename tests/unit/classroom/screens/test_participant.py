@@ -5,10 +5,10 @@ import pytest
 from pghalab.actions import ACTIONS
 from pghalab.actions.night import PLACES as NIGHT_PLACES
 from pghalab.actions.play import PLACES as PLAY_PLACES
-from pghalab.advice import CONSOLE_PLACES, complete_commands, use_lab
 from pghalab.classroom.screens.participant import PARTICIPANT
 from pghalab.policy import UNRESTRICTED
 from pghalab.screens.menu_entries import MENU_ENTRIES
+from pghalab.suggested_commands import CONSOLE_PLACES, complete_commands, use_lab
 
 KNOWN_PLACES = (
     "class",

@@ -9,11 +9,11 @@ import pytest
 
 from pghalab.classroom.status import reporter
 from pghalab.classroom.status.client import StatusClient
-from pghalab.classroom.status.messages import NAME, Answer, LabProblem, ParticipantStatus, UndoneStep
+from pghalab.classroom.status.messages import NAME, LabProblem, ParticipantAnswer, ParticipantStatus, UndoneStep
 from pghalab.classroom.status.reporter import StatusReporter
 from pghalab.lab.host import json_lines
 from pghalab.lab.types import CommandResult, LabError
-from pghalab.session.events import Noticed
+from pghalab.session.events import NoticePosted
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.fake_lab.backend import Bench
@@ -171,7 +171,7 @@ async def test_help_and_messages(bench):
             await server.until(lambda seen: not seen.help_since)
             assert server.client.set_help(needed=True)
             await server.until(lambda seen: seen.help_since == 1000.0)
-        (notice,) = (event for event in published.events if isinstance(event, Noticed) and event.seconds)
+        (notice,) = (event for event in published.events if isinstance(event, NoticePosted) and event.seconds)
         assert notice.text == "Message from the instructor:\nWe continue at two."
     assert not server.client.connected and not server.client.set_help(needed=False)
 
@@ -186,7 +186,7 @@ async def test_presented_question_is_judged_when_it_ends(bench):
             await published.until(lambda: session.state.hides_answer("asks"))
             assert not actions.answer("asks", 0) and not actions.answer("asks", 1)
             assert not session.state.is_done("asks")
-            await server.until(lambda seen: seen.answers == (Answer("asks", 0),))
+            await server.until(lambda seen: seen.answers == (ParticipantAnswer("asks", 0),))
             server.client.set_question("")
             await published.until(lambda: session.state.is_done("asks"))
             server.client.set_question("asks")
@@ -221,9 +221,11 @@ async def test_first_answers_are_reported(bench):
         session.progress_actions.answer("asks", 0)
         reporter = reporting(session)
         session.progress_actions.open_step("asks")
-        assert reporter.build_status().answers == (Answer("asks", 0),)
+        assert reporter.build_status().answers == (ParticipantAnswer("asks", 0),)
         session.progress_actions.answer("asks", 1)
-        assert reporter.build_status().answers == (Answer("asks", 0),), "the vote is what they believed at first"
+        assert reporter.build_status().answers == (ParticipantAnswer("asks", 0),), (
+            "the vote is what they believed at first"
+        )
 
 
 async def test_new_console_continues_with_the_last_status(bench):

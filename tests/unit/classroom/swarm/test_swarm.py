@@ -13,9 +13,9 @@ import pytest
 
 from pghalab import cli
 from pghalab.classroom.address import join_address
-from pghalab.classroom.board_server import Command
+from pghalab.classroom.board_server import BoardCommand
 from pghalab.classroom.consoles.console_pool import ParticipantConsoles
-from pghalab.classroom.models import Classroom, Machine, create_participant
+from pghalab.classroom.models import Classroom, SwarmMachine, create_participant
 from pghalab.classroom.service import ClassService
 from pghalab.classroom.state import ClassState
 from pghalab.classroom.store import load_classroom, save_classroom
@@ -70,7 +70,7 @@ def plan(monkeypatch):
     with open_socket(OWN, 0) as free:
         port = free.getsockname()[1]
     places = tuple(map(create_participant, (1, 2, 3)))
-    other = Machine("id-two", "two", OTHER, places[1:])
+    other = SwarmMachine("id-two", "two", OTHER, places[1:])
     first = Classroom(places[:1], "etcd-start", port, OWN, JOIN, BOARD, machines=(other,), machine_code=MACHINE)
     return first, replace(first, participants=places[1:], machines=(), listen=OTHER)
 
@@ -103,10 +103,10 @@ async def test_first_machine_sends_participants_to_the_emptiest(plan, browser):
             assert page.url.host == OTHER and page.status == 200
 
         assert {row.name: row.lab for row in own.build_board().rows} == {"Ada": "class-a2", "Ben": "class-a1"}
-        assert (await own.run_command(Command("address", (2,)))).startswith(f"{base}/{joined['Ada']}/\n")
-        answer = await own.run_command(Command("notice", text="Lunch"))
+        assert (await own.run_command(BoardCommand("address", (2,)))).startswith(f"{base}/{joined['Ada']}/\n")
+        answer = await own.run_command(BoardCommand("notice", text="Lunch"))
         assert answer == "The message was sent to 1 participant.\nThe message was sent to 1 participant."
-        assert await own.run_command(Command("pause", (2,))) == "Pausing Ada."
+        assert await own.run_command(BoardCommand("pause", (2,))) == "Pausing Ada."
         await until(lambda: next(row for row in own.build_board().rows if row.name == "Ada").paused)
 
 
@@ -125,7 +125,7 @@ async def test_machine_without_connection_stays_on_the_board(plan):
         assert board.free == 1
         assert (await own.join("Ada")).name == "Ada (2)"
         with pytest.raises(LabError, match="two does not answer"):
-            await own.run_command(Command("pause", (2,)))
+            await own.run_command(BoardCommand("pause", (2,)))
 
 
 @pytest.mark.linux_only("the address 127.0.0.2")

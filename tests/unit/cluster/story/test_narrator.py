@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.story.drawing import draw_story, omit_minor_blocks
-from pghalab.cluster.story.entries import Entry
+from pghalab.cluster.story.entries import StoryEntry
 from pghalab.cluster.story.log_lines import LogLine
 from pghalab.cluster.story.narrator import MAX_UNKNOWN_MESSAGES, Narrator
 from pghalab.redact import Secrets
@@ -138,7 +138,7 @@ def test_other_messages_do_not_hide_a_serious_one(message):
 
 
 def test_error_keeps_its_rows():
-    entries = list(map(Entry, narrate(MISMATCH, "something odd", WON)))
+    entries = list(map(StoryEntry, narrate(MISMATCH, "something odd", WON)))
     shown = repr(omit_minor_blocks(entries, draw_story(entries, None, None, 200), 3))
     assert "system ID mismatch" in shown
     assert "something odd" not in shown

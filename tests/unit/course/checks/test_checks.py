@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.course.checks import CHECKS, evaluate, patroni
 from pghalab.course.checks.base import CheckContext, find_param_errors
-from pghalab.course.checks.patroni_start_order import MemberData, Situation
+from pghalab.course.checks.patroni_start_order import MemberData, StartContext
 from pghalab.course.checks.probe import ClusterProbe, Process, parse_processes
 from pghalab.course.events import explain
 from pghalab.course.models import CheckSpec
@@ -638,7 +638,7 @@ async def test_quorum_is_lost_below_majority(lab, sources):
 )
 async def test_failover_needs_stopped_and_new_leader(lab, sources, monkeypatch, old, leads, ok):
     async def situation(facts):
-        return Situation((old, MemberData("pgha2", "primary", 2, patroni_runs=True)), leads)
+        return StartContext((old, MemberData("pgha2", "primary", 2, patroni_runs=True)), leads)
 
     monkeypatch.setattr(patroni, "read_situation", situation)
     (result,) = await look(lab, sources, "failover")

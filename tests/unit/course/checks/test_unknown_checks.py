@@ -7,7 +7,7 @@ import pytest
 from pghalab.course.checks import evaluate
 from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.events import ChecksSeen, CommandStarted, StepEnded, explain
+from pghalab.course.events import ChecksEvaluated, CommandStarted, StepEnded, explain
 from pghalab.course.models import CheckSpec
 from pghalab.course.running import evaluator
 from pghalab.course.running.run_options import RunOptions
@@ -152,7 +152,7 @@ async def test_refused_connection_ends_the_wait(tmp_path, lab):
     cut_off(lab, "pgha3", "refused")
     async with asyncio.timeout(10):
         seen = await events(runner(tmp_path, lab, STEP))
-    checks = [event for event in seen if isinstance(event, ChecksSeen)]
+    checks = [event for event in seen if isinstance(event, ChecksEvaluated)]
     assert len(checks) == 1 and checks[0].results[0].verdict == "unknown"
     assert seen[-1].outcome == "failed" and "cannot be checked" in seen[-1].reason
 

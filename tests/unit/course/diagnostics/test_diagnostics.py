@@ -9,13 +9,13 @@ from unittest.mock import AsyncMock
 import pytest
 
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
-from pghalab.course.checks.patroni_start_order import MemberData, Situation
+from pghalab.course.checks.patroni_start_order import MemberData, StartContext
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.config_files.reference import ETCD_YAML, PATRONI_YAML
 from pghalab.course.config_files.setup_scripts import render_etcd_yaml
 from pghalab.course.diagnostics import MISTAKES, data_repair, diagnose, find_step_nodes, patroni
 from pghalab.course.diagnostics.base import read_logs
-from pghalab.course.diagnostics.origins import HBA_FILE
+from pghalab.course.diagnostics.setting_sources import HBA_FILE
 from pghalab.course.diagnostics.typed_commands import find_in_output, get_node_role
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandOutput, LabError
@@ -273,7 +273,7 @@ async def test_unfinished_cluster_without_key(lab, sources):
 @pytest.mark.parametrize(("others", "deletes"), [("empty", True), ("replica", False), ("unknown", False)])
 async def test_keys_are_deleted_only_for_unfinished_cluster(lab, sources, monkeypatch, others, deletes):
     members = (MemberData("pgha1", others), MemberData("pgha2", "primary"), MemberData("pgha3", "empty"))
-    monkeypatch.setattr(data_repair, "read_situation", AsyncMock(return_value=Situation(members)))
+    monkeypatch.setattr(data_repair, "read_situation", AsyncMock(return_value=StartContext(members)))
     sources.patronis["pgha2"] |= {"replication_state": "in archive recovery"}
     lab.nodes["pgha2"].answers["tail -q"] = 'DETAIL:  User "postgres" has no password assigned.\n'
     (words,) = await problems(lab, sources, "patroni-no-password")
@@ -496,7 +496,7 @@ async def test_last_leader_starts_first(lab, sources, monkeypatch):
         )
 
         async def situation(_):
-            return Situation(members[:2], leads, etcd, "7")
+            return StartContext(members[:2], leads, etcd, "7")
 
         monkeypatch.setattr(patroni, "read_situation", situation)
 

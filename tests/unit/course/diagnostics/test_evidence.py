@@ -11,8 +11,8 @@ from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.config_files.reference import PATRONI_YAML, SAVED_PATHS
 from pghalab.course.diagnostics import lab_diagnosis
-from pghalab.course.diagnostics.origins import AUTO_FILE
-from pghalab.course.diagnostics.unapplied import is_same_value
+from pghalab.course.diagnostics.setting_sources import AUTO_FILE
+from pghalab.course.diagnostics.unapplied_settings import is_same_value
 from pghalab.course.templating import LabNames
 from pghalab.lab.speed import Deadline, SpeedMeter
 from tests.fake_lab.files import edit_patroni_yaml, put_file, put_logs, put_recorded_logs
@@ -42,7 +42,7 @@ def examine(lab, sources, node):
         async with aclosing(ClusterProbe(lab, sources)) as probe:
             result = await lab_diagnosis.diagnose_lab(probe, LabNames(), **options)
         assert not result.unchecked
-        return [*result.diagnoses, *result.leads]
+        return [*result.diagnoses, *result.drifts]
 
     return examine
 
@@ -224,9 +224,9 @@ async def test_section_that_the_problem_names_comes_first(examine, configure, la
     for other in lab.nodes.values():
         text = text.replace(f"{other.name}:", f"{other.address}:")
     put_file(node, PATRONI_YAML, text)
-    problem, lead = await examine()
+    problem, drift = await examine()
     assert "its own list" in problem.todo
-    assert "pg_hba" in lead.evidence[1] and not lead.todo
+    assert "pg_hba" in drift.evidence[1] and not drift.todo
 
 
 async def test_file_in_another_encoding_is_named_with_its_line(examine, lab):

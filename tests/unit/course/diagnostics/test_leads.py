@@ -7,7 +7,7 @@ import pytest
 
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.models import ClusterAlert, ClusterState, PatroniView
-from pghalab.course.checks.patroni_start_order import MemberData, Situation
+from pghalab.course.checks.patroni_start_order import MemberData, StartContext
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.config_files.reference import PATRONI_VARS, PATRONI_YAML, SAVED_PATHS
 from pghalab.course.diagnostics import file_repair
@@ -73,10 +73,10 @@ async def test_difference_is_shown_only_beside_a_problem(lab, sources):
     found = await examine(lab, sources)
     (finding,) = to_findings(found, ())
     assert finding.ok and "no common mistakes" in finding.found
-    _, lead = to_findings(found, [ClusterAlert("rest-api", "warning", "no answer")])
-    assert lead.ok and "level: DEBUG" in lead.todo
+    _, drift = to_findings(found, [ClusterAlert("rest-api", "warning", "no answer")])
+    assert drift.ok and "level: DEBUG" in drift.todo
     put_file(lab.nodes["pgha2"], SAVED_PATHS["patroni"], text)
-    assert (await examine(lab, sources)).leads == ()
+    assert (await examine(lab, sources)).drifts == ()
 
 
 @pytest.mark.parametrize(("answers", "problems"), [(False, []), (True, ["etcd has no cluster of Patroni yet"])])
@@ -103,7 +103,7 @@ async def test_five_questions_are_not_asked_before_the_cluster_exists(lab, sourc
 async def test_passwords_stay_hidden(lab, sources, line):
     edit_patroni_yaml(lab, "pgha2", f"password: '{lab.password}'", line)
     found = await examine(lab, sources)
-    text = "\n".join(diagnosis.to_text() for diagnosis in (*found.diagnoses, *found.leads))
+    text = "\n".join(diagnosis.to_text() for diagnosis in (*found.diagnoses, *found.drifts))
     assert "password: (removed)" in text and "hunter2" not in text and f"'{lab.password}'" not in text
 
 
@@ -115,12 +115,12 @@ async def test_cluster_is_created_again_only_if_the_file_made_it_and_no_server_j
     lab, sources, monkeypatch, other, is_newer, starts_over
 ):
     async def read_situation(probe):
-        return Situation((MemberData("pgha1", "primary"), MemberData("pgha2", "empty"), MemberData("pgha3", other)))
+        return StartContext((MemberData("pgha1", "primary"), MemberData("pgha2", "empty"), MemberData("pgha3", other)))
 
     monkeypatch.setattr(file_repair, "read_situation", read_situation)
     edit_patroni_yaml(lab, "pgha1", "username: replicator", "username: copier")
     node = lab.nodes["pgha1"]
     put_file(node, "/pgdata/17/data/PG_VERSION", "17")
     node.answers |= {"/proc/uptime": "100 2 1000 1000 900\n", "-newer": "/pgdata/17/data/PG_VERSION" * is_newer}
-    (lead,) = (await examine(lab, sources)).leads
-    assert ("etcdctl del" in lead.todo) is starts_over and "rm " not in lead.todo
+    (drift,) = (await examine(lab, sources)).drifts
+    assert ("etcdctl del" in drift.todo) is starts_over and "rm " not in drift.todo

@@ -18,14 +18,14 @@ from pghalab.cluster.models import ClusterEvent
 from pghalab.course.events import (
     CommandEnded,
     CommandStarted,
-    Compared,
+    OutputCompared,
     StepEnded,
-    StepSeen,
     StepStarted,
+    StepStateChanged,
 )
 from pghalab.course.journal import Journal
 from pghalab.course.journal.export import to_json_export
-from pghalab.course.journal.journal import Answered, VerbRan, Versions
+from pghalab.course.journal.journal import Answered, LabCommandRan, Versions
 from pghalab.course.journal.reader import OUTPUT_PART_BYTES, read_journal
 from pghalab.course.journal.recordings import to_asciicast
 from pghalab.course.journal.runbook import code_block, escape_markdown, inline_code, to_markdown
@@ -58,10 +58,10 @@ def test_command_record_has_its_results(journal, clock):
     journal.append(StepEnded("etcd-status", "already", 0.1))
     clock.now += 60
     command = COURSE.step("etcd-member-list").kind.target.command
-    typed(journal, "etcd-member-list", command, StepSeen("etcd-member-list", "done", (check("listed"),)))
-    journal.append(Compared("etcd-member-list", False, "1 line differs", ("expected `a`, printed `b`",)))
+    typed(journal, "etcd-member-list", command, StepStateChanged("etcd-member-list", "done", (check("listed"),)))
+    journal.append(OutputCompared("etcd-member-list", False, "1 line differs", ("expected `a`, printed `b`",)))
     journal.append(Answered("etcd-question-format", 1, True))
-    journal.append(VerbRan("Restart", False, 4.0))
+    journal.append(LabCommandRan("Restart", False, 4.0))
     first, already, second = (entry for entry in select(journal).entries if isinstance(entry, Run))
     assert (already.step, already.outcome, already.command) == ("etcd-status", "already", "")
     assert (first.command, first.how, first.status, first.outcome) == ("start etcd", "exited", 0, "done")
@@ -219,14 +219,14 @@ def test_end_time_includes_its_last_unit(journal, clock, until, commands):
 def test_runbook_has_commands_outputs_and_checks(journal, clock):
     journal.record_versions(Versions("1.2", "abcdef", {"postgresql": "17.5", "patroni": "4.1.0"}))
     ran(journal, START.id, "nohup etcd &", "[1] 17\n", checks=(check("runs as postgres"), check("no", ok=False)))
-    journal.append(Compared(START.id, True, "as expected"))
+    journal.append(OutputCompared(START.id, True, "as expected"))
     clock.now += 1
     journal.record(*apply(("event", ClusterEvent(clock.now, "quorum", "etcd lost its quorum", False))))
     clock.now += 1
     ran(journal, "leader-start", "a; b", outcome="failed", status=3)
     clock.now += 10
     typed(journal, "", "ls -l")
-    journal.append(VerbRan("Restart", True, 4.0))
+    journal.append(LabCommandRan("Restart", True, 4.0))
     text = "".join(to_markdown(select(journal)))
     assert text.startswith("# Runbook of lab pgha\n\nFrom 2026-03-01 14:00:00 to 14:00:12")
     assert "| postgresql | 17.5 |" in text and "| pghalab | 1.2 |" in text
@@ -451,7 +451,7 @@ def test_presentation_of_the_release(journal):
 
 
 def test_checks_of_a_step_that_the_course_has_lost_stay(journal):
-    typed(journal, "removed", "ls", StepSeen("removed", "done", (check("runs"),)))
+    typed(journal, "removed", "ls", StepStateChanged("removed", "done", (check("runs"),)))
     assert [(run.command, run.outcome) for run in select(journal).entries] == [("ls", None), ("", "done")]
 
 
@@ -463,9 +463,9 @@ def test_pasted_lines_keep_their_order(journal, clock):
 
 
 def test_later_changes_are_no_result_of_a_step(journal):
-    typed(journal, START.id, "etcd &", StepSeen(START.id, "done", (check("runs"),)))
+    typed(journal, START.id, "etcd &", StepStateChanged(START.id, "done", (check("runs"),)))
     for state in ("broken", "past", "todo"):
-        journal.append(StepSeen(START.id, state, (check("not running", ok=False),)))
+        journal.append(StepStateChanged(START.id, state, (check("not running", ok=False),)))
     text = runbook(journal)
     assert "✓ pgha1: etcd runs as postgres: runs" in text and "✗" not in text
 
@@ -488,7 +488,7 @@ def test_repeated_step_has_a_heading_of_its_own(journal, monkeypatch):
 
 def test_restore_is_named(journal):
     ran(journal, START.id, "ls")
-    journal.append(VerbRan("Restore before-failover", True, 9.0))
+    journal.append(LabCommandRan("Restore before-failover", True, 9.0))
     assert "Restored the snapshot “before-failover”." in runbook(journal)
 
 

@@ -1,6 +1,6 @@
 """The table of the outages and losses that a learner has measured."""
 
-from pghalab.course.events import CommandEnded, CommandStarted, Measured, StepSeen
+from pghalab.course.events import CommandEnded, CommandStarted, FiguresMeasured, StepStateChanged
 from pghalab.course.failures import list_failures
 from pghalab.course.figures import Figures
 from pghalab.course.journal.failure_table import to_failure_table
@@ -44,8 +44,8 @@ def test_figures_do_not_depend_on_the_words_of_the_report(journal):
     for event in (
         CommandStarted("failover-measure", "pgha4", "postgres", "writer report --wait", log.path, typed=True),
         CommandEnded("failover-measure", CommandResult("exited", 0, 0.0)),
-        Measured("failover-measure", Figures(30.1, 2)),
-        StepSeen("failover-measure", "done"),
+        FiguresMeasured("failover-measure", Figures(30.1, 2)),
+        StepStateChanged("failover-measure", "done"),
     ):
         journal.append(event)
     assert read_table(journal)["The leader crashes"][1:3] == ["30.1 s", "2 rows"]

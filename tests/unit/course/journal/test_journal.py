@@ -1,6 +1,6 @@
 """The journal survives a crash, and a shortened log ends with a note."""
 
-from pghalab.course.events import CheckResult, ChecksSeen, CommandStarted, Printed, StepEnded, StepStarted
+from pghalab.course.events import CheckResult, ChecksEvaluated, CommandStarted, OutputPrinted, StepEnded, StepStarted
 from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import Versions
 from pghalab.course.journal.storage import MAX_LOGS
@@ -13,8 +13,8 @@ def test_events_are_lines(tmp_path):
     assert list(journal.entries()) == []
     journal.append(StepStarted("a", "A"))
     journal.append(CommandStarted("a", "pgha1", "postgres", "ls", tmp_path / "x.log"))
-    journal.append(Printed("a", Output("stdout", "noise")))
-    journal.append(ChecksSeen("a", (CheckResult("etcd", True, "s", "w", "pgha1"),), True))
+    journal.append(OutputPrinted("a", Output("stdout", "noise")))
+    journal.append(ChecksEvaluated("a", (CheckResult("etcd", True, "s", "w", "pgha1"),), True))
     journal.append(StepEnded("a", "done", 1.0))
     entries = list(journal.entries())
     assert [entry["event"] for entry in entries] == ["StepStarted", "CommandStarted", "ChecksSeen", "StepEnded"]

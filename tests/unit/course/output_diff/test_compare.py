@@ -15,7 +15,7 @@ from pghalab.course.output_diff.compare import (
     parse_lines,
 )
 from pghalab.course.output_diff.models import summarize
-from pghalab.course.output_diff.rules import MAX_RULES, NONE, TYPES, RuleError, Rules, mask_values, read_rules
+from pghalab.course.output_diff.rules import MAX_RULES, NONE, TYPES, MatchRules, RuleError, mask_values, read_rules
 from pghalab.course.parsing.lint import find_unused_rules
 from pghalab.course.templating import LabNames
 from tests.paths import RECORDINGS
@@ -464,7 +464,7 @@ def test_summary(expected, printed, words):
 def test_hostile_output_is_compared_quickly(printed):
     expected = "\n".join([STATUS, LIST, *(f"line {number} of it" for number in range(MAX_LINES))])
     started = time.process_time()
-    comparison = compare(expected, printed, Rules(any_order=False), LabNames())
+    comparison = compare(expected, printed, MatchRules(any_order=False), LabNames())
     assert time.process_time() - started < 2
     assert len(comparison.rows) <= 2 * MAX_LINES
     assert all(len(row.printed or "") <= MAX_LINE_CHARACTERS for row in comparison.rows)

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.course.kept_values import collect_values, find_values, quote_values
-from pghalab.course.parsing.file_changes import check_file_change, edits_file, read_diff
+from pghalab.course.captured_values import collect_values, find_values, quote_values
+from pghalab.course.parsing.file_edit_lint import check_file_change, edits_file, read_diff
 from pghalab.course.templating import fill_placeholders
 from tests.fake_lab.course import write_course
 from tests.shipped import shipped_course

@@ -4,10 +4,10 @@ import pytest
 
 from pghalab import cli
 from pghalab.course.parsing.course_folder import parse_course, parse_draft
+from pghalab.course.parsing.discovery import LESSONS_FOLDER, NIGHTS_FOLDER
 from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.lint_warnings import find_warnings
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.selection import LESSONS_FOLDER, NIGHTS_FOLDER
 from tests.paths import ROOT
 
 LESSON = """---

@@ -3,7 +3,7 @@
 import pytest
 
 from pghalab.course.parsing.lint import SSH_LESSONS
-from pghalab.course.parsing.plain_commands import LAB_PROGRAMS, find_script_parts
+from pghalab.course.parsing.script_detection import LAB_PROGRAMS, find_script_parts
 from tests.paths import ROOT
 from tests.shipped import shipped_course
 
@@ -80,4 +80,4 @@ def test_no_lesson_shows_a_script():
         allows_ssh = lesson.number in SSH_LESSONS
         for step in lesson.steps:
             parts = find_script_parts(step.kind.target.command, is_solution=step.kind.exercise, allows_ssh=allows_ssh)
-            assert step.kind.stage_work or not list(parts), step.id
+            assert step.kind.is_setup or not list(parts), step.id

@@ -12,11 +12,7 @@ from pghalab.commands import lab_context
 from pghalab.commands.lint import print_problems
 from pghalab.course.authoring.new_course import write_course
 from pghalab.course.parsing.course_folder import parse_course
-from pghalab.course.parsing.file_watch import FileWatch
-from pghalab.course.parsing.lint import lint
-from pghalab.course.parsing.loader import load_course
-from pghalab.course.parsing.nights import load_nights
-from pghalab.course.parsing.selection import (
+from pghalab.course.parsing.discovery import (
     LESSONS_FOLDER,
     VARIABLE,
     find_chosen_course,
@@ -26,9 +22,13 @@ from pghalab.course.parsing.selection import (
     use_course,
     use_recorded_course,
 )
+from pghalab.course.parsing.file_watch import FileWatch
+from pghalab.course.parsing.lint import lint
+from pghalab.course.parsing.loader import load_course
+from pghalab.course.parsing.nights import load_nights
 from pghalab.course.parsing.titles import read_titles
-from pghalab.course.places import find_place
 from pghalab.course.progress.progress import Progress
+from pghalab.course.step_lookup import find_place
 from pghalab.lab.types import LabError
 
 DEFINITION = """id: acme

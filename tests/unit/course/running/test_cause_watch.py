@@ -6,8 +6,8 @@ import pytest
 
 from pghalab.course.diagnostics.base import NO_PATRONI, Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
-from pghalab.course.running import cause_watch
-from pghalab.course.running.cause_watch import watch_causes
+from pghalab.course.running import stall_diagnosis
+from pghalab.course.running.stall_diagnosis import watch_causes
 from pghalab.course.running.waiting import STOPS_LEADER, select_obstacle
 from tests.waiting import until
 
@@ -18,7 +18,7 @@ PASSWORD = Diagnosis("replicator-password", "", "", explains=("replica",))
 
 @pytest.fixture(autouse=True)
 def quick(monkeypatch):
-    monkeypatch.setattr(cause_watch, "STALL_SECONDS", 0.0)
+    monkeypatch.setattr(stall_diagnosis, "STALL_SECONDS", 0.0)
 
 
 def runner_with(*rounds):

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from pghalab.course.config_files.reference import PATRONI_YAML, SAVED_PATHS
-from pghalab.course.events import ChecksSeen
-from pghalab.course.running import cause_watch, reference_update, step_execution
+from pghalab.course.events import ChecksEvaluated
+from pghalab.course.running import reference_update, stall_diagnosis, step_execution
 from pghalab.course.running.reporting import SilentReporter, TextReporter, run_step
 from pghalab.course.running.run_options import RunOptions
 from tests.fake_lab.backend import runner_on
@@ -30,7 +30,7 @@ checks:
 @pytest.fixture
 def node(lab, sources, monkeypatch):
     monkeypatch.setattr(step_execution, "CHECK_EXIT_EVERY", 0.0)
-    monkeypatch.setattr(cause_watch, "ERROR_INTERVAL", 0.01)
+    monkeypatch.setattr(stall_diagnosis, "ERROR_INTERVAL", 0.01)
     cluster_of_three(lab, sources)
     return lab.nodes["pgha2"]
 
@@ -58,7 +58,7 @@ async def test_step_ends_when_its_starting_program_is_killed(make, node):
     node.ages["patroni"] = 0
     runner = make(START.replace("patroni: {on: [pgha2], role: member}", "service: {on: [pgha2], name: patroni}"))
     async for event in runner.run("start", RunOptions(again=True)):
-        if isinstance(event, ChecksSeen):
+        if isinstance(event, ChecksEvaluated):
             node.processes.pop("patroni", None)
     assert event.outcome == "failed" and "Patroni is not running on pgha2" in event.reason
 
@@ -100,10 +100,10 @@ async def test_exercise_hides_the_difference_until_its_last_hint(make, lab, exer
     edit_patroni_yaml(lab, "pgha3", "pgha3:8008", "pgha3:8009")
     runner = make()
     runner.show_step(exercise)
-    assert not (await runner.diagnose_lab()).leads
-    assert (await runner.diagnose_lab(reveals=True)).leads
+    assert not (await runner.diagnose_lab()).drifts
+    assert (await runner.diagnose_lab(reveals=True)).drifts
     runner.progress.record(exercise).hints = len(runner.course.step(exercise).hints)
-    assert (await runner.diagnose_lab()).leads
+    assert (await runner.diagnose_lab()).drifts
 
 
 @pytest.mark.parametrize(("end", "differs"), [("start", False), ("", True)])

@@ -3,7 +3,7 @@
 import pytest
 
 from pghalab.course.events import CheckResult
-from pghalab.course.running.hand_work import HandWork
+from pghalab.course.running.manual_completion import ManualCompletion
 from tests.fake_lab.course import write_course
 
 STEP = """id: move
@@ -30,7 +30,7 @@ def passes(work, step, result):
 
 
 def test_output_is_not_needed_after_another_command_took_effect(step):
-    work = HandWork()
+    work = ManualCompletion()
     work.open_step("move")
     assert not passes(work, step, effect(False))
     work.command_typed("move")
@@ -39,7 +39,7 @@ def test_output_is_not_needed_after_another_command_took_effect(step):
 
 @pytest.mark.parametrize("first", [effect(True), effect(False, known=False)])
 def test_command_without_effect_completes_nothing(step, first):
-    work = HandWork()
+    work = ManualCompletion()
     work.open_step("move")
     assert not passes(work, step, first)
     work.command_typed("move")
@@ -47,7 +47,7 @@ def test_command_without_effect_completes_nothing(step, first):
 
 
 def test_cluster_that_recovered_before_the_command_proves_nothing(step):
-    work = HandWork()
+    work = ManualCompletion()
     work.open_step("move")
     assert not passes(work, step, effect(False))
     assert not passes(work, step, effect(True))
@@ -56,7 +56,7 @@ def test_cluster_that_recovered_before_the_command_proves_nothing(step):
 
 
 def test_only_the_open_step_counts(step):
-    work = HandWork()
+    work = ManualCompletion()
     work.open_step("move")
     assert not passes(work, step, effect(False))
     work.command_typed("move")

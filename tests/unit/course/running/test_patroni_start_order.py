@@ -2,7 +2,7 @@ import pytest
 
 from pghalab.course.checks.patroni_start_order import (
     MemberData,
-    Situation,
+    StartContext,
     decide_start_order,
     read_control_data,
     read_situation,
@@ -36,7 +36,7 @@ def unknown(name, why=""):
 
 
 def ask(wanted, *members, **more):
-    return decide_start_order(Situation(members, **{"initialize": ID, **more}), wanted)
+    return decide_start_order(StartContext(members, **{"initialize": ID, **more}), wanted)
 
 
 LATER = primary("b", 2, 900, shut_down=True)
@@ -128,7 +128,7 @@ def test_refusal_names_last_leader_and_unreachable_node():
     ],
 )
 def test_unreachable_nodes_can_be_left_out(wanted, members, without, verdict, first):
-    decision = decide_start_order(Situation(tuple(members), initialize=ID), wanted, without)
+    decision = decide_start_order(StartContext(tuple(members), initialize=ID), wanted, without)
     assert (decision.verdict, decision.first) == (verdict, first), decision.reason
 
 

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from pghalab.course.events import ChecksSeen, CommandStarted, Printed
+from pghalab.course.events import ChecksEvaluated, CommandStarted, OutputPrinted
 from pghalab.lab.types import CommandResult, Output
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.course import write_course
@@ -39,7 +39,7 @@ def run_step(tmp_path, lab, sources):
         step = f"id: act\nkind: command\nnode: pgha1\ncommand: |\n  {lines}\n{keys}"
         runner = runner_on(lab, sources, tmp_path / "state", write_course(tmp_path / "lessons", step))
         events = [event async for event in runner.run("act")]
-        return events, "".join(event.output.text for event in events if isinstance(event, Printed))
+        return events, "".join(event.output.text for event in events if isinstance(event, OutputPrinted))
 
     return run
 
@@ -60,7 +60,7 @@ async def test_refusal_fails_the_step_before_its_checks_and_later_commands(run_s
     assert (events[-1].outcome, events[-1].code) == ("failed", "command")
     assert refusal in events[-1].reason
     assert output == f"{refusal}\n"
-    assert not any(isinstance(event, ChecksSeen) for event in events)
+    assert not any(isinstance(event, ChecksEvaluated) for event in events)
     assert [event.command.strip() for event in events if isinstance(event, CommandStarted)] == [command + later]
 
 

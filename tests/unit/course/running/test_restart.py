@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from pghalab.course.running import restart
+from pghalab.course.running import cluster_restart
 from pghalab.course.running.reporting import JsonReporter, TextReporter, run_steps, select_steps
 from pghalab.lab.types import LabError
 from tests.fake_lab.backend import runner_on
@@ -64,7 +64,7 @@ class Services:
 
 @pytest.fixture
 def services(tmp_path, lab, sources, monkeypatch):
-    monkeypatch.setattr(restart, "RECOVERY_SECONDS", 0.0)
+    monkeypatch.setattr(cluster_restart, "RECOVERY_SECONDS", 0.0)
     cluster_of_three(lab, sources)
     sources.logins["pgha4", "pgha1"] = (True, "")
     made = Services(runner_on(lab, sources, tmp_path / "state", COURSE), sources)
@@ -174,5 +174,5 @@ async def test_nodes_that_do_not_answer_do_not_prove_a_restart(services):
     for node in services.runner.lab.nodes.values():
         node.link = "down"
         node.link_reason = "it does not answer"
-    await restart.restart_cluster(services.runner, print)
+    await cluster_restart.restart_cluster(services.runner, print)
     assert services.starts == []

@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 
 from pghalab.course.events import (
-    ChecksSeen,
+    ChecksEvaluated,
     CommandEnded,
     CommandStarted,
     ConfirmNeeded,
-    Printed,
+    OutputPrinted,
     StepEnded,
     StepStarted,
 )
@@ -66,7 +66,7 @@ async def test_command_runs_and_is_logged(make, lab):
     lab.nodes["pgha1"].script = starts_etcd
     runner = make(START)
     events = await run(runner, "start")
-    kinds = [StepStarted, CommandStarted, Printed, CommandEnded, ChecksSeen, StepEnded]
+    kinds = [StepStarted, CommandStarted, OutputPrinted, CommandEnded, ChecksEvaluated, StepEnded]
     assert [type(event) for event in events] == kinds
     assert end(events).outcome == "done"
     started = next(event for event in events if isinstance(event, CommandStarted))
@@ -74,7 +74,7 @@ async def test_command_runs_and_is_logged(make, lab):
     assert started.log.read_text() == "starting\n"
     assert runner.statuses["start"].state == "done"
     assert [entry["event"] for entry in runner.journal.entries()] == [
-        kind.__name__ for kind in kinds if kind is not Printed
+        kind.__name__ for kind in kinds if kind is not OutputPrinted
     ]
     lab.nodes["pgha1"].processes.clear()
     assert make(START).statuses["start"].done, "it stays done"
@@ -85,7 +85,7 @@ async def test_password_is_not_written_to_logs(make, lab):
     lab.nodes["pgha1"].script = ends(0, text="it is Tr0ub4dor\n")
     runner = make(START)
     events = await run(runner, "start", command="echo Tr0ub4dor")
-    assert [event.output.text for event in events if isinstance(event, Printed)] == ["it is Tr0ub4dor\n"]
+    assert [event.output.text for event in events if isinstance(event, OutputPrinted)] == ["it is Tr0ub4dor\n"]
     started = next(event for event in events if isinstance(event, CommandStarted))
     assert (started.command, started.log.read_text()) == ("echo Tr0ub4dor", "it is (removed)\n")
     assert "Tr0ub4dor" not in runner.journal.path.read_text()
@@ -109,7 +109,7 @@ async def test_failed_check_is_explained(make, lab):
     ended = end(events)
     assert ended.outcome == "failed"
     assert ended.reason == "etcd is not running on pgha1 (expected etcd is running: running as postgres)"
-    looks = [event for event in events if isinstance(event, ChecksSeen)]
+    looks = [event for event in events if isinstance(event, ChecksEvaluated)]
     assert [look.final for look in looks] == [False, True], "an unchanged evaluation is not published"
 
 
@@ -130,13 +130,13 @@ async def test_checks_repeat_until_they_pass(make, lab, monkeypatch):
     events = await run(make(START.replace("within: 0.3", "within: 60")), "start")
     assert end(events).outcome == "done"
     assert looks == 3
-    assert [event.final for event in events if isinstance(event, ChecksSeen)] == [False, True]
+    assert [event.final for event in events if isinstance(event, ChecksEvaluated)] == [False, True]
 
 
 async def test_node_that_dies_ends_the_wait_for_checks(make, lab):
     async with asyncio.timeout(30):
         async for event in make(START.replace("within: 0.3", "within: 60")).run("start"):
-            if isinstance(event, ChecksSeen) and not event.final:
+            if isinstance(event, ChecksEvaluated) and not event.final:
                 lab.put("exited", "pgha1")
     assert isinstance(event, StepEnded)
     assert (event.outcome, event.code) == ("failed", "checks") and "pgha1 is stopped" in event.reason
@@ -334,7 +334,7 @@ async def test_closing_a_run_stops_the_command(make, lab):
     runner = make(START)
     events = runner.run("start")
     async for event in events:
-        if isinstance(event, Printed):
+        if isinstance(event, OutputPrinted):
             break
     assert list(runner.running) == ["start"]
     refused = end(await run(runner, "start"))

@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
-from pghalab.course.checks.patroni_start_order import Decision
+from pghalab.course.checks.patroni_start_order import StartDecision
 from pghalab.course.running import evaluator, service_start
 from pghalab.lab.types import CommandOutput, LabError
 from tests.fake_lab.backend import runner_on
@@ -90,7 +90,7 @@ async def test_stopped_nodes_are_started(runner, lab):
 
 async def test_busy_node_is_asked_again(runner, order, monkeypatch):
     decide = runner._start_order.decide_nodes
-    late = [Decision("refuse", reason="pgha3 gave no answer", unreachable=("pgha3",))]
+    late = [StartDecision("refuse", reason="pgha3 gave no answer", unreachable=("pgha3",))]
 
     async def decide_nodes(names, without):
         return dict.fromkeys(names, late.pop()) if late else await decide(names, without)
@@ -101,7 +101,7 @@ async def test_busy_node_is_asked_again(runner, order, monkeypatch):
 
 async def test_patroni_does_not_wait_for_an_etcd_that_has_stopped_again(runner, order, lab, monkeypatch):
     monkeypatch.setattr(service_start, "_SETTLE_SECONDS", 0.0)
-    waits = AsyncMock(side_effect=lambda names, without: dict.fromkeys(names, Decision("wait", "no leader")))
+    waits = AsyncMock(side_effect=lambda names, without: dict.fromkeys(names, StartDecision("wait", "no leader")))
     monkeypatch.setattr(runner._start_order, "decide_nodes", waits)
     for name, node in lab.nodes.items():
         node.answers["ls -d"] = f"{PATRONI_MARKER_PATH}\n{ETCD_MEMBER_DIR}\n"
@@ -113,8 +113,8 @@ async def test_patroni_does_not_wait_for_an_etcd_that_has_stopped_again(runner, 
 
 async def test_late_answer_does_not_end_the_wait_for_the_leader(runner, order, monkeypatch):
     now = 0.0
-    late = Decision("refuse", reason="no answer", unreachable=("pgha1",))
-    verdicts = iter([(30.0, Decision("wait", "pgha2")), (32.0, late), (34.0, Decision("start"))])
+    late = StartDecision("refuse", reason="no answer", unreachable=("pgha1",))
+    verdicts = iter([(30.0, StartDecision("wait", "pgha2")), (32.0, late), (34.0, StartDecision("start"))])
 
     async def decide(names, without):
         nonlocal now

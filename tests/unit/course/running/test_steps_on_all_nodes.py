@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from pghalab.course.events import CommandStarted, Printed, StepEnded
+from pghalab.course.events import CommandStarted, OutputPrinted, StepEnded
 from pghalab.course.journal import Journal
 from pghalab.course.parsing.lint import lint
 from pghalab.lab.parallel import MAX_BUFFERED_CHUNKS, run_on_all
@@ -64,7 +64,7 @@ async def run(runner):
 
 
 def printed(events):
-    return "".join(event.output.text for event in events if isinstance(event, Printed))
+    return "".join(event.output.text for event in events if isinstance(event, OutputPrinted))
 
 
 def end(events):

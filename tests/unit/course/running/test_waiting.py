@@ -8,7 +8,7 @@ import pytest
 
 from pghalab.course.diagnostics.base import NO_ETCD, START_AGAIN, Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
-from pghalab.course.events import Printed, StepStarted
+from pghalab.course.events import OutputPrinted, StepStarted
 from pghalab.course.run import Run
 from pghalab.course.running import preparation, waiting
 from pghalab.course.running.preparation import find_building_steps
@@ -115,7 +115,7 @@ async def test_silence_is_ended_without_a_terminal(monkeypatch):
             await until(lambda: " s: Waiting for the lab\n" in out.getvalue())
             reporter.on_event(StepStarted("build", "Build the image"))
             await until(lambda: " s: Build the image\n" in out.getvalue())
-            reporter.on_event(Printed("build", Output("stdout", "", ProgressLine("", 2, 5, "installing Python"))))
+            reporter.on_event(OutputPrinted("build", Output("stdout", "", ProgressLine("", 2, 5, "installing Python"))))
             await until(lambda: " s: installing Python (2 of 5)\n" in out.getvalue())
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from pghalab.lab.snapshots import rewrite
-from pghalab.lab.snapshots.rewrite import AddressChange, Problem
+from pghalab.lab.snapshots.rewrite import AddressChange, UnusableSnapshot
 
 CHANGE = AddressChange("192.168.50", "10.7.7")
 
@@ -93,7 +93,7 @@ def test_volumes_are_named_after_the_clone():
         "a1--keys",
         "a1--keys",
     ]
-    with pytest.raises(Problem, match="unknown volume"):
+    with pytest.raises(UnusableSnapshot, match="unknown volume"):
         rewrite.rename_volume("other", "a1-")
 
 
@@ -155,6 +155,6 @@ def test_certificates_are_refused_before_the_copy(tmp_path):
     (tmp_path / "from/pgha1-pgha/certs").mkdir(parents=True)
     (tmp_path / "from/pgha1-pgha/certs/node.crt").touch()
     (tmp_path / "to").mkdir()
-    with pytest.raises(Problem, match="tls off"):
+    with pytest.raises(UnusableSnapshot, match="tls off"):
         rewrite.rewrite_snapshot(tmp_path / "from", tmp_path / "to", "a1-", "192.168.50", "10.7.7")
     assert not list((tmp_path / "to").iterdir())

@@ -13,7 +13,7 @@ from pghalab.lab.host import ipc
 from pghalab.presenter.audience.feed import NAME, PageFeed
 from pghalab.presenter.audience.feed_client import FeedClient
 from pghalab.presenter.audience.page_map import SMALL_COLUMNS, build_map
-from pghalab.presenter.audience.page_state import PageState
+from pghalab.presenter.audience.page_state import AudiencePageState
 from pghalab.presenter.audience.redaction import AudienceRedactor
 from pghalab.presenter.status import LEFT_OUT, GoalStatus
 from pghalab.session.events import QuestionHidden, QuestionShown, VotesCounted
@@ -346,7 +346,7 @@ async def test_failed_update_ends_the_connection(bench, monkeypatch, caplog):
 
 
 async def test_client_keeps_the_page_and_reports_to_the_console(bench):
-    page = PageState()
+    page = AudiencePageState()
     client = FeedClient(bench.folder, page, "http://127.0.0.1:1/abcd2345/")
     running = asyncio.ensure_future(client.run())
     try:

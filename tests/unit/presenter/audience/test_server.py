@@ -12,7 +12,7 @@ from pghalab.presenter.audience.address import MAX_OLD_CODES, Address, load_addr
 from pghalab.presenter.audience.code_server import MAX_WRONG_CODES, WINDOW_SECONDS, GuessLimit
 from pghalab.presenter.audience.entries import PageEntry, PageEstimate, PageQuestion
 from pghalab.presenter.audience.feed import Estimates, PageStatus, Votes
-from pghalab.presenter.audience.page_state import CLOSED, Ballot, PageState
+from pghalab.presenter.audience.page_state import CLOSED, AudiencePageState, Ballot
 from pghalab.presenter.audience.server import PageServer
 
 CODE = "abcd2345"
@@ -24,7 +24,7 @@ QUESTION = PageQuestion("How many?", ("1", "2"), open=True, asked_at=1.0)
 class Served:
     def __init__(self):
         self.now = 0.0
-        self.page = PageState()
+        self.page = AudiencePageState()
         self.ballot = Ballot()
         self.server = PageServer(self.page, self.ballot, CODE, GuessLimit(lambda: self.now), old_codes=(OLD,))
         self.socket = open_socket("127.0.0.1", 0)

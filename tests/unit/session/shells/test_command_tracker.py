@@ -2,7 +2,7 @@
 
 import pytest
 
-from pghalab.session.events import Noticed
+from pghalab.session.events import NoticePosted
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.sources import cluster_of_three
 from tests.substitution import substitute
@@ -53,7 +53,7 @@ async def test_systemctl_is_reported(bench):
         await tester.type(shell, "systemctl start patroni", "ERROR:systemctl:Unit patroni.service not found.\n", 5)
         (found,) = await tester.session.diagnose("prints")
         assert found.problem == "pgha2 has no service for Patroni."
-        assert Noticed(f"{found.problem} {found.todo}", "warning") in published
+        assert NoticePosted(f"{found.problem} {found.todo}", "warning") in published
 
 
 async def test_wrong_node_gets_no_advice_to_start_the_service_there(bench):
@@ -65,7 +65,7 @@ async def test_wrong_node_gets_no_advice_to_start_the_service_there(bench):
         tester.session.bus.listen(published.append)
         await tester.type(shell, "sudo systemctl start etcd", "Unit etcd.service not found.\n", 5)
         assert [found.name for found in await tester.session.diagnose("start")] == ["typed-elsewhere"]
-        assert not [event for event in published if isinstance(event, Noticed)]
+        assert not [event for event in published if isinstance(event, NoticePosted)]
 
 
 async def test_wrong_node_does_not_matter_once_the_step_is_done(bench):
@@ -207,7 +207,7 @@ async def test_typed_refusal_is_the_reason_at_once(bench, typed):
         assert run.outcome == "failed" and NO_CANDIDATE in run.reason
         found, *_ = await tester.session.diagnose("switch")
         assert NO_CANDIDATE in found.problem
-        assert Noticed(f"{found.problem} {found.todo}", "warning") in published
+        assert NoticePosted(f"{found.problem} {found.todo}", "warning") in published
         bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         await tester.type(terminal, typed, "")
         assert tester.session.state.is_done("switch")

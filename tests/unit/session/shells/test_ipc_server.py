@@ -12,7 +12,7 @@ import pytest
 
 from pghalab.lab.host import ipc, json_lines
 from pghalab.session import session as session_module
-from pghalab.session.events import CommandTyped, Noticed
+from pghalab.session.events import CommandTyped, NoticePosted
 from pghalab.session.shells.ipc_server import ShellReporter
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.shell import FakeTerminal
@@ -121,7 +121,9 @@ async def test_invalid_message_disconnects_only_its_sender(bench, message):
             await connected(reporter)
             await type_member(terminal, reporter)
             await tester.published.until(lambda: tester.session.state.steps["prints"] == "done")
-        assert not any(isinstance(event, Noticed) and event.severity == "error" for event in tester.published.events)
+        assert not any(
+            isinstance(event, NoticePosted) and event.severity == "error" for event in tester.published.events
+        )
 
 
 async def test_named_client_reaches_its_handler(bench):

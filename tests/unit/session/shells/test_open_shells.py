@@ -19,7 +19,7 @@ from pghalab.session.events import (
 )
 from pghalab.session.session import Session
 from pghalab.session.state import DONE_BY_CHECKS, SessionState
-from pghalab.terminal import Terminal
+from pghalab.terminal import TerminalEmulator
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.sources import cluster_of_three
 from tests.substitution import substitute
@@ -214,7 +214,7 @@ async def test_shell_reopens_when_its_node_returns(bench):
 
 @pytest.mark.parametrize("program", [b"", b"\x1b[?1049h\x1b[2J\x1b[3;5Hvim"], ids=["a command", "a program's screen"])
 async def test_lost_shell_keeps_its_output(bench, program):
-    pane = Terminal(60, 12, lambda reply: None)
+    pane = TerminalEmulator(60, 12, lambda reply: None)
     async with shell_tester(bench, START) as tester:
         shell, terminal = await tester.open()
         terminal.say(b"first\r\nsecond\r\n$ sleep 60\r\n" + program)

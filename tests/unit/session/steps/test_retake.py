@@ -108,8 +108,8 @@ async def test_only_the_exercise_is_open_again_and_has_its_fault(bench):
         processes["etcd"] = "postgres"
         await session.step_watcher.check_now("repair")
         assert list_solved(bench) == ["alone", "alone"]
-        session.stage_work.go_on(session.state.course.step("end"))
-        await session.stage_work.wait()
+        session.setup_steps.go_on(session.state.course.step("end"))
+        await session.setup_steps.wait()
         assert bench.runner.find_unfinished_lesson() is None
 
 

@@ -8,7 +8,7 @@ import pytest
 from pghalab.lab.types import LabError
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
-from pghalab.session.steps.stage_work import ENTER_PAUSE_SECONDS, StageWork
+from pghalab.session.steps.setup_steps import ENTER_PAUSE_SECONDS, SetupStepQueue
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.shop_lesson import SHOP, write_shop
 from tests.fake_lab.staged_lesson import play_on
@@ -55,7 +55,7 @@ async def opened(bench, lesson=SHOP):
     await session.open()
     try:
         await until(lambda: bench.opened)
-        yield session, session.stage_work, session.state.course.step
+        yield session, session.setup_steps, session.state.course.step
     finally:
         await session.close()
 
@@ -65,61 +65,61 @@ def ran(bench):
 
 
 async def test_browsing_passes_stage_work_but_not_the_start_of_a_lesson(bench):
-    async with opened(bench) as (_, stage_work, step):
-        assert stage_work.find_page(step("shop-begin"), 1) is step("kill")
-        assert stage_work.find_page(step("kill"), -1) is step("shop-begin")
-        assert stage_work.find_page(step("shop-look-back"), 1) is step("proxy")
-        assert stage_work.get_progress(step("kill")).state == "due"
+    async with opened(bench) as (_, setup_steps, step):
+        assert setup_steps.find_page(step("shop-begin"), 1) is step("kill")
+        assert setup_steps.find_page(step("kill"), -1) is step("shop-begin")
+        assert setup_steps.find_page(step("shop-look-back"), 1) is step("proxy")
+        assert setup_steps.get_progress(step("kill")).state == "due"
         assert not ran(bench)
 
 
 async def test_page_opens_at_once_and_its_command_does_not_run(bench):
-    async with opened(bench) as (session, stage_work, step):
-        assert stage_work.go_on(step("shop-begin")) is step("kill")
-        assert session.state.shown == "kill" and stage_work.get_progress(step("kill")).state == "running"
-        await stage_work.wait()
-        assert ran(bench) == ["open", "fill"] and stage_work.get_progress(step("kill")).state == "done"
+    async with opened(bench) as (session, setup_steps, step):
+        assert setup_steps.go_on(step("shop-begin")) is step("kill")
+        assert session.state.shown == "kill" and setup_steps.get_progress(step("kill")).state == "running"
+        await setup_steps.wait()
+        assert ran(bench) == ["open", "fill"] and setup_steps.get_progress(step("kill")).state == "done"
 
 
 async def test_lesson_is_ended_but_the_next_one_is_not_begun(bench):
     bench.done = ("open", "fill", "kill")
     bench.lab.nodes["pgha4"].processes["pgbouncer"] = "postgres"
-    async with opened(bench) as (session, stage_work, step):
-        assert stage_work.go_on(step("shop-look-back")) is step("proxy")
-        await stage_work.wait()
+    async with opened(bench) as (session, setup_steps, step):
+        assert setup_steps.go_on(step("shop-look-back")) is step("proxy")
+        await setup_steps.wait()
         assert ran(bench) == ["close"] and session.state.is_done("close")
-        assert stage_work.go_on(step("proxy")) is step("next-the-end")
-        await stage_work.wait()
+        assert setup_steps.go_on(step("proxy")) is step("next-the-end")
+        await setup_steps.wait()
         assert ran(bench) == ["close", "proxy"]
 
 
 async def test_lesson_that_was_only_read_is_not_cleaned_up(bench):
-    async with opened(bench) as (_, stage_work, step):
-        assert stage_work.go_on(step("shop-look-back")) is step("proxy")
-        assert not stage_work.is_busy
+    async with opened(bench) as (_, setup_steps, step):
+        assert setup_steps.go_on(step("shop-look-back")) is step("proxy")
+        assert not setup_steps.is_busy
 
 
 async def test_nothing_starts_while_another_lesson_is_unfinished(bench):
     bench.done = ("open",)
-    async with opened(bench) as (_, stage_work, step):
-        assert stage_work.go_on(step("proxy")) is step("next-the-end")
-        assert not stage_work.is_busy
+    async with opened(bench) as (_, setup_steps, step):
+        assert setup_steps.go_on(step("proxy")) is step("next-the-end")
+        assert not setup_steps.is_busy
 
 
 async def test_read_only_console_passes_stage_work(bench):
     bench.driver = "Another console controls the lab."
-    async with opened(bench) as (_, stage_work, step):
-        assert stage_work.go_on(step("shop-begin")) is step("kill")
-        assert not stage_work.is_busy and stage_work.get_progress(step("kill")) is None
+    async with opened(bench) as (_, setup_steps, step):
+        assert setup_steps.go_on(step("shop-begin")) is step("kill")
+        assert not setup_steps.is_busy and setup_steps.get_progress(step("kill")) is None
 
 
 async def test_stopped_stage_work_ends_the_rest_and_becomes_a_page(bench):
-    async with opened(bench) as (session, stage_work, step):
-        stage_work.go_on(step("shop-begin"))
+    async with opened(bench) as (session, setup_steps, step):
+        setup_steps.go_on(step("shop-begin"))
         session.task_runner.stop()
-        await stage_work.wait()
-        assert "fill" not in ran(bench) and stage_work.get_progress(step("kill")).state == "stopped"
-        assert stage_work.find_page(step("kill"), -1) is step("open")
+        await setup_steps.wait()
+        assert "fill" not in ran(bench) and setup_steps.get_progress(step("kill")).state == "stopped"
+        assert setup_steps.find_page(step("kill"), -1) is step("open")
 
 
 @pytest.mark.parametrize("event", ["fails", "user leaves"])
@@ -131,38 +131,40 @@ async def test_queued_stage_work_is_dropped(bench, event):
         if event == "fails":
             raise LabError("no room.")
 
-    async with opened(bench) as (session, stage_work, step):
+    async with opened(bench) as (session, setup_steps, step):
         session.task_runner.run_lab_command("Prepare", prepare)
-        stage_work.go_on(step("shop-begin"))
-        assert stage_work.get_progress(step("kill")).state == "queued"
+        setup_steps.go_on(step("shop-begin"))
+        assert setup_steps.get_progress(step("kill")).state == "queued"
         if event == "user leaves":
             session.progress_actions.open_step("next-the-end")
         prepared.set()
-        await stage_work.wait()
-        assert not ran(bench) and stage_work.get_progress(step("kill")).state == "due"
+        await setup_steps.wait()
+        assert not ran(bench) and setup_steps.get_progress(step("kill")).state == "due"
 
 
 async def test_enter_counts_again_only_after_a_pause(bench):
     now = 0.0
     async with opened(bench) as (session, _, step):
-        stage_work = StageWork(session.state, session.task_runner, session.progress_actions.open_step, lambda: now)
-        assert not stage_work.hold_enter(step("kill"))
-        stage_work.go_on(step("shop-begin"))
+        setup_steps = SetupStepQueue(
+            session.state, session.task_runner, session.progress_actions.open_step, lambda: now
+        )
+        assert not setup_steps.hold_enter(step("kill"))
+        setup_steps.go_on(step("shop-begin"))
         now += 60
-        assert stage_work.hold_enter(step("kill"))
-        await stage_work.wait()
+        assert setup_steps.hold_enter(step("kill"))
+        await setup_steps.wait()
         for _ in range(5):
             now += ENTER_PAUSE_SECONDS / 2
-            assert stage_work.hold_enter(step("kill"))
+            assert setup_steps.hold_enter(step("kill"))
         now += ENTER_PAUSE_SECONDS
-        assert not stage_work.hold_enter(step("kill"))
+        assert not setup_steps.hold_enter(step("kill"))
 
 
 async def test_page_is_not_done_before_its_stage_work(bench):
     bench.lab.nodes["pgha2"].processes["haproxy"] = "postgres"
-    async with opened(bench, substitute(SHOP, {'"{{victim}}"': "pgha2"})) as (session, stage_work, step):
+    async with opened(bench, substitute(SHOP, {'"{{victim}}"': "pgha2"})) as (session, setup_steps, step):
         session.progress_actions.open_step("kill")
         await session.step_watcher.check_open_step(session.state.backend)
         assert not session.state.is_done("kill")
-        stage_work.catch_up(step("kill"))
+        setup_steps.catch_up(step("kill"))
         await until(lambda: session.state.is_done("kill"))

@@ -7,7 +7,7 @@ import pytest
 from pghalab.cluster.models import ClusterEvent
 from pghalab.course.running import evaluator, step_execution
 from pghalab.lab import polling
-from pghalab.session.events import ClusterSeen
+from pghalab.session.events import ClusterUpdated
 from pghalab.session.steps import step_watcher
 from tests.fake_lab.backend import Bench
 from tests.unit.session.shells.test_open_shells import shell_tester
@@ -80,5 +80,5 @@ async def test_idle_step_is_checked_again_when_something_happens(tmp_path, monke
             terminal.ran("ls", "", 0)
         else:
             event = ClusterEvent(0.0, "config", "ttl: 30 → 20", good=True)
-            session.bus.publish(ClusterSeen(session.state.cluster, event))
+            session.bus.publish(ClusterUpdated(session.state.cluster, event))
         await until(lambda: session.state.is_done("start"))

@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 import pghalab
-from pghalab.advice import NIGHT_LAB
 from pghalab.cluster.models import ClusterEvent
 from pghalab.course.journal.reader import read_journal, read_recent_events
 from pghalab.course.progress.step_status import StepStatus, StepStatuses
@@ -15,6 +14,7 @@ from pghalab.session.events import QuestionHidden, QuestionShown
 from pghalab.session.state import SessionState
 from pghalab.session.steps.fault_concealment import hide_causes
 from pghalab.session.steps.story_visibility import is_story_secret
+from pghalab.suggested_commands import NIGHT_LAB
 from tests.fake_lab.backend import Bench
 from tests.shipped import shipped_course
 from tests.stories import find_state, list_updates, play_failure

@@ -13,12 +13,12 @@ from pghalab.session.steps.step_command import StepCommand
 from pghalab.widgets.lesson.command import CommandView
 
 
-class OwnCommands(Vertical):
+class LearnerCommands(Vertical):
     """Shows typed commands under a heading; hidden while there are none."""
 
     DEFAULT_CSS = """
-    OwnCommands { height: auto; width: 1fr; display: none; }
-    OwnCommands > Static.heading { height: 1; text-style: bold; }
+    LearnerCommands { height: auto; width: 1fr; display: none; }
+    LearnerCommands > Static.heading { height: 1; text-style: bold; }
     """
 
     def compose(self) -> ComposeResult:

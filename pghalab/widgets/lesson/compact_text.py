@@ -25,7 +25,7 @@ Block = tuple[Content, ...]
 """The rows of a paragraph, a list, a table or a piece of code."""
 
 
-class TaskText:
+class CompactText:
     """The text and the command of a step, wrapped for one width."""
 
     def __init__(self, intro: str, prose: str, command: StepCommand | None, width: int) -> None:

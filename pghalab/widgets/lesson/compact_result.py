@@ -11,7 +11,7 @@ from pghalab.widgets.lesson.checks import GoalLine, draw_goals
 from pghalab.widgets.text import wrap_after
 
 
-class TaskResult:
+class CompactResult:
     """The result of the user's attempts, wrapped for one width."""
 
     def __init__(

@@ -18,7 +18,7 @@ You are on call. When the phone rings, you have {minutes} and a shell.
 Make the cluster safe, then go back to bed. The rest of the night shows whether it was."""
 
 
-class EveningScreen(NightScreen):
+class NightPreparationScreen(NightScreen):
     """Shows the rules and the progress of the preparation."""
 
     BINDINGS: ClassVar[list[BindingType]] = bindings("night-start")

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Final
 
-from pghalab.advice import complete_commands
 from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.models import CheckSpec, Lesson
 from pghalab.course.progress.lesson_progress import has_ended
@@ -13,6 +12,7 @@ from pghalab.course.running.preparation import RECOVERY_SECONDS, find_built_cond
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.waiting import wait_for_condition
 from pghalab.lab.types import LabError, ReportText
+from pghalab.suggested_commands import complete_commands
 
 _SERVICES: Final = tuple(CheckSpec("process", {"name": name}, within=0.0, line=0) for name in ("etcd", "patroni"))
 

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
 from pghalab.course.definition import Failure, to_local_id
-from pghalab.course.known_names import find_similar
 from pghalab.course.models import Answer, Course, Lesson, Step
+from pghalab.course.name_suggestions import find_similar
 from pghalab.lab.types import LabError
 
 _RANGE = re.compile(r"([0-9]{1,9})-([0-9]{1,9})")

@@ -20,7 +20,7 @@ from pghalab.course.diagnostics.base import (
     read_config,
 )
 from pghalab.course.diagnostics.fixes import AS_POSTGRES, EDIT_CONFIG, PATRONICTL
-from pghalab.course.diagnostics.origins import get_parameters
+from pghalab.course.diagnostics.setting_sources import get_parameters
 from pghalab.lab.types import Node
 from pghalab.text import join_words
 

@@ -23,10 +23,10 @@ class ShellDisplay:
 
     draw: Listener
     exited: Callable[[], object]
-    """Called when the user has ended the shell. `LastingShell.reopen` opens the next one."""
+    """Called when the user has ended the shell. `ReconnectingShell.reopen` opens the next one."""
 
 
-class LastingShell:
+class ReconnectingShell:
     """A shell as postgres, which is opened again when it is lost."""
 
     def __init__(self, node: Node, parser: ShellCommandParser | None = None) -> None:

@@ -86,13 +86,13 @@ async def follow_errors(
         if not diagnoses and not first_seen:
             clear()
         is_stalled = bool(shown) or time.monotonic() - since >= SILENT_SECONDS
-        if is_stalled and not any(diagnosis.has_lead for diagnosis in diagnoses):
+        if is_stalled and not any(diagnosis.has_drift for diagnosis in diagnoses):
             diagnoses += await runner.diagnostician.find_differences(step)
         current = {(diagnosis.name, diagnosis.nodes): diagnosis for diagnosis in diagnoses}
         now = time.monotonic()
         first_seen = {key: first_seen.get(key, now) for key in current}
         for key, diagnosis in current.items():
-            is_certain = diagnosis.has_lead or explains_stop(diagnosis) or diagnosis.name in SETTING_ERRORS
+            is_certain = diagnosis.has_drift or explains_stop(diagnosis) or diagnosis.name in SETTING_ERRORS
             is_lasting = is_certain or now - first_seen[key] >= LASTING_SECONDS
             if is_lasting and key not in shown and is_waiting():
                 shown.add(key)

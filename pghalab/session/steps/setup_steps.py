@@ -14,7 +14,7 @@ from typing import Literal
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.steps import is_page
-from pghalab.session.events import LabCommandFinished, RunFinished, SessionEvent, StageWorkChanged
+from pghalab.session.events import LabCommandFinished, RunFinished, SessionEvent, SetupProgressChanged
 from pghalab.session.repair import find_obstacle
 from pghalab.session.state import SessionState
 from pghalab.session.task_runner import TaskRunner
@@ -27,7 +27,7 @@ Prepare = Callable[[Lesson], object]
 
 
 @dataclass(frozen=True, slots=True)
-class StageProgress:
+class SetupProgress:
     """The state of the stage work that leads to a page."""
 
     step: Step
@@ -35,7 +35,7 @@ class StageProgress:
     state: Literal["due", "queued", "running", "done", "failed", "stopped"]
 
 
-def list_stage_work(state: SessionState, lesson: Lesson, before: Step | None) -> list[Step]:
+def list_due_setup_steps(state: SessionState, lesson: Lesson, before: Step | None) -> list[Step]:
     """Return the stage work that is due before a step of a lesson, or for None before its end.
 
     That is all since the last command. Stage work after a command is due only in a lesson that has begun: a user who
@@ -55,7 +55,7 @@ def list_stage_work(state: SessionState, lesson: Lesson, before: Step | None) ->
     return due
 
 
-class StageWork:
+class SetupStepQueue:
     """Finds the pages of a course, and runs the steps between them."""
 
     def __init__(
@@ -143,23 +143,23 @@ class StageWork:
         is_blocked = bool(find_obstacle(self._state)) or self._state.find_blocking_lesson(lesson) is not None
         return is_blocked and not self._task_runner.busy
 
-    def get_progress(self, page: Step) -> StageProgress | None:
+    def get_progress(self, page: Step) -> SetupProgress | None:
         """Return the state of the stage work to show on a page; None if there is none."""
         course = self._state.course
         if self._queue and self._queue[0] != page.id:
             is_running = self._state.running_step == self._queue[0]
-            return StageProgress(course.step(self._queue[0]), "running" if is_running else "queued")
+            return SetupProgress(course.step(self._queue[0]), "running" if is_running else "queued")
         started = []
         if page.id in (self._page_id, self._enter_held_on):
             started = [course.step(step_id) for step_id in self._step_ids]
         due = self.list_due(page)
         for step in (*started, *due):
             if outcome := self._find_failure(step):
-                return StageProgress(step, outcome)
+                return SetupProgress(step, outcome)
         if due:
-            return StageProgress(due[0], "due")
+            return SetupProgress(due[0], "due")
         is_done = bool(started) and all(self._state.is_done(step.id) for step in started)
-        return StageProgress(started[-1], "done") if is_done else None
+        return SetupProgress(started[-1], "done") if is_done else None
 
     def leads_to(self, page: Step, step_id: str) -> bool:
         """Return whether a step was started as stage work on the way to a page."""
@@ -189,7 +189,7 @@ class StageWork:
 
     def _list_before(self, lesson: Lesson, page: Step | None) -> list[Step]:
         state = self._state
-        return [] if state.read_only or state.lab_error is not None else list_stage_work(state, lesson, page)
+        return [] if state.read_only or state.lab_error is not None else list_due_setup_steps(state, lesson, page)
 
     def _find_failure(self, step: Step) -> Literal["", "failed", "stopped"]:
         """Return how the last run of a step has ended, if the step is still not done."""
@@ -233,7 +233,7 @@ class StageWork:
 
     def _run_next(self) -> None:
         if self._queue and (self._task_runner.busy or self._task_runner.run_step(self._queue[0])):
-            self._state.bus.publish(StageWorkChanged())
+            self._state.bus.publish(SetupProgressChanged())
         else:
             self._finish()
 
@@ -241,4 +241,4 @@ class StageWork:
         self._queue = []
         self._enter_held_until = self._clock() + ENTER_PAUSE_SECONDS
         self._idle.set()
-        self._state.bus.publish(StageWorkChanged())
+        self._state.bus.publish(SetupProgressChanged())

@@ -24,8 +24,8 @@ from pghalab.out import clear, say_markdown
 from pghalab.screens.dialogs import Confirm
 from pghalab.screens.oncall.base import NightScreen
 from pghalab.screens.oncall.orders import OrdersChart
-from pghalab.screens.oncall.pages import Page, Pages, PageScroll, compose_solution
-from pghalab.session.shells.lasting_shell import ShellDisplay
+from pghalab.screens.oncall.pages import Pages, PageScroll, SidePage, compose_solution
+from pghalab.session.shells.reconnecting_shell import ShellDisplay
 from pghalab.session.shells.screen_programs import identify_program
 from pghalab.theme import BAD
 from pghalab.widgets.common import StableStatic
@@ -45,7 +45,7 @@ SHELL_COLUMNS = 110
 HINTS = "Colleague"
 
 
-class DeskScreen(NightScreen):
+class IncidentScreen(NightScreen):
     """The shell with the pages above or beside it."""
 
     HORIZONTAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-narrow"), (MIN_WIDE_COLUMNS, "-wide")]  # noqa: RUF012
@@ -77,10 +77,10 @@ class DeskScreen(NightScreen):
     def on_mount(self) -> None:
         """Fill the pages, and give the keys to the shell."""
         session = self.session
-        pages = [Page("Alert", LessonText(session.names.adapt_prose(self.attempt.night.begin.prose)))]
-        pages += [Page(name.capitalize(), Static(plain(text))) for name, text in session.files.items()]
+        pages = [SidePage("Alert", LessonText(session.names.adapt_prose(self.attempt.night.begin.prose)))]
+        pages += [SidePage(name.capitalize(), Static(plain(text))) for name, text in session.files.items()]
         if self.attempt.after_solution:
-            pages.insert(0, Page("Solution", *compose_solution(session)))
+            pages.insert(0, SidePage("Solution", *compose_solution(session)))
         self._pages.add(*pages)
         self.set_focus(self._view)
         # After the layout, so that the shell begins with its size.
@@ -136,7 +136,7 @@ class DeskScreen(NightScreen):
             plain(f"{title.rstrip('.')}.\n", "bold"),
             plain(self.attempt.ending.strip()),
         )
-        self._pages.add(Page("Second call", Static(text)))
+        self._pages.add(SidePage("Second call", Static(text)))
         self.set_focus(self._view)
         self.app.bell()
 
@@ -176,7 +176,7 @@ class DeskScreen(NightScreen):
         hint = self.session.names.adapt_prose(attempt.night.solution.hints[attempt.hints - 1])
         text = LessonText(f"**Hint {attempt.hints}:** {hint}")
         if (index := self._pages.find(HINTS)) is None:
-            self._pages.add(Page(HINTS, text))
+            self._pages.add(SidePage(HINTS, text))
         else:
             self._pages.extend(index, text)
 

@@ -10,17 +10,17 @@ from textual.content import Content
 
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.lesson.command import CommandView
-from pghalab.widgets.lesson.task_text import TaskText
+from pghalab.widgets.lesson.compact_text import CompactText
 
 
-class TaskView(Vertical):
+class CompactStepView(Vertical):
     """Shows what to type, and below it the goals with their reason. The goals stay if a long task scrolls."""
 
     DEFAULT_CSS = """
-    TaskView { height: 1fr; width: 1fr; display: none; }
-    TaskView > VerticalScroll { scrollbar-size-vertical: 1; }
-    TaskView StableStatic { height: auto; width: 1fr; padding: 0 0 0 1; text-wrap: nowrap; }
-    TaskView CommandView { padding: 0; border-left: outer $primary; background: $surface; text-style: bold; }
+    CompactStepView { height: 1fr; width: 1fr; display: none; }
+    CompactStepView > VerticalScroll { scrollbar-size-vertical: 1; }
+    CompactStepView StableStatic { height: auto; width: 1fr; padding: 0 0 0 1; text-wrap: nowrap; }
+    CompactStepView CommandView { padding: 0; border-left: outer $primary; background: $surface; text-style: bold; }
     """
 
     def compose(self) -> ComposeResult:
@@ -30,7 +30,7 @@ class TaskView(Vertical):
             yield CommandView()
         yield StableStatic("", classes="result")
 
-    def show(self, text: TaskText, max_rows: int, result: Sequence[Content]) -> int:
+    def show(self, text: CompactText, max_rows: int, result: Sequence[Content]) -> int:
         """Show the text in at most `max_rows`, and then the result. Return the number of rows in use."""
         prose = text.draw_prose(max_rows)
         self._show_lines(".prose", prose)

@@ -14,7 +14,7 @@ _DIFF: Final = re.compile(r"^```diff\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 def edits_file(step: Step) -> bool:
     """Return whether the learner sees a command that changes a file with `sed`."""
-    return not step.kind.stage_work and _SED.search(step.kind.target.command) is not None
+    return not step.kind.is_setup and _SED.search(step.kind.target.command) is not None
 
 
 def read_diff(step: Step) -> list[str]:

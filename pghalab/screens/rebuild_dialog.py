@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from pghalab.course.models import Lesson, Step
 from pghalab.lab.types import LabError
-from pghalab.session.home.own_cluster import find_snapshot, is_built_beyond, list_lasting_steps
+from pghalab.session.home.cluster_rebuild import find_snapshot, is_built_beyond, list_lasting_steps
 
 if TYPE_CHECKING:
     from textual.screen import ModalScreen

@@ -32,7 +32,7 @@ class StoppingScreen(Screen[None]):
         yield Static(plain("Stopping the nodes…", "bold"))
 
 
-class OwnLabApp(CompanionApp):
+class ScratchLabApp(CompanionApp):
     """Stops its nodes however it ends: by a key, a signal, a closed terminal or an error."""
 
     def __init__(self, lab_name: str) -> None:

@@ -16,7 +16,7 @@ from pghalab.classroom.models import EARLIER_STATE, Participant
 from pghalab.classroom.state import ClassState
 from pghalab.classroom.status.messages import ParticipantStatus
 from pghalab.course.models import Course
-from pghalab.course.places import find_lesson
+from pghalab.course.step_lookup import find_lesson
 from pghalab.lab.types import LabError, Report, ReportLine
 from pghalab.text import format_count, one_line
 
@@ -36,7 +36,7 @@ LabChange = Callable[[str, Report], Awaitable[None]]
 """Changes the lab of this name, and reports its progress; raises LabError."""
 
 
-class LabChanges:
+class LabOperations:
     """Changes the labs in the background, a few at a time. The board shows the failures."""
 
     def __init__(

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from pghalab.lab.deploy.config_export.configured import (
+from pghalab.lab.deploy.config_export.existing_config import (
     find_configured_etcd_hosts,
     find_configured_networks,
     find_configured_store,
@@ -24,7 +24,7 @@ _MACHINE_FILES = ("etcd.yaml", "patroni.yaml", "pgbackrest.conf", "pgha.nft")
 
 
 @dataclass(frozen=True)
-class EarlierExport:
+class PreviousExport:
     """The export that a folder already has. A new folder has neither options nor a problem."""
 
     options: ExportOptions | None = None
@@ -167,7 +167,7 @@ def _describe_machines(old_machines: Sequence[Machine], new_machines: Sequence[M
             yield f"{name} is no longer a database server. The new files have no `pg_hba` rules for it."
 
 
-def read_earlier_export(folder: Path) -> EarlierExport:
+def read_earlier_export(folder: Path) -> PreviousExport:
     """Return the export that a folder already has; raises LabError if its digests cannot be read."""
     digests = read_digests(folder)
     options = None
@@ -178,7 +178,7 @@ def read_earlier_export(folder: Path) -> EarlierExport:
         problem = f"Cannot read the earlier options from {folder / OPTIONS_FILE}: {error}."
     if options is None and not problem and _has_export(folder, digests):
         problem = f"Cannot read the earlier options of {folder}: its README.md or other files were changed or deleted."
-    return EarlierExport(
+    return PreviousExport(
         options,
         problem,
         interrupted=bool(digests.unfinished),

@@ -12,7 +12,7 @@ Results = tuple[tuple[CheckResult, ...], ...]
 """The results of a step's checks, in the order of the checks."""
 
 
-class HandWork:
+class ManualCompletion:
     """Follows the commands and the results of checks while a step is on the screen.
 
     A step needs no output if another command was typed, its other checks failed since then, and pass now. A command

@@ -29,7 +29,7 @@ def decide_disclosure(lesson: Lesson, step: Step, get_record: GetRecord) -> Disc
     return "errors" if own.solution else "values"
 
 
-class FailureWording:
+class FailureMessages:
     """Words the results of one run of a step's checks, in their order."""
 
     def __init__(self, disclosure: Disclosure) -> None:

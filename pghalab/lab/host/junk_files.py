@@ -10,7 +10,7 @@ _PREFIXES = ("._", ".#")
 _SUFFIXES = ("~", ".swp", ":zone.identifier")
 
 
-def is_litter(path: PurePath) -> bool:
+def is_junk_file(path: PurePath) -> bool:
     """Return whether a file belongs to a desktop or an editor: `.DS_Store`, `._report`, `report~`, `.report.swp`."""
     name = path.name.lower()
     return name in _NAMES or name.startswith(_PREFIXES) or name.endswith(_SUFFIXES)

@@ -32,16 +32,16 @@ from pghalab.course.diagnostics.base import (
 )
 from pghalab.course.diagnostics.config_keys import NUMBERS, SWITCHES, TIMERS
 from pghalab.course.diagnostics.fixes import EDIT_CONFIG, RELOAD_PATRONI
-from pghalab.course.diagnostics.origins import (
-    Origin,
+from pghalab.course.diagnostics.server_start import find_file_fix
+from pghalab.course.diagnostics.server_state import PATRONI_LOG, SERVER_STARTED, is_server_running
+from pghalab.course.diagnostics.service_errors import is_working
+from pghalab.course.diagnostics.setting_sources import (
+    SettingSource,
     describe_setting_origin,
     get_parameters,
     read_applied_config,
     read_settings,
 )
-from pghalab.course.diagnostics.programs import is_working
-from pghalab.course.diagnostics.server_start import find_file_fix
-from pghalab.course.diagnostics.server_state import PATRONI_LOG, SERVER_STARTED, is_server_running
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import Node
 
@@ -180,7 +180,7 @@ async def _describe_override(probe: ClusterProbe, node: Node, name: str) -> str:
         return "Patroni sets this itself, or takes it from postgresql.recovery_conf."
     setting = (await read_settings(probe, node)).get(name.lower())
     # Patroni does not pass a change on to a server that is starting.
-    if setting is None or setting.origin is Origin.SHARED:
+    if setting is None or setting.origin is SettingSource.SHARED:
         return f"postgresql.conf there lacks that value. `{RELOAD_PATRONI}` lets Patroni write the file again."
     return f"It is also set in {setting.origin.value} there, which wins."
 

@@ -9,7 +9,7 @@ from pghalab.course.by_heart import find_listed, list_named
 from pghalab.course.command_lines import split_commands
 from pghalab.course.definition import FILE_NAME, read_definition, to_local_id
 from pghalab.course.models import Course, Lesson, Problem, Step
-from pghalab.course.parsing.selection import LESSONS_FOLDER
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
 
 _CODE = re.compile(r"`([^`]+)`")
 

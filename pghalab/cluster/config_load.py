@@ -37,7 +37,7 @@ _starts_by_node: WeakKeyDictionary[Node, dict[float, float]] = WeakKeyDictionary
 
 
 @dataclass(frozen=True, slots=True)
-class FileLoad:
+class ConfigLoad:
     """When a running program has last read its file, and when that was changed, in seconds since the epoch."""
 
     loaded_at: float
@@ -59,7 +59,7 @@ def build_load_command(program: str, path: str) -> str:
     return f"{process}\n{_READ_RELOADS}" if program == "patroni" else process
 
 
-def parse_load(node: Node, output: str) -> FileLoad | None:
+def parse_load(node: Node, output: str) -> ConfigLoad | None:
     """Return when a program has loaded its file; None if it is not running, or the file is missing."""
     first_line, _, rest = output.partition("\n")
     process = _PROCESS.fullmatch(first_line)
@@ -69,7 +69,7 @@ def parse_load(node: Node, output: str) -> FileLoad | None:
     # The kernel dates /proc/PID when it is first listed, so that is a limit even for a new pghalab.
     calculated = min(now - uptime + ticks / 100, first_listed)
     started = _starts_by_node.setdefault(node, {}).setdefault(ticks, calculated)
-    return FileLoad(max(started, _find_last_reload(rest)), changed)
+    return ConfigLoad(max(started, _find_last_reload(rest)), changed)
 
 
 def parse_log_time(line: str) -> float | None:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True, slots=True)
-class Moment:
+class PageCapture:
     """A step and the cluster at one time."""
 
     at: float
@@ -40,14 +40,14 @@ class Moment:
     """Its command did not run, because its goals were already reached."""
 
 
-def capture_moment(presentation: Presentation, step: Step) -> Moment:
+def capture_moment(presentation: Presentation, step: Step) -> PageCapture:
     """Return a step with the present state of the lab."""
     session = presentation.session
     state = session.state
     player = presentation.player
     cluster = hide_bootstrap_alarms(state.cluster)
     is_left_out = step.id in player.left_out_steps
-    return Moment(
+    return PageCapture(
         at=time.time(),
         cluster=cluster,
         has_story=is_failure_under_way(state, cluster),
@@ -73,6 +73,6 @@ def fill_command(presentation: Presentation, step: Step) -> StepCommand:
     return replace(command, who=entered.who, text=entered.text)
 
 
-def find_shown_moment(presentation: Presentation, step: Step) -> Moment:
+def find_shown_moment(presentation: Presentation, step: Step) -> PageCapture:
     """Return the moment of the earlier page on the screen, or else the present one."""
     return presentation.history.moment or capture_moment(presentation, step)

@@ -38,7 +38,7 @@ SHARED_ONLY: Final = frozenset(
 _AUTO_LINE: Final = re.compile(r"^\s*([\w.]+)\s*=\s*'?(.*?)'?\s*$", re.MULTILINE)
 
 
-class Origin(Enum):
+class SettingSource(Enum):
     """A place of settings or rules, with its name for users."""
 
     SHARED = "the dynamic configuration"
@@ -48,7 +48,7 @@ class Origin(Enum):
 
     def describe(self, node: Node) -> str:
         """Return the place, with the node if only that has it."""
-        return self.value if self is Origin.SHARED else f"{self.value} on {node.name}"
+        return self.value if self is SettingSource.SHARED else f"{self.value} on {node.name}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +56,7 @@ class Setting:
     """The value of a setting that wins on a server."""
 
     value: str
-    origin: Origin
+    origin: SettingSource
 
 
 def get_parameters(config: Mapping[str, Any], section: str = "parameters") -> Mapping[str, Any]:
@@ -95,16 +95,18 @@ async def read_settings(probe: ClusterProbe, node: Node) -> dict[str, Setting]:
     """Return the settings that a server gets from Patroni or from ALTER SYSTEM, by name."""
     shared = await ask(cluster_config(probe))
     configs = {
-        Origin.SHARED: {} if shared is UNKNOWN else shared,
-        Origin.LOCAL: await read_config(probe, node, PATRONI_YAML),
+        SettingSource.SHARED: {} if shared is UNKNOWN else shared,
+        SettingSource.LOCAL: await read_config(probe, node, PATRONI_YAML),
     }
     settings = {}
     for origin, config in configs.items():
         for name, value in {**get_parameters(config), **get_parameters(config, "recovery_conf")}.items():
-            if origin is Origin.SHARED or name not in SHARED_ONLY:
+            if origin is SettingSource.SHARED or name not in SHARED_ONLY:
                 settings[str(name).lower()] = Setting(str(value), origin)
     if (file := await probe.file(node, AUTO_FILE)) is not None:
-        settings |= {name.lower(): Setting(value, Origin.ALTER_SYSTEM) for name, value in _AUTO_LINE.findall(file.text)}
+        settings |= {
+            name.lower(): Setting(value, SettingSource.ALTER_SYSTEM) for name, value in _AUTO_LINE.findall(file.text)
+        }
     return settings
 
 
@@ -116,9 +118,9 @@ async def describe_setting_origin(probe: ClusterProbe, node: Node, name: str) ->
     return f"{name} is set in {setting.origin.describe(node)}."
 
 
-async def find_rules_origin(probe: ClusterProbe, node: Node) -> Origin:
+async def find_rules_origin(probe: ClusterProbe, node: Node) -> SettingSource:
     """Return where a server's pg_hba rules come from. A file that was edited by hand is its own origin."""
     if get_rules(await read_config(probe, node, PATRONI_YAML)):
-        return Origin.LOCAL
+        return SettingSource.LOCAL
     shared = get_rules(await cluster_config(probe))
-    return Origin.SHARED if shared and shared == await read_file_rules(probe, node) else Origin.HBA
+    return SettingSource.SHARED if shared and shared == await read_file_rules(probe, node) else SettingSource.HBA

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pghalab.drill.cluster import POLL_EVERY, DrillCluster
 from pghalab.drill.commits import Commit, CommitLog
 from pghalab.drill.database import fetch_table_names
-from pghalab.drill.models import SLOW_AFTER_SECONDS, Plan, Probe, Program, Target
+from pghalab.drill.models import SLOW_AFTER_SECONDS, ConnectionTarget, Plan, Probe, Program
 from pghalab.drill.workload import Activity, Operation
 from pghalab.lab.background import run_beside
 
@@ -28,7 +28,7 @@ class Setup:
     plan: Plan
     cluster: DrillCluster
     log: CommitLog
-    target: Target
+    target: ConnectionTarget
     clients: tuple[str, ...]
     """The addresses from which the program's connections reach the servers."""
     waits_for_replica: bool
@@ -45,7 +45,7 @@ class Request:
     """Empty if it was answered."""
 
 
-class Monitor:
+class ProgramSupervisor:
     """One run of the program. Times are those of the nodes. Methods raise LabError."""
 
     def __init__(self, setup: Setup, program: Program) -> None:
