@@ -47,7 +47,7 @@ def require_public_url(url: str) -> str:
     """Return the address of a proxy if it is valid; raises LabError."""
     if url and not url.startswith(("https://", "http://")):
         raise LabError(
-            f"{url!r} is not a URL.", todo="For example: --public-url https://class.example.com/", kind="bad-value"
+            f"{url!r} is not a URL.", fix="For example: --public-url https://class.example.com/", kind="bad-value"
         )
     return url
 
@@ -57,7 +57,7 @@ def load_certificate(cert: str, key: str) -> ssl.SSLContext | None:
     if not cert and not key:
         return None
     if not cert or not key:
-        raise LabError("`--cert` and `--key` belong together.", todo="Add the other one.", kind="bad-value")
+        raise LabError("`--cert` and `--key` belong together.", fix="Add the other one.", kind="bad-value")
     _check_certificate(cert, _read_pem(cert), key, _read_pem(key))
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     try:
@@ -111,8 +111,8 @@ def _check_certificate(cert: str, chain: bytes, key: str, secret: bytes) -> None
         raise _unusable(f"{cert} has expired on {expiry:%Y-%m-%d}", "Renew it.")
 
 
-def _unusable(reason: str, todo: str = "") -> LabError:
-    return LabError(f"Cannot use the certificate: {reason}.", todo=todo, kind="bad-value")
+def _unusable(reason: str, fix: str = "") -> LabError:
+    return LabError(f"Cannot use the certificate: {reason}.", fix=fix, kind="bad-value")
 
 
 def read_certificate_url(cert: str, port: int) -> str:

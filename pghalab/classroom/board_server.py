@@ -187,7 +187,7 @@ class BoardClient:
 
 
 def _server_error() -> LabError:
-    return LabError("The server of the class is not running.", todo="Start it again: pghalab class")
+    return LabError("The server of the class is not running.", fix="Start it again: pghalab class")
 
 
 async def read_board(folder: Path) -> Board | None:

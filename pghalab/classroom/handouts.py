@@ -55,7 +55,7 @@ def _read_work(lab: str) -> JournalExport:
         whole=True,
     )
     if not export.entries:
-        raise LabError("There is nothing to download yet.", todo="Run a step first.", kind="not-found")
+        raise LabError("There is nothing to download yet.", fix="Run a step first.", kind="not-found")
     return export
 
 

@@ -74,7 +74,7 @@ async def ensure_server() -> Board:
             printed = await asyncio.to_thread(output.read_text, encoding="utf-8", errors="replace")
             raise LabError(f"The server of the class did not start.\n{printed}".strip())
         await asyncio.sleep(0.2)
-    raise LabError(f"The server of the class does not answer after {START_SECONDS:g} s.", todo=f"Its output: {output}")
+    raise LabError(f"The server of the class does not answer after {START_SECONDS:g} s.", fix=f"Its output: {output}")
 
 
 def _start(output: Path) -> subprocess.Popen[bytes]:

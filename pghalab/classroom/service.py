@@ -255,7 +255,7 @@ class ClassService:
         """Start a change of the labs that exist, and return the answer; raises LabError."""
         participants = [participant for participant in participants if participant.ready]
         if not participants:
-            raise LabError("The lab is still being created.", todo="Try again when it is ready.", kind="busy")
+            raise LabError("The lab is still being created.", fix="Try again when it is ready.", kind="busy")
         who = _name_participants(participants)
         match command.action:
             case "lesson":
@@ -310,7 +310,7 @@ class ClassService:
         problems = await self._clients[participant.lab].diagnose()
         if not problems:
             return "No problems found."
-        return "\n\n".join("\n  ".join([f"✗ {problem.text}", *problem.todo.splitlines()]) for problem in problems)
+        return "\n\n".join("\n  ".join([f"✗ {problem.text}", *problem.fix.splitlines()]) for problem in problems)
 
     async def build_handout(self, participant: Participant) -> str:
         """Return a participant's handout as HTML; raises LabError."""

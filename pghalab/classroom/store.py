@@ -65,7 +65,7 @@ def load_classroom() -> Classroom | None:
         if isinstance(version, int) and version > VERSION:
             raise LabError(
                 f"Cannot use {path}: its version is {version}, but this pghalab reads version {VERSION}.",
-                todo="Update pghalab.",
+                fix="Update pghalab.",
                 kind="differs",
             )
         if version != VERSION:
@@ -97,7 +97,7 @@ def _set_aside(path: Path, reason: UnusableFile) -> LabError:
         return unusable_file(path, error)
     return LabError(
         f"Cannot continue the class: {path} is damaged, because {reason}. It was saved as {new_path}.",
-        todo="Remove its labs: pghalab class stop",
+        fix="Remove its labs: pghalab class stop",
         kind="state-folder",
     )
 

@@ -75,7 +75,7 @@ async def open_tunnel(node: Node, port: int, host: str = "localhost", *, tls: bo
     try:
         return await node.tunnel(port, host, tls=tls)
     except LabError as error:
-        raise NodeUnreachable(error.what, node=node.name, todo=error.todo, kind=error.kind) from error
+        raise NodeUnreachable(error.what, node=node.name, fix=error.fix, kind=error.kind) from error
 
 
 @asynccontextmanager

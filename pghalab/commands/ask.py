@@ -94,8 +94,8 @@ def _read_question(words: Sequence[str]) -> str:
         # The search notices the cut by the characters beyond its limit.
         data = sys.stdin.buffer.read((MAX_TEXT_CHARACTERS + 2) * MAX_BYTES_PER_CHARACTER)
     except OSError as error:
-        todo = 'Give the question as an argument: pghalab ask "QUESTION"'
-        raise LabError(f"Cannot read standard input: {error.strerror or error}.", todo=todo) from error
+        fix = 'Give the question as an argument: pghalab ask "QUESTION"'
+        raise LabError(f"Cannot read standard input: {error.strerror or error}.", fix=fix) from error
     return decode_text(data, errors="replace")
 
 

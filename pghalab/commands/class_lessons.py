@@ -48,7 +48,7 @@ def print_plan(start: str, first: str, route: str) -> int:
     begin = re.fullmatch(r"(\d{1,2})(?:[:.](\d\d))?", start)
     if begin is None or int(begin[1]) > 23 or int(begin[2] or 0) > 59:
         raise LabError(
-            f"`{start}` is not a time.", todo="For example: pghalab class plan --start 9:00", kind="bad-value"
+            f"`{start}` is not a time.", fix="For example: pghalab class plan --start 9:00", kind="bad-value"
         )
     classroom = load_classroom()
     with use_course(_get_course_name(classroom)):
@@ -60,7 +60,7 @@ def print_plan(start: str, first: str, route: str) -> int:
             numbers = ", ".join(str(other.number) for other in lessons)
             raise LabError(
                 f"Lesson {lesson.number} is not on the route `{route}`.",
-                todo=f"Its lessons: {numbers}",
+                fix=f"Its lessons: {numbers}",
                 kind="bad-value",
             )
         lessons = lessons[lessons.index(lesson) :]
@@ -92,6 +92,6 @@ def _list_lessons(course: Course, route: str) -> tuple[Lesson, ...]:
     """Return the lessons of a route, by default all; raises LabError for an unknown one."""
     routes = course.definition.routes
     if route and route not in routes:
-        todo = f"Routes: {', '.join(routes)}" if routes else "The course has none. Omit `--route`."
-        raise LabError(f"There is no route `{route}`.", todo=todo, kind="bad-value")
+        fix = f"Routes: {', '.join(routes)}" if routes else "The course has none. Omit `--route`."
+        raise LabError(f"There is no route `{route}`.", fix=fix, kind="bad-value")
     return course.find_route(route) if route else course.teaching_order

@@ -147,7 +147,7 @@ def _check_arguments(arguments: argparse.Namespace) -> None:
         missing = "lesson" if action == "prepare" else "number"
         example = "15 18" if action == "prepare" else "1"
         raise LabError(
-            f"The {missing} is missing.", todo=f"For example: pghalab class {action} {example}", kind="bad-value"
+            f"The {missing} is missing.", fix=f"For example: pghalab class {action} {example}", kind="bad-value"
         )
     if action != "prepare" and number is not None:
         if not number.isdecimal():
@@ -161,7 +161,7 @@ def _check_arguments(arguments: argparse.Namespace) -> None:
         name = option.replace("_", "-")
         needed = "start" if option in _OPTIONS else "plan"
         example = "pghalab class plan --start 9:00" if needed == "plan" else "pghalab class start 15"
-        raise LabError(f"--{name} needs `{needed}`.", todo=f"For example: {example}", kind="bad-value")
+        raise LabError(f"--{name} needs `{needed}`.", fix=f"For example: {example}", kind="bad-value")
 
 
 # Start
@@ -169,7 +169,7 @@ def _check_arguments(arguments: argparse.Namespace) -> None:
 
 async def _start(arguments: argparse.Namespace) -> int:
     if load_classroom() is not None:
-        raise LabError("There is a class already.", todo="Show it: pghalab class\nEnd it: pghalab class stop")
+        raise LabError("There is a class already.", fix="Show it: pghalab class\nEnd it: pghalab class stop")
     classroom = _plan_classroom(arguments)
     info = await _fetch_engine_info()
     if not arguments.swarm:
@@ -203,8 +203,8 @@ async def _create_own_lab(classroom: Classroom) -> None:
     try:
         snapshot = await prepare_lesson(classroom.lesson, lambda _: None, classroom.group)
         if await create_instructor_lab(lab, snapshot, lambda _: None):
-            todo = complete_commands(f"pghalab demo {classroom.lesson}")
-            say(f"Your own lab {lab} is ready, too. To present in it: {todo}")
+            fix = complete_commands(f"pghalab demo {classroom.lesson}")
+            say(f"Your own lab {lab} is ready, too. To present in it: {fix}")
     except LabError as error:
         say_error(f"Your own lab {lab} was not created. {error}")
 
@@ -213,13 +213,13 @@ def _plan_classroom(arguments: argparse.Namespace) -> Classroom:
     """Return the class that the arguments describe; raises LabError."""
     if not 1 <= arguments.number <= MAX_PARTICIPANTS:
         raise LabError(
-            f"A class cannot have {arguments.number} labs.", todo=f"Choose 1 to {MAX_PARTICIPANTS}.", kind="bad-value"
+            f"A class cannot have {arguments.number} labs.", fix=f"Choose 1 to {MAX_PARTICIPANTS}.", kind="bad-value"
         )
     if arguments.swarm and (arguments.cert or arguments.public_url):
         option = "--cert" if arguments.cert else "--public-url"
         raise LabError(
             f"{option} does not work with `--swarm`: it is for one machine.",
-            todo=f"Omit it: pghalab class start {arguments.number} --swarm",
+            fix=f"Omit it: pghalab class start {arguments.number} --swarm",
             kind="bad-value",
         )
     course = open_course()
@@ -251,7 +251,7 @@ def _plan_classroom(arguments: argparse.Namespace) -> Classroom:
 async def _add(arguments: argparse.Namespace) -> int:
     """Create more labs for the class."""
     if load_classroom() is None:
-        raise LabError("There is no class.", todo="Start one: pghalab class start 15", kind="not-found")
+        raise LabError("There is no class.", fix="Start one: pghalab class start 15", kind="not-found")
     info = await _fetch_engine_info()
     print_capacity(measure_capacity(info), arguments.number, arguments.force)
     board = await ensure_server()
@@ -271,7 +271,7 @@ def print_capacity(capacity: Capacity, count: int, force: bool) -> None:
         say(f"  {resource}")
     if count > capacity.labs and not force:
         fewer = f"Start {capacity.labs}, or add" if capacity.labs else "Add"
-        raise LabError(f"{count} labs do not fit.", todo=f"{fewer} `--force` to try it anyway.", kind="no-space")
+        raise LabError(f"{count} labs do not fit.", fix=f"{fewer} `--force` to try it anyway.", kind="no-space")
 
 
 def _print_addresses(classroom: Classroom) -> None:
@@ -326,7 +326,7 @@ async def _serve() -> int:
     """Be the server of the class until it ends."""
     with lock_server():
         if (classroom := load_classroom()) is None:
-            raise LabError("There is no class.", todo="Start one: pghalab class start 15", kind="not-found")
+            raise LabError("There is no class.", fix="Start one: pghalab class start 15", kind="not-found")
         # Not the course of the terminal from which the server is started again.
         with use_course(classroom.course or None):
             await serve_class(classroom, load_course(), EngineLabs(classroom.group))
@@ -339,7 +339,7 @@ async def _serve() -> int:
 def _show(arguments: argparse.Namespace) -> int:
     """Show the board in the terminal, or print it."""
     if (classroom := load_classroom()) is None:
-        raise LabError("There is no class.", todo="Start one: pghalab class start 15", kind="not-found")
+        raise LabError("There is no class.", fix="Start one: pghalab class start 15", kind="not-found")
     board = asyncio.run(ensure_server())
     if arguments.json:
         say_json(to_json(board), indent=2)
@@ -396,16 +396,16 @@ def _watch(number: int) -> int:
     if classroom is not None and (machine := classroom.find_machine(number=number)):
         if is_terminal():
             # The address contains the board's code, and a terminal may be on a projector.
-            todo = "Watch it on the board's web page. For its address, press `b` on the board."
+            fix = "Watch it on the board's web page. For its address, press `b` on the board."
         else:
             page = machine_address(classroom, machine, classroom.board_code)
-            todo = f"Watch it in a browser: {page}watch?number={number}"
-        raise LabError(f"The lab of participant {number} is on {machine.name}.", todo=todo)
+            fix = f"Watch it in a browser: {page}watch?number={number}"
+        raise LabError(f"The lab of participant {number} is on {machine.name}.", fix=fix)
     participants = classroom.participants if classroom else ()
     participant = next((participant for participant in participants if participant.number == number), None)
     if classroom is None or participant is None:
         raise LabError(
-            f"The class has no participant {number}.", todo="Their numbers: pghalab class --json", kind="not-found"
+            f"The class has no participant {number}.", fix="Their numbers: pghalab class --json", kind="not-found"
         )
     name = participant.name or participant.lab
     with use_course(classroom.course or None):
@@ -448,7 +448,7 @@ async def _stop(arguments: argparse.Namespace) -> int:
         if missing and not arguments.force:
             raise LabError(
                 f"The labs remain, because {missing} file{'s were' if missing > 1 else ' was'} not saved.",
-                todo="Free some space and try again. To delete the labs anyway: pghalab class stop --force\n"
+                fix="Free some space and try again. To delete the labs anyway: pghalab class stop --force\n"
                 "To continue the class: pghalab class",
             )
     if failed := await remove_labs(labs):

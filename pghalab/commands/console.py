@@ -174,19 +174,19 @@ def require_terminal() -> None:
     if not out.has_terminal():
         raise LabError(
             "The console needs a terminal.",
-            todo="To use pghalab without one, see the commands: pghalab --help",
+            fix="To use pghalab without one, see the commands: pghalab --help",
             kind="bad-value",
         )
     if out.is_plain_terminal():
         raise LabError(
             f"The console needs a terminal with cursor control, but this one has TERM={os.environ['TERM']}.",
-            todo="Open another terminal. For the commands that work here, run: pghalab --help",
+            fix="Open another terminal. For the commands that work here, run: pghalab --help",
             kind="bad-value",
         )
     if not out.supports_utf8():
         raise LabError(
             "The console needs a terminal with UTF-8.",
-            todo="If yours supports it, try: LC_ALL=C.UTF-8 pghalab",
+            fix="If yours supports it, try: LC_ALL=C.UTF-8 pghalab",
             kind="bad-value",
         )
 

@@ -83,7 +83,7 @@ def run(arguments: argparse.Namespace) -> int:
         report_ignored_lab(arguments, "Only `try` and `test` use a lab.")
     if arguments.action == "new":
         if not arguments.folder:
-            raise LabError("The folder is missing.", todo="For example: pghalab course new ./acme", kind="bad-value")
+            raise LabError("The folder is missing.", fix="For example: pghalab course new ./acme", kind="bad-value")
         return _create(Path(arguments.folder))
     if arguments.action == "try":
         return _try(arguments)
@@ -115,7 +115,7 @@ def _try(arguments: argparse.Namespace) -> int:
     """Run a lesson from its start; a signal first cancels the current step."""
     if not arguments.folder:
         raise LabError(
-            "The lesson is missing.", todo="For example: pghalab course try forgotten-transactions", kind="bad-value"
+            "The lesson is missing.", fix="For example: pghalab course try forgotten-transactions", kind="bad-value"
         )
     name = choose_own_lab(arguments, TRY_LAB)
     with use_course(find_authored_course()):
@@ -134,7 +134,7 @@ def _find_own_lesson(course: Course, name: str) -> Lesson:
     """Return a lesson by its id or number; raises LabError if the course does not have it itself."""
     lesson = find_lesson(course, name)
     if lesson not in course.own_lessons:
-        raise LabError(f"`{lesson.id}` is a built-in lesson.", todo="Name lessons of your course.", kind="bad-value")
+        raise LabError(f"`{lesson.id}` is a built-in lesson.", fix="Name lessons of your course.", kind="bad-value")
     return lesson
 
 
@@ -143,7 +143,7 @@ def _test(arguments: argparse.Namespace) -> int:
     folder = arguments.folder or find_authored_course()
     if folder is None and find_chosen_course() is None:
         # A test of the built-in course takes hours. It must be requested.
-        raise LabError("The folder is missing.", todo="For example: pghalab course test ./acme", kind="bad-value")
+        raise LabError("The folder is missing.", fix="For example: pghalab course test ./acme", kind="bad-value")
     # A test on the user's own lab would prove nothing, and change it.
     lab = choose_own_lab(arguments, TEST_LAB)
     with use_course(folder):
@@ -176,7 +176,7 @@ async def _test_on_lab(arguments: argparse.Namespace, tested: Course, name: str)
             if name != TEST_LAB and (await lab.data_created() or await lab.snapshots()):
                 raise LabError(
                     f"The lab {name} has data, which the test would change and delete.",
-                    todo="Name a new lab, or leave out `--lab`.",
+                    fix="Name a new lab, or leave out `--lab`.",
                     kind="bad-value",
                 )
             await TEST_OWNER.claim(lab)
@@ -215,7 +215,7 @@ def _looks_empty(folder: Path) -> bool:
 def _create(folder: Path) -> int:
     """Write the files of a new course into a folder that does not exist or has only hidden files, such as `.git`."""
     if folder.exists() and not _looks_empty(folder):
-        raise LabError(f"{folder} exists and is not empty.", todo="Name another folder.", kind="bad-value")
+        raise LabError(f"{folder} exists and is not empty.", fix="Name another folder.", kind="bad-value")
     try:
         files = write_course(folder)
     except OSError as error:

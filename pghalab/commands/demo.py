@@ -53,14 +53,14 @@ def run(arguments: argparse.Namespace) -> int:
     if speed is not None and not MIN_SPEED_FACTOR <= speed <= MAX_SPEED_FACTOR:
         raise LabError(
             f"The speed {speed:g} is out of range.",
-            todo=f"Choose a number from {MIN_SPEED_FACTOR:g} to {MAX_SPEED_FACTOR:g}.",
+            fix=f"Choose a number from {MIN_SPEED_FACTOR:g} to {MAX_SPEED_FACTOR:g}.",
             kind="bad-value",
         )
     minutes: int | None = arguments.minutes
     if minutes is not None and not 1 <= minutes <= MAX_SLOT_MINUTES:
         raise LabError(
             f"A presentation cannot take {minutes} minutes.",
-            todo=f"Choose a number from 1 to {MAX_SLOT_MINUTES}.",
+            fix=f"Choose a number from 1 to {MAX_SLOT_MINUTES}.",
             kind="bad-value",
         )
     create_playlist(open_course(), arguments.lessons)
@@ -69,7 +69,7 @@ def run(arguments: argparse.Namespace) -> int:
         if not open_window(argv):
             raise LabError(
                 "Cannot open a new terminal window here.",
-                todo=f"Open a second terminal and run:\n{shlex.join(argv)}\nThen repeat this command without --notes.",
+                fix=f"Open a second terminal and run:\n{shlex.join(argv)}\nThen repeat this command without --notes.",
                 kind="bad-value",
             )
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import argparse
 import asyncio
-from dataclasses import asdict
 
 from pghalab.cluster.alerts import find_alerts
+from pghalab.codec import to_json
 from pghalab.commands.parser import CommandParser
 from pghalab.commands.status import examine_lab
 from pghalab.course.diagnostics.lab_diagnosis import to_findings, to_unchecked_finding
@@ -47,7 +47,7 @@ def _check(name: str, *, with_lab: bool, as_json: bool) -> int:
         say_error(notice)
     findings = asyncio.run(_check_with_lab(settings) if with_lab else check_machine(settings))
     if as_json:
-        say_json({"ok": all_ok(findings), "facts": [asdict(finding) for finding in findings]}, indent=2)
+        say_json({"ok": all_ok(findings), "facts": to_json(findings)}, indent=2)
     else:
         print_findings(findings)
     return 0 if all_ok(findings) else 1
@@ -74,7 +74,7 @@ def print_findings(findings: list[DoctorFinding]) -> None:
     for finding in findings:
         say(f"{'ok ' if finding.ok else 'NO '} {finding.check.ljust(width)}  {finding.found}")
         indent = " " * (width + 6)
-        for line in finding.todo.splitlines():
+        for line in finding.fix.splitlines():
             say(f"{indent}{line}")
         if finding.command:
             say(f"{indent}  {finding.command}")

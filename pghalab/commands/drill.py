@@ -202,8 +202,8 @@ def _report(result: DrillResult, arguments: argparse.Namespace) -> None:
 def _read_program(arguments: argparse.Namespace) -> ProgramSpec | None:
     command = arguments.program[1:] if arguments.program[:1] == ["--"] else arguments.program
     if arguments.network and not arguments.image:
-        todo = "A program on this machine reaches your other services at their published ports."
-        raise LabError("--network needs --image.", todo=todo, kind="bad-value")
+        fix = "A program on this machine reaches your other services at their published ports."
+        raise LabError("--network needs --image.", fix=fix, kind="bad-value")
     if arguments.image or command:
         return ProgramSpec(
             arguments.image, tuple(command), tuple(arguments.env), tuple(dict.fromkeys(arguments.network))
@@ -212,8 +212,8 @@ def _read_program(arguments: argparse.Namespace) -> ProgramSpec | None:
     if arguments.via != "direct":
         options.append("via")
     if options:
-        todo = "Add `--image IMAGE`, or `-- COMMAND`."
-        raise LabError(f"--{options[0]} needs a program.", todo=todo, kind="bad-value")
+        fix = "Add `--image IMAGE`, or `-- COMMAND`."
+        raise LabError(f"--{options[0]} needs a program.", fix=fix, kind="bad-value")
     return None
 
 
@@ -223,12 +223,12 @@ def _read_plan(arguments: argparse.Namespace) -> Plan:
     try:
         setup = split_command(arguments.setup)
     except ValueError as error:
-        todo = "Example: --setup 'python manage.py migrate'"
-        raise LabError(f"The value of --setup is not a command: {error}.", todo=todo, kind="bad-value") from error
+        fix = "Example: --setup 'python manage.py migrate'"
+        raise LabError(f"The value of --setup is not a command: {error}.", fix=fix, kind="bad-value") from error
     probe = Probe(arguments.probe, arguments.probe_command, arguments.answer_timeout)
     check = read_sql(arguments.check, "--check needs a file with a query.")
     if arguments.check and not check.strip():
-        raise LabError(f"{arguments.check} is empty.", todo="--check needs a file with a query.", kind="bad-value")
+        raise LabError(f"{arguments.check} is empty.", fix="--check needs a file with a query.", kind="bad-value")
     return Plan(
         failures=tuple(failure for failure in DRILL_FAILURES if failure in (arguments.only or DEFAULT_DRILL_FAILURES)),
         via=arguments.via,

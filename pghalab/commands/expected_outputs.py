@@ -58,6 +58,6 @@ def _read_last_outputs(lab: str, course: Course, *, to_write: bool = False) -> l
     recordings = read_recorded_outputs(authored, journal, names, settings.password)
     if not recordings:
         raise LabError(
-            f"No step of the course has run on the lab {lab}.", todo="Run the course first: pghalab run --all"
+            f"No step of the course has run on the lab {lab}.", fix="Run the course first: pghalab run --all"
         )
     return recordings

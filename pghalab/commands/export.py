@@ -48,9 +48,9 @@ def run(arguments: argparse.Namespace) -> int:
         if getattr(arguments, option) is not None:
             raise LabError(f"`--{option.replace('_', '-')}` needs `--real FOLDER`.", kind="bad-value")
     if not arguments.compose and not arguments.script:
-        raise LabError("No file to write.", todo="Add `--compose FILE`, `--script FILE` or both.", kind="bad-value")
+        raise LabError("No file to write.", fix="Add `--compose FILE`, `--script FILE` or both.", kind="bad-value")
     if arguments.compose == arguments.script == "-":
-        raise LabError("Only one file can go to standard output.", todo="Name a file for the other.", kind="bad-value")
+        raise LabError("Only one file can go to standard output.", fix="Name a file for the other.", kind="bad-value")
     read_only = {arguments.compose, arguments.script} <= {"-", None}
 
     async def read_settings() -> LabSettings:
@@ -77,12 +77,12 @@ def run(arguments: argparse.Namespace) -> int:
 def _export_own_machines(arguments: argparse.Namespace) -> int:
     """Write the configuration for the user's own machines, which needs neither a lab nor an engine."""
     if arguments.compose or arguments.script:
-        raise LabError("`--real` writes a folder of its own.", todo="Export the lab separately.", kind="bad-value")
+        raise LabError("`--real` writes a folder of its own.", fix="Export the lab separately.", kind="bad-value")
     if arguments.real in ("", "-"):
-        raise LabError("`--real` needs a folder.", todo="Add its name: `--real cluster`", kind="bad-value")
+        raise LabError("`--real` needs a folder.", fix="Add its name: `--real cluster`", kind="bad-value")
     if not arguments.hosts:
         raise LabError(
-            "No hosts.", todo="Add them: `--hosts db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13`", kind="bad-value"
+            "No hosts.", fix="Add them: `--hosts db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13`", kind="bad-value"
         )
     folder = Path(arguments.real)
     earlier = read_earlier_export(folder) if arguments.force else PreviousExport()

@@ -64,7 +64,7 @@ def run(arguments: argparse.Namespace) -> int:
 
     for name, option in (("file", "a FILE"), ("since", "--from"), ("until", "--to"), ("format", "--format")):
         if getattr(arguments, name):
-            raise LabError(f"{option} needs `export`.", todo="For example: pghalab journal export", kind="bad-value")
+            raise LabError(f"{option} needs `export`.", fix="For example: pghalab journal export", kind="bad-value")
     return _show_info(arguments.lab)
 
 
@@ -107,7 +107,7 @@ def _export(arguments: argparse.Namespace) -> int:
         say_error(f"Missing: {missing}")
     if not selected.entries:
         more = "Add `--all` to include earlier nodes." if selected.before else "Run a step, or choose another range."
-        raise LabError(f"The journal of the lab {settings.name} has nothing to export.", todo=more)
+        raise LabError(f"The journal of the lab {settings.name} has nothing to export.", fix=more)
     to_file = arguments.file not in (None, "-")
     path = Path(arguments.file) if to_file else None
     if arguments.format == "recording" and path is None:
@@ -115,7 +115,7 @@ def _export(arguments: argparse.Namespace) -> int:
     # Devices and pipes, such as /dev/stdout, are written to, not replaced.
     replaces = path is None or path.is_file() or not path.exists()
     if path is not None and path.exists() and replaces and not arguments.force:
-        raise LabError(f"{path} exists already.", todo="Choose another name, or add `--force` to overwrite it.")
+        raise LabError(f"{path} exists already.", fix="Choose another name, or add `--force` to overwrite it.")
     pieces = _WRITERS[arguments.format or "md"](selected)
     if path is None:
         for piece in pieces:

@@ -169,8 +169,8 @@ def run_on_lab(
 
     if force or not changes:
         return run_until_signal(run())
-    todo = "Close that console, wait until it is done, or add `--force`."
-    with LabLock(arguments.lab, doing="changes it", todo=todo):
+    fix = "Close that console, wait until it is done, or add `--force`."
+    with LabLock(arguments.lab, doing="changes it", fix=fix):
         return run_until_signal(run())
 
 

@@ -39,7 +39,7 @@ def run(arguments: argparse.Namespace) -> int:
     name = arguments.folder or find_authored_course()
     folder = _find_folder(name) if name else find_chosen_course()
     if arguments.record and folder is None:
-        raise LabError("This folder has no course.", todo="Name its folder: pghalab lint FOLDER --record")
+        raise LabError("This folder has no course.", fix="Name its folder: pghalab lint FOLDER --record")
     folder = folder or LESSONS_FOLDER
     if arguments.watch or not (arguments.record or arguments.against_lab):
         report_ignored_lab(arguments, "Only `--record` and `--against-lab` use a lab.")

@@ -37,8 +37,8 @@ def find_night(course: Course, name: str) -> Night:
     if name == "random" and nights:
         return draw_night(list(nights.values()))
     if name not in nights:
-        todo = f"Nights: {', '.join(nights)}" if nights else "This course has no nights."
-        raise LabError(f"There is no night `{name}`.", todo=todo)
+        fix = f"Nights: {', '.join(nights)}" if nights else "This course has no nights."
+        raise LabError(f"There is no night `{name}`.", fix=fix)
     return nights[name]
 
 

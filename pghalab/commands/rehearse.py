@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import argparse
 from contextlib import AsyncExitStack
-from dataclasses import asdict
 from typing import Any
 
 from pghalab.cluster.tables import format_duration
+from pghalab.codec import to_json
 from pghalab.commands.course_loading import open_course
 from pghalab.commands.doctor import print_findings
 from pghalab.commands.lab_context import open_lab_for_course, run_until_signal
@@ -69,7 +69,7 @@ async def _rehearse(arguments: argparse.Namespace) -> int:
         findings += await check_resources(settings)
     ready = all_ok(findings) and not course.problems
     if arguments.json:
-        say_json({"room": [asdict(finding) for finding in findings], "ok": all_ok(findings)})
+        say_json({"room": to_json(findings), "ok": all_ok(findings)})
     else:
         print_findings(findings)
     if arguments.room:

@@ -103,6 +103,6 @@ def _ask(question: str) -> bool:
     """Ask a question and return whether the answer is yes; raises LabError without a terminal."""
     if not sys.stdin.isatty():
         raise LabError(
-            "Cannot ask for confirmation without a terminal.", todo="Add `--yes` to confirm.", kind="no-terminal"
+            "Cannot ask for confirmation without a terminal.", fix="Add `--yes` to confirm.", kind="no-terminal"
         )
     return confirm(question)

@@ -64,11 +64,11 @@ async def _run_steps(arguments: argparse.Namespace) -> int:
         if lessons and place and place not in lessons:
             raise LabError(
                 f"The step {arguments.to} is in the lesson {place}.",
-                todo=f"Run it: pghalab run --lesson {place} --to {arguments.to}",
+                fix=f"Run it: pghalab run --lesson {place} --to {arguments.to}",
             )
     except KeyError as error:
         raise LabError(
-            f"The course has no lesson or step `{error.args[0]}`.", todo="To see the course: pghalab"
+            f"The course has no lesson or step `{error.args[0]}`.", fix="To see the course: pghalab"
         ) from error
     with collect_reports(arguments.junit, course, steps) as reports:
         open_lab = open_lab_for_course if arguments.json or arguments.prove else open_lab_with_activity
@@ -78,7 +78,7 @@ async def _run_steps(arguments: argparse.Namespace) -> int:
                 say_error(notice)
             for name in arguments.without:
                 if name not in lab.nodes:
-                    raise LabError(f"The lab has no node {name}.", todo=f"Its nodes: {', '.join(lab.nodes)}")
+                    raise LabError(f"The lab has no node {name}.", fix=f"Its nodes: {', '.join(lab.nodes)}")
             started = time.monotonic()
             if arguments.prove:
                 printer = ProofPrinter(len(steps), reports)

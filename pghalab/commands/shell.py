@@ -37,7 +37,7 @@ def run(arguments: argparse.Namespace) -> int:
             name = f"{lab.prefix}{arguments.node}" if arguments.node.isdigit() else arguments.node
             if name not in lab.nodes:
                 raise LabError(
-                    f"The lab {lab.name} has no node {name}.", todo=f"Its nodes: {', '.join(lab.nodes)}", kind="no-node"
+                    f"The lab {lab.name} has no node {name}.", fix=f"Its nodes: {', '.join(lab.nodes)}", kind="no-node"
                 )
             await lab.connect(name, _SSH_SECONDS)
             reporter = ShellReporter(lab_folder(lab.name))

@@ -74,7 +74,7 @@ def _require_recordable(course: Course, lab: LocalLab) -> None:
     except LabError as error:
         if lab.name == TRY_LAB:
             raise
-        raise LabError(error.what, todo=f"Leave out `--lab` to use the lab {TRY_LAB}. {error.todo}") from error
+        raise LabError(error.what, fix=f"Leave out `--lab` to use the lab {TRY_LAB}. {error.fix}") from error
 
 
 async def _run_until_failure(runner: Runner, lesson: Lesson) -> list[StepReport]:
@@ -100,10 +100,10 @@ def _list_faults(proof: Proof) -> tuple[str, ...]:
         return ("the command did not run, because the step was done on this lab before: use another lab",)
     run = report.run
     if run.node and (run.how != "exited" or bool(run.status) != report.step.kind.fails):
-        todo = "correct the command"
+        fix = "correct the command"
         if run.status and "fails" in report.step.kind.keys:
-            todo += ", or add `fails: true` if it has to fail"
-        return (todo, *proof.faults)
+            fix += ", or add `fails: true` if it has to fail"
+        return (fix, *proof.faults)
     return proof.faults
 
 

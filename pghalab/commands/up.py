@@ -82,7 +82,7 @@ def _read_password(value: str) -> str:
     if value != "-":
         raise LabError(
             "A password on the command line is visible to every user of this machine.",
-            todo="Choose another password and use `-p -`: pghalab then asks for it, or reads it from standard input.",
+            fix="Choose another password and use `-p -`: pghalab then asks for it, or reads it from standard input.",
             kind="bad-value",
         )
     if not sys.stdin.isatty():
@@ -91,8 +91,8 @@ def _read_password(value: str) -> str:
         password = getpass.getpass("Password of the postgres superuser: ")
         repeated = getpass.getpass("Repeat the password: ")
     except (UnicodeDecodeError, EOFError):
-        todo = "Try again, and use only printable ASCII characters."
-        raise LabError("Cannot read the password.", todo=todo, kind="bad-value") from None
+        fix = "Try again, and use only printable ASCII characters."
+        raise LabError("Cannot read the password.", fix=fix, kind="bad-value") from None
     if repeated != password:
-        raise LabError("The passwords do not match.", todo="Try again.", kind="bad-value")
+        raise LabError("The passwords do not match.", fix="Try again.", kind="bad-value")
     return password

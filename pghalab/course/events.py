@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from pghalab.codec import TRANSIENT, wire_name
+from pghalab.codec import STORED_NAME, TRANSIENT, wire_name
 from pghalab.course.figures import Figures
 from pghalab.course.models import StepState
 from pghalab.lab.types import CommandResult, Output
@@ -43,8 +43,8 @@ class CheckResult:
     check: str
     """The condition: `etcd runs as postgres`."""
     ok: bool
-    saw: str
-    wanted: str
+    actual: str = field(metadata={STORED_NAME: "saw"})
+    expected: str = field(metadata={STORED_NAME: "wanted"})
     node: str | None = None
     known: bool = True
     """False if the check was inconclusive, for example because the node is unreachable. `ok` is then False too."""
@@ -53,7 +53,7 @@ class CheckResult:
     number: int = 0
     """The position of the check in its step, from 1; 0 outside a step, and in the files of earlier releases."""
     observed: str = ""
-    """The error or the value to show below the lesson's own words in `saw`."""
+    """The error or the value to show below the lesson's own words in `actual`."""
     error: str = field(default="", metadata={TRANSIENT: True})
     """The error of a program or a parser. `FailureMessages` decides whether the learner gets it."""
 
@@ -66,30 +66,30 @@ class CheckResult:
 
     @property
     def is_reworded(self) -> bool:
-        """Whether it fails, and `saw` is a whole sentence for the learner instead of a finding."""
-        return self.verdict == "fails" and not self.wanted
+        """Whether it fails, and `actual` is a whole sentence for the learner instead of a finding."""
+        return self.verdict == "fails" and not self.expected
 
     @property
     def names_expectation(self) -> bool:
-        """Whether `saw` is complete without `wanted`."""
-        return self.saw.startswith(NOT_SHOWN) or self.wanted == NO_EXPECTATION
+        """Whether `actual` is complete without `expected`."""
+        return self.actual.startswith(NOT_SHOWN) or self.expected == NO_EXPECTATION
 
 
 def explain(result: CheckResult) -> str:
     """Describe a check that did not pass in one line: the node, the actual and the expected state."""
-    where = f"{result.node}: " if result.node and result.node not in result.saw else ""
+    where = f"{result.node}: " if result.node and result.node not in result.actual else ""
     if not result.known:
-        return f"“{result.check}” cannot be checked: {where}{result.saw}"
+        return f"“{result.check}” cannot be checked: {where}{result.actual}"
     if result.is_reworded and result.observed:
         node = f" on {result.node}" if result.node and result.node not in result.observed else ""
-        return f"{result.saw} Observed{node}: {result.observed}"
-    if not result.wanted:
-        return result.saw
+        return f"{result.actual} Observed{node}: {result.observed}"
+    if not result.expected:
+        return result.actual
     if result.names_expectation:
-        return f"{where}{result.saw}"
-    if result.check == result.wanted or result.check.endswith(f" {result.wanted}"):
-        return f"{where}{result.saw} (expected: {result.check})"
-    return f"{where}{result.saw} (expected {result.check}: {result.wanted})"
+        return f"{where}{result.actual}"
+    if result.check == result.expected or result.check.endswith(f" {result.expected}"):
+        return f"{where}{result.actual} (expected: {result.check})"
+    return f"{where}{result.actual} (expected {result.check}: {result.expected})"
 
 
 def cut_expectation(text: str) -> str:

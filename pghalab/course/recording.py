@@ -113,7 +113,7 @@ def read_recording(path: Path) -> CourseRecording:
         reason = str(error) if isinstance(error, UnusableFile) else getattr(error, "strerror", "") or "it is damaged"
         raise LabError(
             f"Cannot read the recording {path}: {reason}.",
-            todo="Create a new one: pghalab journal export --format recording FILE",
+            fix="Create a new one: pghalab journal export --format recording FILE",
             kind="bad-value",
         ) from error
     return CourseRecording(head, steps, ClusterTimeline(lines[1 + len(steps) :]))

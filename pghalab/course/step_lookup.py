@@ -50,7 +50,7 @@ def find_lessons(course: Course, names: Sequence[str]) -> tuple[Lesson, ...]:
             elif ends := _RANGE.fullmatch(name):
                 lessons += _list_range(course, find_lesson(course, ends[1]), find_lesson(course, ends[2]))
             elif routes := ", ".join(course.definition.routes):
-                raise LabError(error.what, todo=f"{error.todo}\nRoutes: {routes}", kind="bad-value") from None
+                raise LabError(error.what, fix=f"{error.fix}\nRoutes: {routes}", kind="bad-value") from None
             else:
                 raise
     if not has_route:
@@ -68,8 +68,8 @@ def _find_route(course: Course, name: str) -> str:
 
 def _list_range(course: Course, first: Lesson, last: Lesson) -> list[Lesson]:
     if first.number > last.number:
-        todo = f"Write the lower number first: {last.number}-{first.number}"
-        raise LabError(f"The range {first.number}-{last.number} has no lessons.", todo=todo, kind="bad-value")
+        fix = f"Write the lower number first: {last.number}-{first.number}"
+        raise LabError(f"The range {first.number}-{last.number} has no lessons.", fix=fix, kind="bad-value")
     return [lesson for lesson in course.lessons if first.number <= lesson.number <= last.number]
 
 
@@ -129,7 +129,7 @@ def _unknown(course: Course, name: str) -> LabError:
     lessons = {lesson.id: f"{lesson.number} {lesson.id}" for lesson in course.lessons}
     ids = [*lessons, *(step.id for step in course.steps)]
     if similar := find_similar(name, ids):
-        todo = f"Similar names: {', '.join(lessons.get(similar_id, similar_id) for similar_id in similar)}"
+        fix = f"Similar names: {', '.join(lessons.get(similar_id, similar_id) for similar_id in similar)}"
     else:
-        todo = f"Lessons: {', '.join(lessons.values())}"
-    return LabError(f"The course has no lesson and no step `{name}`.", todo=todo, kind="bad-value")
+        fix = f"Lessons: {', '.join(lessons.values())}"
+    return LabError(f"The course has no lesson and no step `{name}`.", fix=fix, kind="bad-value")

@@ -150,5 +150,5 @@ def require_width(names: LabNames, node_prefix: str = "") -> None:
         raise LabError(
             f"The names in this lab ({names.prefix}1, {names.subnet}.10) must be as long as those in the lessons "
             f"({ours.prefix}1, {ours.subnet}.10). Otherwise, columns in recorded tables are not aligned.",
-            todo=f"Record from a lab such as: pghalab --lab record up -c {ours.prefix[:-1]}r -s 192.168.60",
+            fix=f"Record from a lab such as: pghalab --lab record up -c {ours.prefix[:-1]}r -s 192.168.60",
         )

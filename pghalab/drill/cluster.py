@@ -37,7 +37,7 @@ async def run(node: Node, command: str, *, user: User = "postgres", stdin: str =
     output = await node.run(command, user=user, stdin=stdin, timeout=timeout)
     if output.exit_status:
         reason = one_line(output.stderr.strip() or output.stdout.strip()) or f"exit status {output.exit_status}"
-        raise LabError(f"A command of the drill failed: {reason}", node=node.name, todo="Try again: pghalab drill")
+        raise LabError(f"A command of the drill failed: {reason}", node=node.name, fix="Try again: pghalab drill")
     return output.stdout
 
 
@@ -85,7 +85,7 @@ class DrillCluster:
             except LabError as error:
                 reason = f" {error.node}: {error.what}"
             await asyncio.sleep(POLL_EVERY)
-        raise LabError(f"The drill timed out while it waited for {goal}.{reason}", todo="Try again: pghalab drill")
+        raise LabError(f"The drill timed out while it waited for {goal}.{reason}", fix="Try again: pghalab drill")
 
     async def configure(self, patch: Mapping[str, Any], clients: Sequence[str]) -> None:
         """Apply settings and let some addresses log in to the program's database. Wait until each server has both."""
@@ -113,7 +113,7 @@ class DrillCluster:
         for node in self.servers:
             if not (await node.run("curl -sf -m 2 -o /dev/null http://localhost:8008/primary")).exit_status:
                 return node
-        raise LabError("The cluster has no leader.", node=self.first.name, todo="Try again: pghalab drill")
+        raise LabError("The cluster has no leader.", node=self.first.name, fix="Try again: pghalab drill")
 
     async def count_replicas(self, leader: Node) -> tuple[int, int]:
         """Return how many replicas have caught up with the leader, and how many of them are synchronous."""

@@ -105,7 +105,7 @@ class CommitLog:
                 elif isinstance(piece, Output):
                     errors += piece.text
         reason = one_line(errors.strip().rpartition("\n")[2]) or "the connection was lost"
-        raise LabError(f"The writes cannot be measured: {reason}", node=node.name, todo="Try again: pghalab drill")
+        raise LabError(f"The writes cannot be measured: {reason}", node=node.name, fix="Try again: pghalab drill")
 
 
 def find_longest_gap(times: Sequence[float]) -> tuple[float, float]:

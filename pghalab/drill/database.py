@@ -43,15 +43,15 @@ async def load_schema(leader: Node, script: str) -> None:
     await run(leader, _PSQL, stdin=f"alter role {NAME} nosuperuser")
     if not output.exit_status:
         return
-    todo = "Correct the file. For a dump: pg_dump --no-owner --no-privileges"
+    fix = "Correct the file. For a dump: pg_dump --no-owner --no-privileges"
     if "is not available" in output.stderr:
         available = (await run(leader, _PSQL, stdin="select name from pg_available_extensions")).split()
         if missing := sorted({name.lower() for name in _EXTENSION.findall(script)} - set(available)):
-            todo = (
+            fix = (
                 f"The nodes lack {join_words(missing)}. Leave out each of them, and the tables that need it: "
                 "pg_dump --exclude-extension NAME --exclude-table NAME"
             )
-    raise LabError(f"The file of --init failed: {_find_error(output.stderr)}", todo=todo, kind="bad-value")
+    raise LabError(f"The file of --init failed: {_find_error(output.stderr)}", fix=fix, kind="bad-value")
 
 
 async def run_check(leader: Node, script: str) -> list[str]:
@@ -59,8 +59,8 @@ async def run_check(leader: Node, script: str) -> list[str]:
     command = f"{_AS_OWNER} -c 'set default_transaction_read_only = on' -0 -F ' | ' -P null=NULL -f -"
     output = await leader.run(command, user="postgres", stdin=script, timeout=MAX_SCRIPT_SECONDS)
     if output.exit_status:
-        todo = "It needs queries that only read, and that return no row if the data is right."
-        raise LabError(f"The file of --check failed: {_find_error(output.stderr)}", todo=todo, kind="bad-value")
+        fix = "It needs queries that only read, and that return no row if the data is right."
+        raise LabError(f"The file of --check failed: {_find_error(output.stderr)}", fix=fix, kind="bad-value")
     return [one_line(row) for row in output.stdout.split("\0")[:-1]]
 
 

@@ -125,8 +125,8 @@ class HostProgram:
             )
         except OSError as error:
             os.close(reader)
-            todo = "Check that the command runs in this folder without pghalab."
-            raise LabError(f"Cannot start {command[0]}: {error.strerror}.", todo=todo, kind="bad-value") from error
+            fix = "Check that the command runs in this folder without pghalab."
+            raise LabError(f"Cannot start {command[0]}: {error.strerror}.", fix=fix, kind="bad-value") from error
         finally:
             os.close(writer)
         os.set_blocking(reader, False)

@@ -17,7 +17,7 @@ async def admit(lab: LocalLab, address: str, ports_by_node: Mapping[str, Sequenc
         output = await lab.nodes[name].run(build_script(address, ports))
         if output.exit_status:
             problem = f"cannot admit your program in the packet filter: {output.stderr.strip()}"
-            raise LabError(problem, node=name, todo="Check the machine: pghalab doctor")
+            raise LabError(problem, node=name, fix="Check the machine: pghalab doctor")
 
     await run_all(admit_on(name, ports) for name, ports in ports_by_node.items() if ports)
 

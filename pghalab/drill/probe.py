@@ -30,8 +30,8 @@ def check_url(url: str) -> None:
     except ValueError:
         valid = False
     if not valid:
-        todo = "Example: --probe http://localhost:8000/orders"
-        raise LabError("The value of `--probe` is not an HTTP URL.", todo=todo, kind="bad-value")
+        fix = "Example: --probe http://localhost:8000/orders"
+        raise LabError("The value of `--probe` is not an HTTP URL.", fix=fix, kind="bad-value")
 
 
 async def request(url: str, timeout: float) -> str:
@@ -63,7 +63,7 @@ def parse_curl_output(output: str, timeout: float) -> str:
             return _describe_timeout(timeout)
         case [code, _, *message] if code.isdigit():
             return one_line(" ".join(message)) or f"curl error {code}"
-    raise LabError(f"Cannot run curl for `--probe`: {one_line(output)}", todo="Rebuild the image: pghalab build")
+    raise LabError(f"Cannot run curl for `--probe`: {one_line(output)}", fix="Rebuild the image: pghalab build")
 
 
 def build_shell_command(command: str, timeout: float) -> list[str]:

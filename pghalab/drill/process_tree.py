@@ -77,7 +77,7 @@ class ProcessTree:
         while running := self._find_running(running):
             if time.monotonic() > kill_at + KILL_SECONDS:
                 pids = " ".join(str(process.pid) for process in running)
-                raise LabError("Cannot end all processes of your program.", todo=f"End them: sudo kill -9 {pids}")
+                raise LabError("Cannot end all processes of your program.", fix=f"End them: sudo kill -9 {pids}")
             if time.monotonic() > kill_at:
                 _send(running, signal.SIGKILL)
             await asyncio.sleep(POLL_SECONDS)

@@ -44,17 +44,17 @@ _SURROGATE_ESCAPE = re.compile(r"\\u[dD][89a-fA-F]")
 class SettingsError(Exception):
     """The file cannot be used. `line` is 0 if the problem has no line."""
 
-    def __init__(self, problem: str, line: int = 0, todo: str = USE_SHOW_CONFIG) -> None:
+    def __init__(self, problem: str, line: int = 0, fix: str = USE_SHOW_CONFIG) -> None:
         super().__init__(problem)
         self.line = line
-        self.todo = todo
+        self.fix = fix
 
     def to_lab_error(self, name: str) -> LabError:
         """Return the error for the user, with the file's name."""
         place = "Standard input" if name == "-" else one_line(name)
         if self.line:
             place += f", line {self.line}"
-        return LabError(f"{place}: {self}.", todo=self.todo)
+        return LabError(f"{place}: {self}.", fix=self.fix)
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -90,7 +90,7 @@ def _read(name: str) -> str:
     except OSError as error:
         raise SettingsError(f"it cannot be read: {error.strerror}") from error
     except UnusableFile as error:
-        raise SettingsError(str(error), todo=f"{USE_SHOW_CONFIG} To read a pipe, use `--config -`.") from error
+        raise SettingsError(str(error), fix=f"{USE_SHOW_CONFIG} To read a pipe, use `--config -`.") from error
 
 
 def _remove_surroundings(text: str) -> str:

@@ -22,13 +22,13 @@ _COMPRESSORS_BY_HEADER = {
 }
 
 
-def read_sql(name: str | None, todo: str) -> str:
-    """Return the text of a file, or no text without a name; raises LabError with the advice `todo`."""
+def read_sql(name: str | None, fix: str) -> str:
+    """Return the text of a file, or no text without a name; raises LabError with the advice `fix`."""
     try:
         return read_text(Path(name), MAX_SQL_BYTES) if name else ""
     except (OSError, UnusableFile) as error:
         reason = error.strerror if isinstance(error, OSError) else error
-        raise LabError(f"Cannot read {name}: {reason}", todo=todo, kind="bad-value") from error
+        raise LabError(f"Cannot read {name}: {reason}", fix=fix, kind="bad-value") from error
 
 
 def read_schema(name: str | None) -> str:
@@ -52,8 +52,8 @@ def _refuse_other_formats(name: str) -> None:
     else:
         return
     target = _choose_target()
-    todo = f"Convert it, and then use --init {target}: {command} > {target}"
-    raise LabError(f"Cannot read {name} as SQL: {problem}.", todo=todo, kind="bad-value")
+    fix = f"Convert it, and then use --init {target}: {command} > {target}"
+    raise LabError(f"Cannot read {name} as SQL: {problem}.", fix=fix, kind="bad-value")
 
 
 def _find_archive_format(path: Path) -> str | None:

@@ -57,7 +57,7 @@ async def check_probe(setup: Setup, program: Program) -> None:
                         f"after {program.name} had been "
                         "cut off from all servers. Either the request does not use the database, or your program "
                         "hides the error and drops the request.",
-                        todo="Check that your program answers with an error when it cannot reach the database. If it "
+                        fix="Check that your program answers with an error when it cannot reach the database. If it "
                         "does, choose a request that needs the database: no login page, redirect or cached page. "
                         "In a command, curl needs --fail.",
                     )
@@ -136,7 +136,7 @@ async def _build_error(monitor: ProgramSupervisor, problem: str, hints: list[str
         lines += ["The servers' errors:", *errors]
     else:
         lines.append("The servers have logged no error for it.")
-    return LabError("\n".join(lines), todo="\n".join(hints) or "Correct that, and run the drill again.")
+    return LabError("\n".join(lines), fix="\n".join(hints) or "Correct that, and run the drill again.")
 
 
 def _name_work(monitor: ProgramSupervisor) -> str:

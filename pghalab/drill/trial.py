@@ -48,7 +48,7 @@ class Trial:
 
     async def _try_cluster(self) -> Outcome:
         if await self._wait_for_cluster(self.started) is None:
-            raise LabError("The cluster accepts no writes.", todo="Try again: pghalab drill")
+            raise LabError("The cluster accepts no writes.", fix="Try again: pghalab drill")
         failed_at = await self._cause_failure()
         cluster_back = await self._wait_for_cluster(self.setup.log.now())
         return self._measure_cluster(failed_at, cluster_back)

@@ -59,7 +59,7 @@ async def check_machine(settings: LabSettings) -> list[DoctorFinding]:
         ]
     except LabError as error:
         return [
-            DoctorFinding("engine", False, error.what, error.todo or "Check the engine's log."),
+            DoctorFinding("engine", False, error.what, error.fix or "Check the engine's log."),
             *findings,
             *check_disk(None),
         ]
@@ -74,8 +74,8 @@ def explain_missing_engine(error: LabError) -> DoctorFinding:
     elif error.kind == "no-permission":
         advice = install.suggest_socket_access(engine_address.resolve().socket)
     else:
-        advice = install.Advice(error.todo, "")
-    return DoctorFinding("engine", False, error.what, advice.todo, advice.command)
+        advice = install.Advice(error.fix, "")
+    return DoctorFinding("engine", False, error.what, advice.fix, advice.command)
 
 
 async def check_controller(engine: Engine, lab: str) -> DoctorFinding:
@@ -96,18 +96,18 @@ async def check_access(lab: LocalLab) -> list[DoctorFinding]:
         await lab.wait_for_connections()
         running = [container.name for container in await lab.containers() if container.state == "running"]
     except LabError as error:
-        return [DoctorFinding("access", False, error.what, error.todo)]
+        return [DoctorFinding("access", False, error.what, error.fix)]
     if not running:
         return [DoctorFinding("access", True, "no node is running")]
     reasons: dict[tuple[str, str], list[str]] = {}
     for name in running:
         node = lab.nodes[name]
         if node.link != "up":
-            reasons.setdefault((node.link_error.what, node.link_error.todo), []).append(node.name)
+            reasons.setdefault((node.link_error.what, node.link_error.fix), []).append(node.name)
     if not reasons:
         return [DoctorFinding("access", True, f"connected to {', '.join(running)}")]
     return [
-        DoctorFinding("access", False, f"{', '.join(names)}: {what}", todo) for (what, todo), names in reasons.items()
+        DoctorFinding("access", False, f"{', '.join(names)}: {what}", fix) for (what, fix), names in reasons.items()
     ]
 
 
@@ -168,9 +168,9 @@ def check_disk(info: Mapping[str, Any] | None) -> list[DoctorFinding]:
         if space.free >= required:
             findings.append(DoctorFinding("disk", True, text))
         else:
-            todo = f"Free some space: the lab needs {required / disk_space.GIB:.1f} GiB."
+            fix = f"Free some space: the lab needs {required / disk_space.GIB:.1f} GiB."
             findings.append(
-                DoctorFinding("disk", False, text, todo, f"{engine_address.find_client_command()} system df")
+                DoctorFinding("disk", False, text, fix, f"{engine_address.find_client_command()} system df")
             )
     return findings
 
@@ -199,13 +199,13 @@ async def _check_subnet(engine: Engine, settings: LabSettings) -> DoctorFinding:
     conflict = subnets.find_conflict(settings, holders)
     network = survey.network(settings.name)
     if conflict is not None and survey.has_data(settings.name):
-        todo = "The lab's data is tied to this subnet. Free the addresses."
-        return DoctorFinding("subnet", False, f"{settings.subnet}.0/24 is in use by {conflict.who}", todo)
+        fix = "The lab's data is tied to this subnet. Free the addresses."
+        return DoctorFinding("subnet", False, f"{settings.subnet}.0/24 is in use by {conflict.who}", fix)
     if conflict is not None:
         free = subnets.find_free_subnet(settings, holders)
-        todo = f"Use the next free subnet, {free}." if free else "Choose another subnet with -s."
+        fix = f"Use the next free subnet, {free}." if free else "Choose another subnet with -s."
         command = f"pghalab up -s {free}" if free else ""
-        return DoctorFinding("subnet", False, f"{settings.subnet}.0/24 is in use by {conflict.who}", todo, command)
+        return DoctorFinding("subnet", False, f"{settings.subnet}.0/24 is in use by {conflict.who}", fix, command)
     return DoctorFinding("subnet", True, f"{settings.subnet}.0/24 is {'in use by this lab' if network else 'free'}")
 
 
@@ -233,8 +233,8 @@ def check_packet_filters(states: Mapping[str, str], *, to_open: bool) -> list[Do
     # The user opened the lab, so the warnings are expected.
     if to_open:
         return [DoctorFinding("reach", True, warning) for warning in warnings]
-    todo = "Close the lab as described, or open it on purpose: pghalab up --open"
-    return [DoctorFinding("reach", False, warning, todo) for warning in warnings]
+    fix = "Close the lab as described, or open it on purpose: pghalab up --open"
+    return [DoctorFinding("reach", False, warning, fix) for warning in warnings]
 
 
 def check_key_files(settings: LabSettings) -> list[DoctorFinding]:
@@ -270,8 +270,8 @@ def check_state_folder() -> DoctorFinding:
         # Progress and settings are here, so another folder would hide them.
         return DoctorFinding("state folder", False, f"{existing} is not writable", suggest_access(root, root))
     why = "is not a folder" if not existing.is_dir() else "is not writable"
-    todo = "Set PGHALAB_STATE_DIR to a writable folder."
-    return DoctorFinding("state folder", False, f"{existing} {why}", todo, suggest_state_folder(paths.find_home()))
+    fix = "Set PGHALAB_STATE_DIR to a writable folder."
+    return DoctorFinding("state folder", False, f"{existing} {why}", fix, suggest_state_folder(paths.find_home()))
 
 
 def check_python(version: tuple[int, ...]) -> DoctorFinding:
@@ -313,8 +313,8 @@ def _check_terminal_type(environ: Mapping[str, str]) -> DoctorFinding:
         colours = "256 colours or fewer"
     text = f"TERM={name or '(unset)'}, {colours}"
     if is_plain:
-        todo = "The console needs a terminal with cursor control. Open another one, or if yours has it:"
-        return DoctorFinding("terminal type", False, text, todo, "export TERM=xterm-256color")
+        fix = "The console needs a terminal with cursor control. Open another one, or if yours has it:"
+        return DoctorFinding("terminal type", False, text, fix, "export TERM=xterm-256color")
     return DoctorFinding("terminal type", True, text)
 
 

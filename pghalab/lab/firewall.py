@@ -49,5 +49,5 @@ async def remove_rules(engine: Engine, nodes: Mapping[str, FoundContainer], repo
     running = {name: container for name, container in nodes.items() if container.state == "running"}
     await asyncio.gather(*(remove(name, container) for name, container in running.items()))
     if problems:
-        raise LabError(" ".join(sorted(problems)), todo="A restart of the nodes removes all rules: pghalab restart")
+        raise LabError(" ".join(sorted(problems)), fix="A restart of the nodes removes all rules: pghalab restart")
     return bool(changed)

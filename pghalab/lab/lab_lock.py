@@ -63,7 +63,7 @@ class LockUnknown(LabError):
 
     def __init__(self, cause: LabError) -> None:
         super().__init__(f"Cannot check whether another console controls the lab. {cause.what}", kind=cause.kind)
-        self.todo = cause.todo
+        self.fix = cause.fix
 
 
 class LabLock:
@@ -74,11 +74,11 @@ class LabLock:
         lab: str,
         *,
         doing: str = "has the console open",
-        todo: str = "Close that console, or wait until it has finished.",
+        fix: str = "Close that console, or wait until it has finished.",
     ) -> None:
         self._lab = lab
         self._doing = doing
-        self._todo = todo
+        self._fix = fix
         self._file = _FileLock(lab)
         self._volume = _VolumeLock(lab, "driver")
 
@@ -133,7 +133,7 @@ class LabLock:
         """Take control of the lab; raises LabError that names the process that controls it."""
         other = self.acquire()
         if other is not None:
-            raise _lab_controlled_error(self._lab, other, self._todo)
+            raise _lab_controlled_error(self._lab, other, self._fix)
         return self
 
     def __exit__(
@@ -157,7 +157,7 @@ class LabLock:
             return
         controller = await fetch_controller(engine, self._lab)
         if controller is not None and not controller.is_this_process and not force:
-            raise _lab_controlled_error(self._lab, controller, self._todo)
+            raise _lab_controlled_error(self._lab, controller, self._fix)
         volume = _VolumeLock(self._lab, "change")
         try:
             await self._wait_for(volume, engine, doing, report)
@@ -220,25 +220,25 @@ def format_unlock_command(lab: str, right: Right = "driver") -> str:
     return f"{client} volume rm $({client} volume ls -q -f label={RIGHT_LABEL}={lab}/{right})"
 
 
-def _lab_controlled_error(lab: str, holder: ProcessIdentity, todo: str) -> LabError:
+def _lab_controlled_error(lab: str, holder: ProcessIdentity, fix: str) -> LabError:
     what = f"Another console controls the lab: {holder}."
     if holder.doing == NIGHT:
         what = f"A night is being played in this lab: {holder}."
-        todo = "Finish or leave that night first."
+        fix = "Finish or leave that night first."
     elif holder.doing == WHAT_IF:
         what = f"“What if?” is already open: {holder}."
-        todo = "Leave it there first."
+        fix = "Leave it there first."
     if may_be_stale(lab, holder):
-        todo += f" {UNLOCK_ADVICE} {format_unlock_command(lab)}"
-    return LabError(what, todo=todo, kind="controlled")
+        fix += f" {UNLOCK_ADVICE} {format_unlock_command(lab)}"
+    return LabError(what, fix=fix, kind="controlled")
 
 
 def _lab_busy_error(lab: str, other: ProcessIdentity) -> LabError:
     what = f"Another process is changing the lab: {other}, which {other.doing}."
     if other.is_elsewhere:
         command = format_unlock_command(lab, "change")
-        return LabError(what, todo=f"Wait until it has finished. {UNLOCK_ADVICE} {command}", kind="controlled")
-    return LabError(what, todo=f"Wait until it has finished, or stop it: kill {other.pid}", kind="controlled")
+        return LabError(what, fix=f"Wait until it has finished. {UNLOCK_ADVICE} {command}", kind="controlled")
+    return LabError(what, fix=f"Wait until it has finished, or stop it: kill {other.pid}", kind="controlled")
 
 
 def _ask_engine(question: Callable[[Any], ProcessIdentity | None]) -> ProcessIdentity | None:
@@ -434,5 +434,5 @@ def refuse_during_night(lab: str) -> None:
     holder = LabLock(lab).holder()
     if holder is not None and holder.doing == NIGHT:
         what = "A night is being played in this lab. Until it ends, only its shell shows it."
-        todo = f"{UNLOCK_ADVICE} {format_unlock_command(lab)}" if may_be_stale(lab, holder) else ""
-        raise LabError(what, todo=todo, kind="controlled")
+        fix = f"{UNLOCK_ADVICE} {format_unlock_command(lab)}" if may_be_stale(lab, holder) else ""
+        raise LabError(what, fix=fix, kind="controlled")

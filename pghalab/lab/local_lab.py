@@ -378,7 +378,7 @@ class LocalLab:
 
     def _require_control(self) -> None:
         if self._read_only:
-            raise LabError("This console is read-only.", todo="Press `T` to take control.", kind="controlled")
+            raise LabError("This console is read-only.", fix="Press `T` to take control.", kind="controlled")
 
     @contextlib.asynccontextmanager
     async def changing(self, doing: str, report: Report = report_nothing) -> AsyncGenerator[None, None]:

@@ -120,8 +120,8 @@ class NodePool:
             async with asyncio.timeout(limit):
                 await settled.wait()
         except TimeoutError as error:
-            todo = "To see the state of the lab: pghalab status"
-            raise LabError(reason or "the node does not answer.", node=name, todo=todo) from error
+            fix = "To see the state of the lab: pghalab status"
+            raise LabError(reason or "the node does not answer.", node=name, fix=fix) from error
         finally:
             unsubscribe()
         if node.link != "up":
@@ -241,10 +241,10 @@ class NodePool:
         container = await self._fetch_container(engine, name)
         if container is None:
             raise LabError(
-                "the node does not exist.", node=name, todo="Create it with `pghalab up`.", kind="not-running"
+                "the node does not exist.", node=name, fix="Create it with `pghalab up`.", kind="not-running"
             )
         if container.state == "paused":
-            raise LabError("the container is paused.", node=name, todo="Resume it with `pghalab start`.", kind="paused")
+            raise LabError("the container is paused.", node=name, fix="Resume it with `pghalab start`.", kind="paused")
         if container.state != "running":
             return None
         lifecycle.require_connected(self._settings(), name, container)

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal, Protocol
 
-from pghalab.codec import TRANSIENT
+from pghalab.codec import STORED_NAME, TRANSIENT
 from pghalab.suggested_commands import complete_commands
 
 if TYPE_CHECKING:
@@ -80,18 +80,18 @@ class LabError(Exception):
 
     kind: ErrorKind = "unspecified"
 
-    def __init__(self, what: str, *, node: str | None = None, todo: str = "", kind: ErrorKind | None = None) -> None:
+    def __init__(self, what: str, *, node: str | None = None, fix: str = "", kind: ErrorKind | None = None) -> None:
         super().__init__(what)
         self.what = what
         self.node = node
-        self.todo = complete_commands(todo)
+        self.fix = complete_commands(fix)
         if kind is not None:
             self.kind = kind
 
     def __str__(self) -> str:
         """Return `node: what`, and on a second line what to do."""
         head = f"{self.node}: {self.what}" if self.node else self.what
-        return f"{head}\n{self.todo}" if self.todo else head
+        return f"{head}\n{self.fix}" if self.fix else head
 
 
 @dataclass(frozen=True, slots=True)
@@ -192,15 +192,15 @@ class DoctorFinding:
     check: str
     ok: bool
     found: str
-    todo: str = ""
-    """The fix; empty if the check passed."""
+    fix: str = field(default="", metadata={STORED_NAME: "todo"})
+    """Empty if the check passed."""
     command: str = ""
     """The command that fixes the problem."""
 
     def __post_init__(self) -> None:
         """Complete the pghalab commands with the lab's name."""
         object.__setattr__(self, "found", complete_commands(self.found))
-        object.__setattr__(self, "todo", complete_commands(self.todo))
+        object.__setattr__(self, "fix", complete_commands(self.fix))
         object.__setattr__(self, "command", complete_commands(self.command))
 
 

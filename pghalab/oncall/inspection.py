@@ -139,7 +139,7 @@ class Inspection:
             if "fails" in verdicts:
                 continue
             if unknown := verdicts.get("unknown"):
-                faults.append(_Fault(f"{unknown.check}: {unknown.saw}", is_known=False))
+                faults.append(_Fault(f"{unknown.check}: {unknown.actual}", is_known=False))
             else:
                 faults.append(_Fault(self._runner.names.adapt_text(finding.text)))
         return faults

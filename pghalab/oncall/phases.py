@@ -35,7 +35,7 @@ async def play(
     night = attempt.night
     begun = await run_night_step(runner, night.begin)
     if not begun.ok:
-        raise LabError(f"The night cannot begin: {begun.run.reason}", todo=f"Try again: pghalab night {night.name}")
+        raise LabError(f"The night cannot begin: {begun.run.reason}", fix=f"Try again: pghalab night {night.name}")
     attempt.began = time.time()
     observer = NightObserver(runner, attempt)
     inspection = Inspection(runner, attempt)

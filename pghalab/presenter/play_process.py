@@ -45,7 +45,7 @@ class PlayProcess:
         if error:
             raise LabError(error.decode())
         if status not in _LEFT_BY_USER:
-            raise LabError(f"“What if?” has ended with exit status {status}.", todo="Open it again.")
+            raise LabError(f"“What if?” has ended with exit status {status}.", fix="Open it again.")
 
     async def stop(self) -> None:
         """End the process if it is running, and wait until it has given the terminal back."""

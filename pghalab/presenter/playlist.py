@@ -117,7 +117,7 @@ def create_playlist(
     """Return the playlist of these lessons, ranges and routes, by default of all; raises LabError."""
     lessons = find_lessons(course, names) if names else course.lessons
     if not lessons:
-        raise LabError("No lesson could be read.", todo="Run pghalab lint to see the errors.", kind="bad-value")
+        raise LabError("No lesson could be read.", fix="Run pghalab lint to see the errors.", kind="bad-value")
     return Playlist(course, lessons, has_optional, slot_minutes)
 
 

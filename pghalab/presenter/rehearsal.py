@@ -178,7 +178,7 @@ async def restored_lab(
     if any(snapshot.name == SNAPSHOT for snapshot in await lab.snapshots()):
         raise LabError(
             "An earlier rehearsal was interrupted before it had restored the lab.",
-            todo=f"Restore it: pghalab restore {SNAPSHOT}\n"
+            fix=f"Restore it: pghalab restore {SNAPSHOT}\n"
             f"Then remove the snapshot: pghalab snapshot --remove {SNAPSHOT}",
             kind="taken",
         )

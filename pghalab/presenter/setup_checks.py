@@ -75,8 +75,8 @@ def check_processor(cores: int, load: float) -> DoctorFinding:
     """Check that enough cores are free; `load` is the average number that were in use in the last minute."""
     free = max(0.0, cores - load)
     text = f"{free:.1f} of {cores} cores free in the last minute; a presentation needs {PROCESSOR_CORES:g}"
-    todo = "" if free >= PROCESSOR_CORES else "Close other programs, and check again after a minute."
-    return DoctorFinding("processor", free >= PROCESSOR_CORES, text, todo)
+    fix = "" if free >= PROCESSOR_CORES else "Close other programs, and check again after a minute."
+    return DoctorFinding("processor", free >= PROCESSOR_CORES, text, fix)
 
 
 def check_second_terminal(count: int | None, *, in_terminal: bool) -> DoctorFinding:
@@ -85,8 +85,8 @@ def check_second_terminal(count: int | None, *, in_terminal: bool) -> DoctorFind
     if count is None or not in_terminal:
         return DoctorFinding("second terminal", True, f"not checked; run `{command}` in it to show the notes")
     if count < 2:
-        todo = "Open another terminal for the notes, where the audience cannot see it."
-        return DoctorFinding("second terminal", False, "this is your only terminal", todo, command)
+        fix = "Open another terminal for the notes, where the audience cannot see it."
+        return DoctorFinding("second terminal", False, "this is your only terminal", fix, command)
     return DoctorFinding(
         "second terminal", True, f"{count} terminals are open; run `{command}` in one to show the notes"
     )

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Literal
 
 from pghalab.cluster.tables import Line, fit_line, format_cell, measure_line
 from pghalab.cluster.write_status import describe_writes
+from pghalab.codec import STORED_NAME
 from pghalab.course.asides import split_text
 from pghalab.course.goals import list_goals
 from pghalab.course.models import Lesson, Step
@@ -59,7 +60,7 @@ class CheckStatus:
     ok: bool
     known: bool
     """False if the check could not run."""
-    saw: str
+    actual: str = field(metadata={STORED_NAME: "saw"})
     node: str = ""
 
 
@@ -195,7 +196,7 @@ def build_status(presentation: Presentation) -> PresentationStatus:
     page = presentation.history.page
     results = state.statuses[step.id].results if _shows_checks(presentation) else ()
     checks = tuple(
-        CheckStatus(state.text(result.check), result.ok, result.known, result.saw, result.node or "")
+        CheckStatus(state.text(result.check), result.ok, result.known, result.actual, result.node or "")
         for result in results
     )
     commands = tuple(

@@ -330,7 +330,7 @@ class StepPlayer:
         target = await self._fetch_needed_target(runner, step)
         if _typed(step, target.command) != self.text:
             raise LabError(
-                "The cluster has changed since the command was typed.", todo="Press `a` to run the step again."
+                "The cluster has changed since the command was typed.", fix="Press `a` to run the step again."
             )
         if is_typed(step) and self.text:
             if problem := self._board.problem:

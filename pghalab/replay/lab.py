@@ -65,7 +65,7 @@ def recording_error() -> LabError:
     """Return the error for anything that a recording cannot do."""
     return LabError(
         "This is a recording. Only the commands of the steps can be run.",
-        todo="To create your own lab, install a container engine: pghalab doctor",
+        fix="To create your own lab, install a container engine: pghalab doctor",
         kind="no-lab",
     )
 

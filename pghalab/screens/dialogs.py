@@ -289,7 +289,7 @@ class SettingsDialog(FormDialog[LabSettings]):
         md5 = self.query_one("#md5", Checkbox).value
         try:
             if not nodes.isdecimal():
-                raise LabError(f"{nodes!r} is not a number of nodes.", todo="The course needs 5.")
+                raise LabError(f"{nodes!r} is not a number of nodes.", fix="The course needs 5.")
             settings = checked(
                 replace(self._settings, **texts, nodes=int(nodes), auth_method="md5" if md5 else "scram-sha-256")
             )

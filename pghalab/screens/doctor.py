@@ -122,12 +122,12 @@ class DoctorScreen(ConsoleScreen):
             if finding.command:
                 self.console.copy(finding.command, "the command")
             else:
-                self.notify("Nothing to copy here." if finding.ok else finding.todo, markup=False)
+                self.notify("Nothing to copy here." if finding.ok else finding.fix, markup=False)
 
     def action_copy_report(self) -> None:
         """Copy all findings."""
         lines = [
-            f"{'ok ' if finding.ok else 'NO '} {finding.check}: {finding.found} {finding.todo}".rstrip()
+            f"{'ok ' if finding.ok else 'NO '} {finding.check}: {finding.found} {finding.fix}".rstrip()
             for finding in self._findings
         ]
         self.console.copy("\n".join(lines), "the report")
@@ -142,8 +142,8 @@ def _render_text(text: str, style: str = "") -> Content:
 def _describe_finding(finding: DoctorFinding) -> Content:
     sign = ("✓ ok  ", OK) if finding.ok else ("✗ no  ", BAD)
     parts = [Content.assemble(sign, plain(f"{finding.check:<14}", "bold"), _render_text(finding.found))]
-    if finding.todo:
-        parts.append(render_advice(finding.todo, "      "))
+    if finding.fix:
+        parts.append(render_advice(finding.fix, "      "))
     if finding.command:
         parts.append(
             Content.assemble("      $ ", plain(finding.command, f"bold {ACCENT}"), ("   Enter copies it", QUIET))

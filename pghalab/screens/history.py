@@ -236,7 +236,7 @@ class HistoryScreen(ConsoleScreen):
             lines += [plain(shorten(line), QUIET) for line in self._output.split("\n")[-MAX_OUTPUT_LINES:]]
         if not is_running:
             for result in run.results:
-                text = f"{one_line(result.check)}: {one_line(result.saw)}"
+                text = f"{one_line(result.check)}: {one_line(result.actual)}"
                 lines.append(plain(f"✓ {text}", OK) if result.ok else plain(f"✗ {text}", BAD))
         return lines
 

@@ -73,4 +73,4 @@ def _import() -> None:
         try:
             importlib.import_module(name)
         except ImportError as error:
-            raise LabError(f"the library {name} is missing: {error}", todo="Reinstall pghalab.") from error
+            raise LabError(f"the library {name} is missing: {error}", fix="Reinstall pghalab.") from error

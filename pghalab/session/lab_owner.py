@@ -58,7 +58,7 @@ class LabOwner:
         """Make the lab's next data this owner's, and perhaps delete its last; raises LabError if it has other data."""
         purposes = await lab.data_purposes()
         if not await self.may_wipe(lab):
-            raise LabError(self._describe_other_data(lab.name, purposes), todo=self.refusal_advice)
+            raise LabError(self._describe_other_data(lab.name, purposes), fix=self.refusal_advice)
         if self.removes_snapshots:
             await self._require_no_users_snapshot(lab)
         settings = replace(lab.settings, purpose=self.purpose)
@@ -84,7 +84,7 @@ class LabOwner:
             what = f"your snapshots {join_names(names)}, and {self.title} would delete them"
         else:
             return
-        raise LabError(f"The lab {lab.name} has {what}.", todo=self.refusal_advice)
+        raise LabError(f"The lab {lab.name} has {what}.", fix=self.refusal_advice)
 
     async def _has_created_earlier(self, lab: LocalLab) -> bool:
         """Return whether data without a label is this owner's. A marker is not enough, because it outlives its lab."""

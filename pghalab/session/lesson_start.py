@@ -103,7 +103,7 @@ async def return_to_start(
             raise LabError(
                 f"The steps or files before this lesson have changed since snapshot {name}. To run them again, the "
                 f"lab {lab.name} needs new nodes, but it has your data.",
-                todo="Use another lab, or delete this one: pghalab down -f",
+                fix="Use another lab, or delete this one: pghalab down -f",
                 kind="differs",
             )
         report(f"The steps or files before this lesson have changed since snapshot {name}.\n")
@@ -130,11 +130,11 @@ def explain_failed_start(subject: str, again: str) -> Iterator[None]:
     try:
         yield
     except LabError as error:
-        if error.todo:
+        if error.fix:
             raise
-        todo = f"{again} A busy machine can be too slow. If it fails again, run: pghalab doctor"
+        fix = f"{again} A busy machine can be too slow. If it fails again, run: pghalab doctor"
         raise LabError(
-            f"The lab for {subject} could not be prepared. {error.what}", node=error.node, todo=todo
+            f"The lab for {subject} could not be prepared. {error.what}", node=error.node, fix=fix
         ) from error
 
 

@@ -188,7 +188,7 @@ class SnapshotController:
         elif (place := state.next_step()) is not None:
             lesson, _ = place
         else:
-            raise LabError("No lesson is open.", todo="Open the lesson to restart.")
+            raise LabError("No lesson is open.", fix="Open the lesson to restart.")
         return plan_restart(state.course, lesson, backend.runner.progress.done(), await backend.lab.snapshots())
 
     def _require_backend(self) -> Backend:
@@ -249,8 +249,8 @@ class SnapshotController:
         steps = runner.tracker.reset_to(place.done or (), place.last, place.values, place.prepared)
         self._auto_snapshots.lab_restored(place.before)
         # Failed runs of other steps are undone too.
-        todo = [step for step, state in runner.statuses.states.items() if state == "todo"]
-        self._progress_actions.forget_results(todo)
+        open_steps = [step for step, state in runner.statuses.states.items() if state == "todo"]
+        self._progress_actions.forget_results(open_steps)
         return _select_pages(runner.course, steps)
 
 

@@ -296,8 +296,8 @@ class SessionState:
         index = steps.index(step) + by
         if index < len(steps):
             return steps[index] if index >= 0 else None
-        todo = None if lesson in route else next_step(self.course, self.steps, "", self.skipped, self.route)
-        return None if todo is None else todo[1]
+        next_open = None if lesson in route else next_step(self.course, self.steps, "", self.skipped, self.route)
+        return None if next_open is None else next_open[1]
 
     @property
     def members(self) -> dict[str, str]:

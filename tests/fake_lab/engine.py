@@ -154,11 +154,11 @@ class FakeDocker:
     def containers(self, *, all: bool, filters: Mapping[str, Any] | None = None) -> list[dict[str, Any]]:  # noqa: A002
         """Every container, or those with a label."""
         assert all
-        wanted = [entry.partition("=") for entry in (filters or {}).get("label", ())]
+        expected = [entry.partition("=") for entry in (filters or {}).get("label", ())]
         return [
             one.raw
             for one in list(self.held.values())
-            if all_in(one.labels, [(key, value) for key, _, value in wanted])
+            if all_in(one.labels, [(key, value) for key, _, value in expected])
         ]
 
     def networks(self) -> list[dict[str, Any]]:
@@ -412,6 +412,6 @@ class FakeDocker:
             raise error
 
 
-def all_in(labels: Mapping[str, str], wanted: Sequence[tuple[str, str]]) -> bool:
+def all_in(labels: Mapping[str, str], expected: Sequence[tuple[str, str]]) -> bool:
     """Whether these labels are all there."""
-    return all(labels.get(key) == value for key, value in wanted)
+    return all(labels.get(key) == value for key, value in expected)

@@ -33,7 +33,7 @@ async def fail_to_build(engine, make_settings, monkeypatch):
         with pytest.raises(LabError) as caught:
             await build_image(engine, settings.image, report_nothing)
         print(caught.value)
-        return caught.value.todo
+        return caught.value.fix
 
     monkeypatch.setenv(NO_CACHE, "1")
     with own_image(await make_settings(1), engine) as settings:

@@ -127,15 +127,15 @@ class MistakeTester:
 
         await self.until(named, f"{name} is not reported")
         for one in found:
-            print(f"{name}: {one.problem} -> {one.todo}")
-            assert "{" not in one.problem + one.todo
+            print(f"{name}: {one.problem} -> {one.fix}")
+            assert "{" not in one.problem + one.fix
         self.reported.add(name)
         return next(one for one in found if words in one.problem)
 
     async def follow(self, diagnosis):
         """Run the commands of a fix as they are printed, and answer their questions with yes."""
-        commands = list_printed_commands(diagnosis.todo)
-        assert commands, diagnosis.todo
+        commands = list_printed_commands(diagnosis.fix)
+        assert commands, diagnosis.fix
         for user, name, command in commands:
             node = self.third if name in ("any node", "a node with Patroni") else self.lab.nodes[name]
             done = await node.run(f"export EDITOR={EDITOR}; {command}", user=user, timeout=90, stdin="y\n")
@@ -354,7 +354,7 @@ async def check_unstarted_member(tester):
     for name in names:
         await tester.wait_for(name, "(http://192.0.2.91:2380)")
     (found,) = await tester.diagnose("etcd-unstarted")
-    await tester.run(f"$ {found.todo.partition('remove it: ')[2]}")
+    await tester.run(f"$ {found.fix.partition('remove it: ')[2]}")
     await tester.wait_until_gone(*names)
 
 
@@ -399,7 +399,7 @@ async def check_rules(tester):
     add_list, remove_list = edit(YAML, f"s|^postgresql:|&\\n  pg_hba: {json.dumps(good[:-1])}|")
     await tester.run(f"{add_list}; systemctl reload patroni")
     diagnosis = await tester.wait_for("hba-old", "1 of 5 rules")
-    assert "its own list" in diagnosis.todo
+    assert "its own list" in diagnosis.fix
     await tester.repair(diagnosis, remove_list + FIX)
     await tester.wait_until_gone("hba-old")
     await tester.run("pkill -STOP -f [b]in/patroni")

@@ -37,7 +37,7 @@ async def wait_for_report(lab, status, words=()):
             began = time.monotonic()
             cluster, diagnosis = await examine_lab(lab)
             findings = to_findings(diagnosis, find_alerts(cluster))
-            printed = " ".join(f"{finding.found} {finding.todo}" for finding in findings)
+            printed = " ".join(f"{finding.found} {finding.fix}" for finding in findings)
             print(exit_status(cluster), printed)
             if exit_status(cluster) == status and re.search(pattern, printed, re.DOTALL):
                 return

@@ -74,7 +74,7 @@ async def test_data_remains_until_the_volumes_are_removed(lab, engine):
     other = LocalLab(replace(lab.settings, origin="file", password="another"))
     with pytest.raises(LabError) as caught:
         await other.up()
-    assert caught.value.kind == "differs" and "pghalab down -f" in caught.value.todo
+    assert caught.value.kind == "differs" and "pghalab down -f" in caught.value.fix
     await other.close()
     await lab.rmvolumes()
     assert await objects(engine, lab.name) == set()
@@ -139,7 +139,7 @@ async def test_address_of_a_foreign_container_is_not_used(lab, engine, image):
         with pytest.raises(LabError) as caught:
             await lab.up()
         assert f"stopped container {api.inspect_container(foreign)['Name'][1:]}" in caught.value.what
-        assert "-s " in caught.value.todo
+        assert "-s " in caught.value.fix
         assert await objects(engine, lab.name) == set()
 
 
@@ -181,7 +181,7 @@ async def test_console_with_another_state_folder_gets_access(lab, engine, tmp_pa
     assert caught.value.kind == "controlled"
     await reader.close()
     (access,) = [fact for fact in await doctor.check_machine(reader.settings) if fact.check == "access"]
-    assert not access.ok and "pghalab up" in access.todo
+    assert not access.ok and "pghalab up" in access.fix
     assert not folder.exists()
     assert (await node.run(keys)).stdout == before
 
@@ -352,7 +352,7 @@ async def test_lost_network_is_reported_and_repaired(lab, engine):
     engine.api.remove_network(lab.settings.network)
     with pytest.raises(LabError) as caught:
         await lab.start()
-    assert caught.value.kind == "no-network" and "pghalab up" in caught.value.todo
+    assert caught.value.kind == "no-network" and "pghalab up" in caught.value.fix
     await lab.up()
     assert await ids(engine, lab.settings) == before
     assert [one.address for one in await lab.containers()] == list(lab.settings.addresses.values())
@@ -386,7 +386,7 @@ async def test_node_that_exits_at_once_is_removed_and_its_log_shown(lab, engine,
     monkeypatch.setattr(lab._access, "ensure_key", no_key)
     with pytest.raises(LabError, match="PGHALAB_AUTHORIZED_KEY") as caught:
         await lab.up()
-    assert "pghalab build" in caught.value.todo
+    assert "pghalab build" in caught.value.fix
     assert await objects(engine, lab.name) == set()
 
 

@@ -168,7 +168,7 @@ async def _report_missing_filter(lab, engine):
     await lab.restart()
     assert "ANSWERS EVERYBODY" in await engine.last_log(container, 50)
     finding = await check_reach(lab)
-    assert not finding.ok and "pghalab up --open" in finding.todo
+    assert not finding.ok and "pghalab up --open" in finding.fix
 
 
 async def _follow_no_links_of_a_user(lab):

@@ -162,7 +162,7 @@ class WrongLineTrial:
             if judge_health(cluster) == "healthy" and all(finding.ok for finding in findings):
                 return ""
             if began > until or any(mistake.has_drift for mistake in diagnosis.diagnoses):
-                return "\n".join(f"{finding.found}\n{finding.todo}" for finding in findings)
+                return "\n".join(f"{finding.found}\n{finding.fix}" for finding in findings)
             await rest_after(began, 2)
 
     async def finish(self):

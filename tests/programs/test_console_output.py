@@ -78,7 +78,7 @@ def test_status_removes_control_characters():
 
 def test_errors_and_usage_remove_control_characters(monkeypatch, capsys):
     def fail(arguments):
-        raise LabError(f"{HOSTILE} is gone", node=HOSTILE, todo=HOSTILE)
+        raise LabError(f"{HOSTILE} is gone", node=HOSTILE, fix=HOSTILE)
 
     monkeypatch.setattr(lint_command, "run", fail)
     assert cli.main(["lint"]) == 1

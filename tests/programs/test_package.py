@@ -37,11 +37,11 @@ def test_wheel_has_all_data_files(wheel):
         "files for own machines": package.glob("lab/deploy/config_export/templates/*"),
     }
     for kind, paths in kinds.items():
-        wanted = {
+        expected = {
             path.relative_to(ROOT).as_posix() for path in paths if path.is_file() and "__pycache__" not in path.parts
         }
-        assert wanted, kind
-        assert wanted - inside == set()
+        assert expected, kind
+        assert expected - inside == set()
     assert "pghalab/image/Dockerfile" in inside
     assert not [name for name in inside if name.startswith("tests/") or name.endswith(".pyc")]
 

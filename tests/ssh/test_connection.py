@@ -198,7 +198,7 @@ async def test_refused_key_is_reported(world, machine, seen):
     assert "pghalab rm" not in refused.reason
     with pytest.raises(LabError) as error:
         await node.run("true")
-    assert "pghalab up" in error.value.todo and error.value.kind == "refused"
+    assert "pghalab up" in error.value.fix and error.value.kind == "refused"
     machine.authorized.write_text(world.public + "\n")
     await seen.until("up")
 
@@ -302,7 +302,7 @@ async def test_unknown_host_key_is_never_trusted(world, machine, seen):
 
 
 async def test_failing_listener_or_engine_does_not_stop_reconnecting(world, machine):
-    answers = [LabError("the engine does not answer.", todo="Start it."), ValueError("unexpected"), None]
+    answers = [LabError("the engine does not answer.", fix="Start it."), ValueError("unexpected"), None]
     changes = []
 
     async def endpoint():

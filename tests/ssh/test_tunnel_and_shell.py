@@ -113,9 +113,9 @@ class Screen:
         self.text += data.decode()
         self._more.set()
 
-    async def until(self, wanted):
+    async def until(self, expected):
         async with asyncio.timeout(60):
-            while wanted not in self.text:
+            while expected not in self.text:
                 self._more.clear()
                 await self._more.wait()
 
@@ -220,9 +220,9 @@ class Terminal:
     def type(self, data):
         os.write(self.master, data)
 
-    async def until(self, wanted):
+    async def until(self, expected):
         async with asyncio.timeout(60):
-            while wanted not in self.text:
+            while expected not in self.text:
                 try:
                     self.text += os.read(self.master, 65536).decode()
                 except BlockingIOError:

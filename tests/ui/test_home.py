@@ -144,7 +144,7 @@ async def test_lessons_are_listed_by_part(folder, tmp_path):
 
 async def test_errors_are_shown_and_logged(folder, monkeypatch, caplog):
     monkeypatch.setattr(session_module, "RETRY_SECONDS", 0.01)
-    lab = FakeLab(trouble=LabError("The disk is full [here].", todo="Free some space."))
+    lab = FakeLab(trouble=LabError("The disk is full [here].", fix="Free some space."))
     console = Console(folder, lab=lab)
 
     async def fails():

@@ -319,7 +319,7 @@ async def test_failures_name_their_reason(folder):
         raise ValueError("a fault of ours")
 
     def dies(node, command):
-        raise LabError("the connection was lost.", node="pgha1", todo="Start the node.")
+        raise LabError("the connection was lost.", node="pgha1", fix="Start the node.")
 
     async with console.app.run_test(size=(120, 40)) as pilot:
         screen = await at_step(console, pilot, "second-start")
@@ -532,7 +532,7 @@ async def test_steps_of_a_lesson_with_needs_notes_and_an_expected_failure(folder
 
     async def taken(report, *, auto=False):
         report("looking\n")
-        raise LabError("192.168.50 is taken.", todo="The next free subnet is 192.168.51.", kind="taken")
+        raise LabError("192.168.50 is taken.", fix="The next free subnet is 192.168.51.", kind="taken")
 
     async with console.app.run_test(size=(120, 40)) as pilot:
         screen = await at_step(console, pilot, "third-up")

@@ -238,4 +238,4 @@ async def test_shop_that_does_not_open_ends_the_app_with_its_error(world):
         await until(lambda: app.return_code is not None)
     assert isinstance(app.error, LabError)
     assert "no server accepts writes" in str(app.error)
-    assert app.error.todo
+    assert app.error.fix

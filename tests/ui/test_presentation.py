@@ -689,7 +689,7 @@ async def test_map_keeps_its_place_during_a_failure_and_on_earlier_pages(shop, t
         await tester.pilot.pause()
         before = find_frames()
         # As after a long question.
-        tester.screen.page.wanted_rows = tester.screen.page.least_rows = size[1]
+        tester.screen.page.preferred_rows = tester.screen.page.least_rows = size[1]
         heights = record_map_heights(tester.screen, monkeypatch)
         await tester.press("right")
         await tester.wait_for("seen")

@@ -60,5 +60,5 @@ def select(journal, *, since="", until="", names=None, **how):
     return select_entries("pgha", names or LabNames(), COURSE, journal, OWN, since=since, until=until, **how)
 
 
-def check(saw, *, ok=True):
-    return CheckResult("etcd runs as postgres", ok, saw, "runs", "pgha1")
+def check(actual, *, ok=True):
+    return CheckResult("etcd runs as postgres", ok, actual, "runs", "pgha1")

@@ -11,16 +11,16 @@ from pghalab.lab.types import LabError
 
 
 def test_default_lab_is_not_named():
-    assert str(LabError("No nodes.", todo="Create them: pghalab up")) == "No nodes.\nCreate them: pghalab up"
+    assert str(LabError("No nodes.", fix="Create them: pghalab up")) == "No nodes.\nCreate them: pghalab up"
 
 
 def test_advice_names_another_lab():
     with suggested_commands.use_lab("show"):
-        error = LabError("No nodes.", todo="Create them: pghalab up -n 3, or `pghalab down`; pghalab did not make it.")
-        assert error.todo == (
+        error = LabError("No nodes.", fix="Create them: pghalab up -n 3, or `pghalab down`; pghalab did not make it.")
+        assert error.fix == (
             "Create them: pghalab --lab show up -n 3, or `pghalab --lab show down`; pghalab did not make it."
         )
-        assert LabError("", todo=error.todo).todo == error.todo, "an error that is raised again"
+        assert LabError("", fix=error.fix).fix == error.fix, "an error that is raised again"
         assert DoctorFinding("image", False, "none", "Build it.", "pghalab build").command == "pghalab --lab show build"
         assert LabNames().adapt_text("`pghalab stop` stops it") == "`pghalab --lab show stop` stops it"
         assert suggested_commands.complete_commands("pghalab --lab other restore x") == "pghalab --lab other restore x"

@@ -95,7 +95,7 @@ def test_version_and_usage(capsys):
 @pytest.mark.parametrize(
     ("error", "status", "words"),
     [
-        (LabError("is gone", node="pgha1", todo="Start it."), 1, "pgha1: is gone\nStart it.\n"),
+        (LabError("is gone", node="pgha1", fix="Start it."), 1, "pgha1: is gone\nStart it.\n"),
         (KeyboardInterrupt(), 130, ""),
         (ZeroDivisionError("oops"), 70, "pghalab: ZeroDivisionError: oops; details are in the log: "),
     ],

@@ -27,4 +27,4 @@ async def test_stopped_lab_has_no_step_done(tmp_path, lab, sources):
     backend = await Bench(tmp_path, lab, sources).connect("pgha", shipped_course())
     course = shipped_course()
     found = await backend.runner.check(step.id for step in course.steps if step.checks)
-    assert all(not result.ok and result.saw for results in found.values() for result in results)
+    assert all(not result.ok and result.actual for results in found.values() for result in results)

@@ -121,8 +121,17 @@ def keep_released_fields(value, released):
 
 def test_events_of_a_run():
     lines = [json.loads(line) for line in (RELEASED / "run.jsonl").read_text().splitlines()]
+    classes_by_wire_name = {
+        "StepStarted": events.StepStarted,
+        "CommandStarted": events.CommandStarted,
+        "Printed": events.OutputPrinted,
+        "CommandEnded": events.CommandEnded,
+        "ConfirmNeeded": events.ConfirmNeeded,
+        "ChecksSeen": events.ChecksEvaluated,
+        "StepEnded": events.StepEnded,
+    }
     for line in lines:
-        written = tagged(from_json(getattr(events, line["event"]), line))
+        written = tagged(from_json(classes_by_wire_name[line["event"]], line))
         del line["at"]
         assert keep_released_fields(written, line) == line
 
@@ -155,8 +164,8 @@ def test_recording():
 def test_settings_of_the_user(state):
     keys, problems = keymap.load()
     assert (keys, problems) == ({"lesson.run": ("ctrl+r", "R"), "shell.leave": ("ctrl+g",)}, [])
-    wanted, problems = load_demo_settings()
-    assert (wanted.background, problems) == ("light", [])
+    expected, problems = load_demo_settings()
+    assert (expected.background, problems) == ("light", [])
 
 
 def test_layout(state):

@@ -80,7 +80,7 @@ async def create_labs(
             async with slots, open_lab(name) as lab:
                 await _create(lab, snapshot)
         except LabError as error:
-            raise LabError(f"Lab {name}: {error.what}", node=error.node, todo=error.todo, kind=error.kind) from error
+            raise LabError(f"Lab {name}: {error.what}", node=error.node, fix=error.fix, kind=error.kind) from error
         ready += 1
         report(f"{name} is ready ({ready} of {len(names)})\n")
         on_ready(name)

@@ -164,7 +164,7 @@ async def choose_group() -> str:
     letters: list[str] = [*sorted(existing), *ascii_lowercase]
     free = next((letter for letter in letters if letter not in taken), None)
     if free is None:
-        raise LabError(f"There are {len(taken)} classes on this machine.", todo="End one of them.", kind="taken")
+        raise LabError(f"There are {len(taken)} classes on this machine.", fix="End one of them.", kind="taken")
     return free
 
 

@@ -8,9 +8,10 @@ with `{"problems": …}`.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from pghalab.cluster.health import Health
+from pghalab.codec import STORED_NAME
 
 NAME = "class"
 """The server's name at the control socket."""
@@ -23,7 +24,7 @@ class LabProblem:
     """A problem of a participant's lab or of their step."""
 
     text: str
-    todo: str = ""
+    fix: str = field(default="", metadata={STORED_NAME: "todo"})
     """How to fix it."""
 
 

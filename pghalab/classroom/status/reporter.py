@@ -119,7 +119,7 @@ class StatusReporter:
         try:
             problems = await self.find_problems()
         except LabError as error:
-            problems = (LabProblem(error.what, error.todo),)
+            problems = (LabProblem(error.what, error.fix),)
         except Exception as error:
             _log.exception("the diagnosis for the instructor failed")
             problems = (LabProblem(f"The diagnosis failed: {type(error).__name__}: {error}"),)

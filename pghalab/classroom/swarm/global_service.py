@@ -65,13 +65,13 @@ async def find_other_nodes(engine: Engine) -> list[SwarmNode]:
     if swarm.get("LocalNodeState") != "active":
         raise LabError(
             "The container engine is not in a swarm.",
-            todo="Start one: docker swarm init\nThen run the command that it prints on each of the other machines.",
+            fix="Start one: docker swarm init\nThen run the command that it prints on each of the other machines.",
             kind="differs",
         )
     if not swarm.get("ControlAvailable"):
         raise LabError(
             "This machine is not a manager of its swarm.",
-            todo=f"Start the class on a manager, or run there: docker node promote {info.get('Name')}",
+            fix=f"Start the class on a manager, or run there: docker node promote {info.get('Name')}",
             kind="differs",
         )
     others = []
@@ -85,7 +85,7 @@ async def find_other_nodes(engine: Engine) -> list[SwarmNode]:
         if status["State"] != "ready":
             raise LabError(
                 f"The machine {name} is {status['State']}.",
-                todo=f"Start its engine, or leave it out: docker node update --availability drain {node['ID']}",
+                fix=f"Start its engine, or leave it out: docker node update --availability drain {node['ID']}",
                 kind="not-running",
             )
         resources = node["Description"]["Resources"]
@@ -94,7 +94,7 @@ async def find_other_nodes(engine: Engine) -> list[SwarmNode]:
     if not others:
         raise LabError(
             "The swarm has no other machine for the class.",
-            todo="To add one, run there what this prints: docker swarm join-token worker",
+            fix="To add one, run there what this prints: docker swarm join-token worker",
             kind="not-found",
         )
     return others
@@ -170,7 +170,7 @@ def _require_own(kind: str, item: Mapping[str, Any]) -> None:
     if not LABELS.items() <= (item["Spec"].get("Labels") or {}).items():
         raise LabError(
             f"The swarm has a {kind} {SERVICE} that pghalab did not create. It was not changed.",
-            todo=f"Remove it: docker {kind} rm {SERVICE}",
+            fix=f"Remove it: docker {kind} rm {SERVICE}",
             kind="taken",
         )
 
@@ -194,7 +194,7 @@ async def find_problem(engine: Engine, machine: SwarmMachine, port: int) -> LabE
     if node["Status"]["State"] != "ready":
         return LabError(
             f"The machine {machine.name} is {node['Status']['State']}. Its labs continue when it is back.",
-            todo="Participants from there can join again while other machines have free places.",
+            fix="Participants from there can join again while other machines have free places.",
         )
     try:
         tasks = await read_tasks(engine)
@@ -203,7 +203,7 @@ async def find_problem(engine: Engine, machine: SwarmMachine, port: int) -> LabE
             raise
         return LabError(
             f"The service {SERVICE} was removed, so the class on {machine.name} has ended.",
-            todo="End the whole class, then start it again: pghalab class stop",
+            fix="End the whole class, then start it again: pghalab class stop",
         )
     return explain_task(machine, tasks.get(machine.node), port)
 
@@ -214,19 +214,19 @@ def explain_task(machine: SwarmMachine, task: ServerTask | None, port: int) -> L
     if task is not None and "No such image" in task.error:
         return LabError(
             f"The machine {name} does not have the images of the class.",
-            todo=f"Copy them: docker save {task.images} | ssh {name} docker load",
+            fix=f"Copy them: docker save {task.images} | ssh {name} docker load",
             kind="no-image",
         )
     if task is not None and task.state in ENDED:
         return LabError(
             f"The class on {name} has ended: {task.error or task.state}. It starts again in a few seconds.",
-            todo=f"Show its output: docker service logs {SERVICE}",
+            fix=f"Show its output: docker service logs {SERVICE}",
         )
     if task is None or task.state != "running":
         return LabError(f"The class on {name} is starting.")
     return LabError(
         f"The class on {name} does not answer yet.",
-        todo=f"If this message stays, open port {port} of {machine.address} for this machine and the participants.",
+        fix=f"If this message stays, open port {port} of {machine.address} for this machine and the participants.",
     )
 
 

@@ -86,7 +86,7 @@ def _require_capacity(names: Sequence[str], capacities: Sequence[int], count: in
     if count > sum(capacities) and not force:
         raise LabError(
             f"{count} labs do not fit.",
-            todo=f"Start {sum(capacities)}, or add `--force` to try it anyway.",
+            fix=f"Start {sum(capacities)}, or add `--force` to try it anyway.",
             kind="no-space",
         )
 

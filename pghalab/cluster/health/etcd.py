@@ -90,18 +90,18 @@ def _knows_patroni(cluster: ClusterState) -> bool:
 
 def _alarm_alert(alarm: str) -> ClusterAlert:
     if alarm == "NOSPACE":
-        todo = "Run `etcdctl compact REVISION`, `etcdctl defrag --cluster` and `etcdctl alarm disarm`"
+        fix = "Run `etcdctl compact REVISION`, `etcdctl defrag --cluster` and `etcdctl alarm disarm`"
         return ClusterAlert(
-            "etcd-alarm", "critical", f"etcd rejects writes: its database is full (alarm NOSPACE). {todo}"
+            "etcd-alarm", "critical", f"etcd rejects writes: its database is full (alarm NOSPACE). {fix}"
         )
     text = "etcd rejects writes: the data of its members differs (alarm CORRUPT)"
     return ClusterAlert("etcd-alarm", "critical", f"{text}. `etcdctl alarm list` shows the member to replace")
 
 
 def _unstarted_alert(member: EtcdMember, view: EtcdView) -> ClusterAlert:
-    todo = f"remove it with `etcdctl member remove {member.member_id}`" if view.has_quorum else "start it"
+    fix = f"remove it with `etcdctl member remove {member.member_id}`" if view.has_quorum else "start it"
     text = f"etcd member {member.member_id} ({', '.join(member.peer_urls)}) was added but never started"
-    return ClusterAlert("etcd-unstarted", "warning", f"{text}: {todo}")
+    return ClusterAlert("etcd-unstarted", "warning", f"{text}: {fix}")
 
 
 def describe_wait(view: EtcdView) -> str:

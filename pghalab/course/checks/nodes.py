@@ -205,7 +205,7 @@ async def yaml(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
 
     results = await ctx.per_node(params.get("on"), file_path, "", check_node)
     return [
-        replace(result, wanted=describe_expected(result.node or ""), error=errors.get(result.node, result.error))
+        replace(result, expected=describe_expected(result.node or ""), error=errors.get(result.node, result.error))
         for result in results
     ]
 

@@ -137,14 +137,14 @@ def _refuse_unknown(members: Sequence[MemberData]) -> StartDecision:
 
 def _refuse_two_clusters(members: Sequence[MemberData]) -> StartDecision:
     systems = ", ".join(f"{member.name} ({member.system_id})" for member in members)
-    todo = f"Open a shell on the node whose data you do not need, and remove {PGDATA}."
-    return StartDecision("refuse", reason=f"The nodes have data of different clusters: {systems}. {todo}")
+    fix = f"Open a shell on the node whose data you do not need, and remove {PGDATA}."
+    return StartDecision("refuse", reason=f"The nodes have data of different clusters: {systems}. {fix}")
 
 
 def _refuse_two_leaders(members: Sequence[MemberData]) -> StartDecision:
     leaders = " and ".join(f"{member.name} ({format_lsn(member.position)})" for member in members)
-    todo = "Open a shell on the node whose rows you want to keep, and start Patroni there. The other is copied from it."
-    return StartDecision("refuse", reason=f"{leaders} were both leaders on timeline {members[0].timeline}. {todo}")
+    fix = "Open a shell on the node whose rows you want to keep, and start Patroni there. The other is copied from it."
+    return StartDecision("refuse", reason=f"{leaders} were both leaders on timeline {members[0].timeline}. {fix}")
 
 
 def parse_lsn(text: str) -> int:

@@ -545,7 +545,7 @@ async def _ask_engine(answer: Awaitable[T], speed: SpeedMeter) -> T:
     except TimeoutError as error:
         raise LabError(
             f"the container engine did not answer {deadline.describe()}",
-            todo="To find the cause: pghalab doctor",
+            fix="To find the cause: pghalab doctor",
             kind="engine-timeout",
         ) from error
 

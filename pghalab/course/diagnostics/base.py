@@ -72,7 +72,7 @@ class Diagnosis:
     """The mistake's name in lessons."""
     problem: str
     """The problem, in a sentence that names the nodes."""
-    todo: str
+    fix: str
     """The fix if the evidence shows the cause, and otherwise where to look next."""
     nodes: tuple[str, ...] = ()
     severity: Severity = "warning"
@@ -86,7 +86,7 @@ class Diagnosis:
     @property
     def advice(self) -> str:
         """The evidence and the fix, in one or more lines."""
-        return "\n".join([*self.evidence, self.todo]).rstrip("\n")
+        return "\n".join([*self.evidence, self.fix]).rstrip("\n")
 
     def to_text(self) -> str:
         """Return the problem, with its advice indented below it."""
@@ -137,15 +137,15 @@ Scope = Callable[[ClusterProbe], Awaitable[Sequence[Node]]]
 class MistakeType:
     """A common mistake: how to detect it, and what to tell the user.
 
-    `problem`, `todo` and `todo_in_step` may contain `{nodes}`, `{members}` (the same names for a command, separated by
+    `problem`, `fix` and `fix_in_step` may contain `{nodes}`, `{members}` (the same names for a command, separated by
     spaces), `{detail}`, `{command}` and `{meant}` (the nodes that the step is about).
     """
 
     detect: Detector
     problem: str
-    todo: str
-    todo_in_step: str = ""
-    """Replaces `todo` while a step is open."""
+    fix: str
+    fix_in_step: str = ""
+    """Replaces `fix` while a step is open."""
     severity: Severity = "warning"
     scope: Scope | None = None
     """Where it is a mistake even if no open step asks for it. None: on every node."""
@@ -322,11 +322,11 @@ class Detection:
         mistake = self.mistake
         symptom = self.symptom
         step_nodes = join_words([node.name for node in nodes])
-        todo = mistake.todo_in_step if step and mistake.todo_in_step else mistake.todo
+        fix = mistake.fix_in_step if step and mistake.fix_in_step else mistake.fix
         return Diagnosis(
             self.name,
             _fill(mistake.problem, symptom, step_nodes, names),
-            _fill(todo, symptom, step_nodes, names),
+            _fill(fix, symptom, step_nodes, names),
             symptom.nodes,
             mistake.severity,
             (self.name, *self.explains),

@@ -113,7 +113,7 @@ def describe_other_drift(causes: Sequence[Detection], drifts: Sequence[ConfigDri
             problems = " ".join(f"{cause.mistake.problem} {cause.symptom.detail}" for cause in own or causes)
             diagnosis = _add_drift(diagnosis, drift, "", _list_named_sections(drift, problems))
             # That node's problem has a fix of its own.
-            diagnoses.append(replace(diagnosis, todo="") if own else diagnosis)
+            diagnoses.append(replace(diagnosis, fix="") if own else diagnosis)
     return tuple(diagnoses)
 
 
@@ -156,5 +156,5 @@ def _add_drift(diagnosis: Diagnosis, drift: ConfigDrift, error: str, sections: S
     if any(line.startswith("+") and MARK in line for line in evidence):
         source = SAVED_PATHS[file.program] if file.saved else "~postgres/.pgpass"
         advice.append(f"The password is in {source}.")
-    todo = " ".join([*advice, drift.repair])
-    return replace(diagnosis, todo=todo, evidence=tuple(evidence), has_drift=True)
+    fix = " ".join([*advice, drift.repair])
+    return replace(diagnosis, fix=fix, evidence=tuple(evidence), has_drift=True)

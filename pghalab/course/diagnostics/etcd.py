@@ -311,7 +311,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(started_twice, all_nodes),
         "etcd was started twice on {nodes}. The first process is still running; the second emptied its log and exited.",
         "No data is lost.",
-        todo_in_step="No data is lost. This step is about {meant}: check the node name in the prompt.",
+        fix_in_step="No data is lost. This step is about {meant}: check the node name in the prompt.",
         severity="notice",
     ),
     "etcd-bootstrapped": MistakeType(
@@ -357,7 +357,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(has_stopped("etcd", ETCD_MEMBER_DIR), all_nodes),
         "etcd is not running on {nodes}.",
         START_AGAIN,
-        todo_in_step="Run `sudo systemctl start etcd` there. If it stops again, `journalctl -u etcd` shows why.",
+        fix_in_step="Run `sudo systemctl start etcd` there. If it stops again, `journalctl -u etcd` shows why.",
         explains=MISSING_ETCD_MEMBER,
         program="etcd",
     ),

@@ -237,10 +237,10 @@ def to_findings(lab_diagnosis: LabDiagnosis, alerts: Sequence[ClusterAlert]) -> 
     by_fix: dict[str, list[Diagnosis]] = {}
     for diagnosis in lab_diagnosis.rank_by(alerts).diagnoses:
         by_fix.setdefault(diagnosis.advice, []).append(diagnosis)
-    for todo, group in by_fix.items():
+    for fix, group in by_fix.items():
         severity = min((diagnosis.severity for diagnosis in group), key=RANK.__getitem__)
         problem = " ".join(diagnosis.problem for diagnosis in group)
-        ranked.append((RANK[severity], DoctorFinding("lab", severity == "notice", problem, todo)))
+        ranked.append((RANK[severity], DoctorFinding("lab", severity == "notice", problem, fix)))
     ranked += [
         (RANK[alert.severity], DoctorFinding("lab", alert.severity == "notice" and alert.kind != "unseen", alert.text))
         for alert in lab_diagnosis.select_alerts(alerts)

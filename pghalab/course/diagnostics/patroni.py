@@ -414,7 +414,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         patroni_not_running,
         "Patroni is not running on {nodes}.",
         START_AGAIN,
-        todo_in_step="Run `sudo systemctl start patroni` there{command}. "
+        fix_in_step="Run `sudo systemctl start patroni` there{command}. "
         "If it stops again, `journalctl -u patroni` shows why.",
         explains=NO_SERVER,
         program="patroni",

@@ -54,8 +54,8 @@ def find_in_output(node: str, command: str, output: str, role: Role = "server") 
         positions = _YAML_LINE.findall(output)
         where = f", {positions[-1]}" if positions else ""
         problem = f"The new configuration is not valid YAML{where}. Nothing was changed."
-        todo = "Indent with spaces, and equally within a list or mapping. Then run the command again."
-        return (Diagnosis("configuration-not-yaml", problem, todo, (node,)),)
+        fix = "Indent with spaces, and equally within a list or mapping. Then run the command again."
+        return (Diagnosis("configuration-not-yaml", problem, fix, (node,)),)
     return _find_systemd_command(node, command, output, role)
 
 
@@ -68,20 +68,20 @@ def _find_systemd_command(node: str, command: str, output: str, role: Role) -> t
     problem = f"{_LABELS[unit]} on {node} is not a service of systemd, so `{typed[0]}` does not control it."
     if unit in ("patroni", "postgresql") and role != "server":
         problem = f"{node} has no service for {_LABELS[unit]}."
-        todo = "It is not one of the database servers. The prompt of a shell shows its node."
+        fix = "It is not one of the database servers. The prompt of a shell shows its node."
     elif unit == "postgresql":
-        todo = "Patroni starts and stops PostgreSQL. Its unit is `patroni`."
+        fix = "Patroni starts and stops PostgreSQL. Its unit is `patroni`."
     elif unit in _PROXY_STARTS and role == "proxy":
-        todo = f"Run this as postgres on {node}: {_find_replacement(unit, typed['verb'])}"
+        fix = f"Run this as postgres on {node}: {_find_replacement(unit, typed['verb'])}"
     elif unit in _PROXY_STARTS:
-        todo = "The lessons run it on another node."
+        fix = "The lessons run it on another node."
     elif typed.re is _SERVICE:
         problem = f"`service` does not know {_LABELS[unit]} on {node}."
-        todo = f"Run: sudo systemctl {typed['verb']} {unit}"
+        fix = f"Run: sudo systemctl {typed['verb']} {unit}"
     else:
         problem = f"{node} has no service for {_LABELS[unit]}."
-        todo = f"The lab provides it once /pgha/config/{unit}.yaml exists there."
-    return (Diagnosis("systemd-missing", problem, todo, (node,)),)
+        fix = f"The lab provides it once /pgha/config/{unit}.yaml exists there."
+    return (Diagnosis("systemd-missing", problem, fix, (node,)),)
 
 
 def _find_replacement(program: str, verb: str) -> str:

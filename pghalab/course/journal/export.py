@@ -144,7 +144,7 @@ class JournalExport:
         """Return a result of a check in one line: `✓ pgha1: etcd runs: etcd runs and answers`."""
         mark = {"holds": "✓", "fails": "✗", "unknown": "?"}[result.verdict]
         node = f"{self.text(result.node)}: " if result.node else ""
-        return f"{mark} {node}{self.text(result.check)}: {self.text(result.saw)}"
+        return f"{mark} {node}{self.text(result.check)}: {self.text(result.actual)}"
 
     def lost_output(self, run: Run) -> bool:
         """Return whether the output of a command was saved, but cannot be read any more."""
@@ -263,7 +263,7 @@ def _parse_place(course: Course, text: str, *, end: bool = False) -> Place:
         except LabError as error:
             raise LabError(
                 f"{text!r} is not a lesson or a time.",
-                todo=f"Examples of times: 2026-01-31, '2026-01-31 14:05', 14:05 (today). {error.todo}",
+                fix=f"Examples of times: 2026-01-31, '2026-01-31 14:05', 14:05 (today). {error.fix}",
                 kind="bad-value",
             ) from None
     if end:

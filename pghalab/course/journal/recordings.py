@@ -102,7 +102,7 @@ def to_recording(export: JournalExport) -> bytes:
     if not ordered:
         raise LabError(
             f"No steps of the course were run on lab {export.lab}.",
-            todo=f"Run the course first: pghalab --lab {export.lab} run --all",
+            fix=f"Run the course first: pghalab --lab {export.lab} run --all",
         )
     begin = ordered[0].at
     end = max(run.ended for run in ordered) + MARGIN_SECONDS

@@ -48,8 +48,8 @@ def format_sheet(course: Course, lessons: Collection[Lesson]) -> str:
         if entries
     ]
     if not sections:
-        todo = "Take a lesson first. A course lists these commands under `sheet` in its course.yaml."
-        raise LabError("The lessons in the journal have no command for the sheet.", todo=todo)
+        fix = "Take a lesson first. A course lists these commands under `sheet` in its course.yaml."
+        raise LabError("The lessons in the journal have no command for the sheet.", fix=fix)
     title = _to_html(course.definition.title)
     return (
         '<!doctype html>\n<html lang="en">\n<meta charset="utf-8">\n'

@@ -201,8 +201,8 @@ def _parse_rule(line: str) -> MatchRule:
         return MatchRule("free", column=text) if where == "column" else MatchRule("free", text=text)
     if not (match := _RULE.fullmatch(line)):
         forms = [f"`{form}`" for form in _FORMS if form.split()[0] == line.split(" ")[0]]
-        todo = f"write {' or '.join(forms)}" if forms else "rules start with `equal`, `typed` or `free`"
-        raise RuleError(f"`{line}` is not a rule: {todo}")
+        fix = f"write {' or '.join(forms)}" if forms else "rules start with `equal`, `typed` or `free`"
+        raise RuleError(f"`{line}` is not a rule: {fix}")
     effect, words, where, text = match.groups()
     types = frozenset(re.split(r", ?", words))
     if unknown := sorted(types - set(TYPES)):

@@ -87,8 +87,8 @@ def _check_commands(answer: Answer, proven: Sequence[list[str]], programs: set[s
         words = _WORD.findall(command.removeprefix("sudo "))
         is_proven = command.startswith((*answer.tested_by, "pghalab ")) or any(_has_words(run, words) for run in proven)
         if not is_proven:
-            todo = "write `{{command STEP}}`, or name its test under `tested_by`"
-            yield _find_line(answer, command), f"no step runs `{command.splitlines()[0]}`: {todo}"
+            fix = "write `{{command STEP}}`, or name its test under `tested_by`"
+            yield _find_line(answer, command), f"no step runs `{command.splitlines()[0]}`: {fix}"
     for words_of_test in answer.tested_by:
         if not any(command.startswith(words_of_test) for command in commands):
             yield 1, f"`tested_by`: the answer has no command that begins with `{words_of_test}`"

@@ -121,8 +121,8 @@ def _load_lessons(
     problems += (Problem(path, 1, "is not read: name lesson files NN-name.md") for path in _find_misnamed(folder))
     if not paths and not problems:
         packaged = find_packaged_course(folder)
-        todo = "name lesson files NN-name.md" if packaged is None else f"the course is in {packaged}"
-        problems.append(Problem(folder, 1, f"no lessons found; {todo}"))
+        fix = "name lesson files NN-name.md" if packaged is None else f"the course is in {packaged}"
+        problems.append(Problem(folder, 1, f"no lessons found; {fix}"))
     if len(paths) > MAX_LESSONS:
         problems.append(Problem(folder, 1, f"more than {MAX_LESSONS} lessons; the rest are ignored"))
         paths = paths[:MAX_LESSONS]

@@ -74,7 +74,7 @@ def use_recorded_course(course_id: str) -> Iterator[None]:
     except LabError:
         raise LabError(
             f"This is a recording of the course {course_id}, which is not installed.",
-            todo="Name its folder: pghalab --course FOLDER replay FILE",
+            fix="Name its folder: pghalab --course FOLDER replay FILE",
             kind="bad-value",
         ) from None
     with use_course(BUILTIN if folder is None else str(folder)):
@@ -98,8 +98,8 @@ def find_chosen_course() -> Path | None:
     try:
         return find_course(name)
     except LabError as error:
-        todo = f"{paths.user_settings_file()} names it. Correct or remove that line."
-        raise LabError(error.what, todo=todo, kind="bad-value") from error
+        fix = f"{paths.user_settings_file()} names it. Correct or remove that line."
+        raise LabError(error.what, fix=fix, kind="bad-value") from error
 
 
 def find_authored_course() -> str | None:
@@ -144,16 +144,16 @@ def find_course(name: str) -> Path | None:
     if installed:
         raise LabError(
             f"The package {installed[0].package} does not have the lessons of the course {name}.",
-            todo='Ask its author to include them. With setuptools, `package-data` needs `"*" = ["**/*"]`.',
+            fix='Ask its author to include them. With setuptools, `package-data` needs `"*" = ["**/*"]`.',
             kind="bad-value",
         )
     if folder.is_dir():
         packaged = find_packaged_course(folder)
-        todo = (
+        fix = (
             f"Open the one in it: pghalab --course {packaged}" if packaged else "Create one: pghalab course new FOLDER"
         )
-        raise LabError(f"{name} is not a course, because it has no course.yaml.", todo=todo, kind="bad-value")
-    raise LabError(f"There is no course {name}.", todo="List the installed ones: pghalab course", kind="bad-value")
+        raise LabError(f"{name} is not a course, because it has no course.yaml.", fix=fix, kind="bad-value")
+    raise LabError(f"There is no course {name}.", fix="List the installed ones: pghalab course", kind="bad-value")
 
 
 def read_setting() -> tuple[str, list[str]]:

@@ -188,11 +188,11 @@ def _check_plain_commands(lesson: Lesson) -> Iterator[tuple[int, str]]:
         command = step.kind.target.command
         parts = list(find_script_parts(command, is_solution=step.kind.exercise, allows_ssh=allows_ssh))
         if parts and not step.kind.is_setup:
-            todo = "move the stage work into a step of `kind: lab`, and let checks wait"
-            yield step.line_of("command"), f"the command of `{step.id}` is a script ({'; '.join(parts)}): {todo}"
+            fix = "move the stage work into a step of `kind: lab`, and let checks wait"
+            yield step.line_of("command"), f"the command of `{step.id}` is a script ({'; '.join(parts)}): {fix}"
         if re.search(r"\|\s*grep\b.*\bSuccess", command) and not step.kind.is_setup:
-            todo = "remove it, and highlight the line with `mark`"
-            yield step.line_of("command"), f"`| grep Success` in `{step.id}` hides the reason for a failure: {todo}"
+            fix = "remove it, and highlight the line with `mark`"
+            yield step.line_of("command"), f"`| grep Success` in `{step.id}` hides the reason for a failure: {fix}"
 
 
 def _check_kept_values(lesson: Lesson, course: Course) -> Iterator[tuple[int, str]]:

@@ -28,8 +28,8 @@ def _check_recordings(lesson: Lesson) -> Iterator[tuple[int, str]]:
     for step in lesson.steps:
         # A missing `expect` is an error.
         if step.is_unrecorded and step.expect:
-            todo = f"run `pghalab course try {to_local_id(lesson.id)}`"
-            yield step.line_of("expect"), f"the output of `{to_local_id(step.id)}` is not recorded yet: {todo}"
+            fix = f"run `pghalab course try {to_local_id(lesson.id)}`"
+            yield step.line_of("expect"), f"the output of `{to_local_id(step.id)}` is not recorded yet: {fix}"
 
 
 def _check_placeholders(lesson: Lesson, course: Course) -> Iterator[tuple[int, str]]:

@@ -97,7 +97,7 @@ def next_step(
     def is_open(step: Step) -> bool:
         return not step.optional and step.id not in skipped and states.get(step.id) != "done"
 
-    todo = next((place for place in places if (on_route or not place[0].optional) and is_open(place[1])), None)
+    next_open = next((place for place in places if (on_route or not place[0].optional) and is_open(place[1])), None)
     position = next((index for index, (_, step) in enumerate(places) if step.id == last), None)
     if position is None:
         # A lesson beside the route is finished first.
@@ -107,7 +107,7 @@ def next_step(
                 if is_open(step):
                     return beside, step
     if position is not None and last not in skipped:
-        newest = todo is not None and all(states.get(step.id) != "done" for _, step in places[position + 1 :])
+        newest = next_open is not None and all(states.get(step.id) != "done" for _, step in places[position + 1 :])
         if states.get(last) != "done" or newest:
             return places[position]
         # An optional lesson is finished first; then the next one follows.
@@ -115,9 +115,9 @@ def next_step(
         following = (
             place for place in places[position + 1 :] if place[0] is current or (current.optional and not on_route)
         )
-        todo = next((place for place in following if is_open(place[1])), todo)
-    if todo is not None:
-        return todo
+        next_open = next((place for place in following if is_open(place[1])), next_open)
+    if next_open is not None:
+        return next_open
     # Only optional lessons are left. Those that the user has passed over come last.
     start = 0 if position is None else position + 1
     return next((place for place in [*places[start:], *places[:start]] if is_open(place[1])), None)

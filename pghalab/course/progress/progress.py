@@ -139,7 +139,7 @@ class Progress:
         if isinstance(version, int) and version > VERSION:
             reason = f"its version is {version}, but this pghalab reads version {VERSION}"
             if not read_only:
-                raise LabError(f"Cannot use {path}: {reason}.", todo="Update pghalab.", kind="differs")
+                raise LabError(f"Cannot use {path}: {reason}.", fix="Update pghalab.", kind="differs")
             progress._set_aside(reason)
             return progress
         try:

@@ -112,8 +112,8 @@ class StepEvaluator:
         values = self.values
         unknown = (find_placeholders(repr(spec.params)) & self.course.keeping_steps.keys()) - values.keys()
         if unknown:
-            saw = self.names.adapt_text(describe_unknown_value(self.course, min(unknown)))
-            return (CheckResult("an earlier step", False, saw, ""),)
+            actual = self.names.adapt_text(describe_unknown_value(self.course, min(unknown)))
+            return (CheckResult("an earlier step", False, actual, ""),)
         return await evaluate(replace(spec, params=fill_params(spec.params, values)), context)
 
     def _label_results(self, step: Step, groups: Results) -> Results:
@@ -137,9 +137,9 @@ class StepEvaluator:
         findings = self._findings_by_step.setdefault(step.id, {})
         key = (result.number, result.node)
         if result.verdict == "fails":
-            findings[key] = f"{result.saw} {result.observed}".strip()
+            findings[key] = f"{result.actual} {result.observed}".strip()
         elif key in findings and is_node_slow([result], self.links()):
-            return replace(result, saw=f"last seen: {findings[key].removesuffix('.')}; now: {result.saw}")
+            return replace(result, actual=f"last seen: {findings[key].removesuffix('.')}; now: {result.actual}")
         else:
             findings.pop(key, None)
         return result
@@ -189,9 +189,9 @@ class StepEvaluator:
                     # It begins now, because one late answer can take all of that time.
                     deadline = Deadline(CONNECT_TIMEOUT_SECONDS, self.lab.speed)
                 elif await deadline.is_over():
-                    todo = SLOW_ADVICE if deadline.is_slow else error.todo or _LATE_ADVICE
+                    fix = SLOW_ADVICE if deadline.is_slow else error.fix or _LATE_ADVICE
                     what = f"{error.what.removesuffix('.')}."
-                    raise LabError(what, node=error.node, todo=todo, kind=error.kind) from error
+                    raise LabError(what, node=error.node, fix=fix, kind=error.kind) from error
             await rest_after(began, RETRY_EVERY)
 
     async def resolve_placeholders(self, probe: ClusterProbe, words: Iterable[str]) -> Mapping[str, str]:

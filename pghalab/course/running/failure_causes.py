@@ -40,8 +40,8 @@ async def _find_missing_preparation(runner: Runner, step_id: str) -> tuple[Diagn
         missing = await runner.find_missing(condition)
     if not missing:
         return await _find_left_out_step(runner, runner.course.step(step_id))
-    todo = complete_commands(f"Press `B` in the console, or run `pghalab goto {lesson.id}`, to prepare this lesson.")
-    return (Diagnosis(UNPREPARED, f"The lesson cannot begin yet. {missing}.", todo, (), "warning"),)
+    fix = complete_commands(f"Press `B` in the console, or run `pghalab goto {lesson.id}`, to prepare this lesson.")
+    return (Diagnosis(UNPREPARED, f"The lesson cannot begin yet. {missing}.", fix, (), "warning"),)
 
 
 async def find_causes_while_preparing(runner: Runner, run: Run) -> tuple[Diagnosis, ...]:

@@ -38,35 +38,35 @@ class FailureMessages:
 
     def apply(self, spec: CheckSpec, result: CheckResult, otherwise: str) -> CheckResult:
         """Return a result as the learner gets it; `otherwise` has the lab's names, and can be empty."""
-        if result.verdict != "fails" or not result.wanted:
+        if result.verdict != "fails" or not result.expected:
             return result
         error = "" if self._disclosure == "nothing" else result.error
         # One error, such as invalid YAML, fails many checks. It proves nothing about their subjects.
         is_repeated = bool(error) and (result.node, error) in self._errors
         self._errors.add((result.node, error))
         if is_repeated and otherwise:
-            return replace(result, saw=error, wanted=NO_EXPECTATION, observed="", error="")
+            return replace(result, actual=error, expected=NO_EXPECTATION, observed="", error="")
         if not otherwise:
-            return replace(result, saw=error or result.saw, observed="", error="")
+            return replace(result, actual=error or result.actual, observed="", error="")
         if error:
             observed = error if _adds_words(error, otherwise) else ""
         elif self._disclosure == "values":
             observed = _describe_values(spec, result, otherwise)
         else:
             observed = ""
-        return replace(result, saw=otherwise, wanted="", observed=observed, error="")
+        return replace(result, actual=otherwise, expected="", observed=observed, error="")
 
 
 def _describe_values(spec: CheckSpec, result: CheckResult, otherwise: str) -> str:
     """Return the actual value beside the expected one; empty if `otherwise` already has it."""
     if spec.name in _SCRIPT_CHECKS:
         return result.observed
-    if not _adds_words(result.saw, otherwise):
+    if not _adds_words(result.actual, otherwise):
         return ""
-    if result.names_expectation or max(len(result.saw), len(result.wanted)) > MAX_EXPECTED_CHARACTERS:
-        return result.saw
-    subject = result.saw.partition(" ")[0]
-    return f"{result.saw}; expected: {result.wanted.removeprefix(f'{subject}: ')}"
+    if result.names_expectation or max(len(result.actual), len(result.expected)) > MAX_EXPECTED_CHARACTERS:
+        return result.actual
+    subject = result.actual.partition(" ")[0]
+    return f"{result.actual}; expected: {result.expected.removeprefix(f'{subject}: ')}"
 
 
 def _adds_words(finding: str, sentence: str) -> bool:

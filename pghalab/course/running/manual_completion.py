@@ -53,4 +53,4 @@ class ManualCompletion:
 
 
 def _accept_output(results: Sequence[CheckResult]) -> tuple[CheckResult, ...]:
-    return tuple(replace(result, ok=True, known=True, saw="not needed: done by hand") for result in results)
+    return tuple(replace(result, ok=True, known=True, actual="not needed: done by hand") for result in results)

@@ -273,8 +273,8 @@ class Preparation:
         end = self._runner.course.step(unfinished.end)
         title = f"Lesson {unfinished.number}, “{text(unfinished.title)}”, is unfinished."
         if not self._ends_any and get_course_id(unfinished.id) != BUILTIN:
-            todo = f"Run its last step first, “{text(end.title)}” ({end.id}). It may delete data."
-            self._report_problem(f"{title} {todo}")
+            fix = f"Run its last step first, “{text(end.title)}” ({end.id}). It may delete data."
+            self._report_problem(f"{title} {fix}")
             return False
         self._report(f"{title} Running its last step, “{text(end.title)}”.")
         needed = list_needed_steps(self._runner.progress, unfinished)

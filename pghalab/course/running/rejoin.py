@@ -132,7 +132,7 @@ async def _require_no_commits(evaluator: StepEvaluator, lockout: RewindLockout) 
                 loss = f"{server.name} has {commits} committed {'transaction' if commits == 1 else 'transactions'}"
             raise LabError(
                 f"{loss} that {lockout.leader.name} never got, which a rewind would drop. Nothing was changed.",
-                todo="To keep a copy, run `pghalab snapshot`. To rewind it, press `B` in the console.",
+                fix="To keep a copy, run `pghalab snapshot`. To rewind it, press `B` in the console.",
             )
 
 
@@ -158,7 +158,7 @@ async def _admit(lockout: RewindLockout, auth_method: str) -> None:
         reason = result.stderr.strip().partition("\n")[0]
         raise LabError(
             f"{lockout.leader.name} could not load the rule for the rewind of {lockout.names}: {reason}",
-            todo=complete_commands("To find the cause: pghalab doctor --lab"),
+            fix=complete_commands("To find the cause: pghalab doctor --lab"),
         )
 
 
@@ -177,8 +177,8 @@ async def _wait_for_rewinds(evaluator: StepEvaluator, lockout: RewindLockout) ->
 
 
 def _describe_failure(problem: str) -> LabError:
-    todo = "`journalctl -u patroni` there shows why. For the next step, run: pghalab doctor --lab"
-    return LabError(problem, todo=complete_commands(todo))
+    fix = "`journalctl -u patroni` there shows why. For the next step, run: pghalab doctor --lab"
+    return LabError(problem, fix=complete_commands(fix))
 
 
 async def _reload_rules(leader: Node) -> None:

@@ -314,5 +314,5 @@ async def _refuse_second_leader(evaluator: StepEvaluator) -> None:
                 raise LabError(
                     f"{node.name} accepts writes with the data of this cluster. If Patroni started here, two leaders "
                     "would accept writes.",
-                    todo="Give this cluster the role of a standby cluster first, or stop the other one.",
+                    fix="Give this cluster the role of a standby cluster first, or stop the other one.",
                 )

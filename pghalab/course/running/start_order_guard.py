@@ -88,8 +88,8 @@ class StartOrderGuard:
     def describe_refusal(self, step: Step, decision: StartDecision) -> tuple[Code, str, str]:
         """Return the code, the message with a solution, and the step that must run first, if any."""
         if decision.verdict == "wait":
-            todo = "Run this step again when it is. To see why it waits, read /var/log/patroni/patroni.log."
-            return "order", f"{decision.reason} {todo}", ""
+            fix = "Run this step again when it is. To see why it waits, read /var/log/patroni/patroni.log."
+            return "order", f"{decision.reason} {fix}", ""
         if decision.verdict == "refuse":
             solutions = [START_NODES] if decision.unreachable else []
             if nodes := self.find_ignorable_nodes(step, decision):
@@ -97,8 +97,8 @@ class StartOrderGuard:
             return "unseen", complete_commands(" ".join([decision.reason, *solutions])), ""
         first = self.find_starting_step(decision.first)
         title = self._evaluator.names.adapt_text(self._course.step(first).title) if first else ""
-        todo = f"Run “{title}” ({first}) first." if first else f"Start Patroni on {decision.first} first."
-        return "order", f"{decision.reason} {todo}", first
+        fix = f"Run “{title}” ({first}) first." if first else f"Start Patroni on {decision.first} first."
+        return "order", f"{decision.reason} {fix}", first
 
 
 START_NODES = "Run `pghalab start` to start or resume nodes."

@@ -106,7 +106,7 @@ async def fetch_target(step: Step, evaluator: StepEvaluator, command: str | None
     values = evaluator.values
     if unknown := (placeholders & evaluator.course.keeping_steps.keys()) - values.keys():
         problem = evaluator.names.adapt_text(describe_unknown_value(evaluator.course, min(unknown)))
-        raise LabError(f"{problem}.", todo="Run that step first.")
+        raise LabError(f"{problem}.", fix="Run that step first.")
     async with aclosing(evaluator.new_probe()) as probe:
         values |= await evaluator.resolve_placeholders(probe, placeholders & set(MEMBER_PLACEHOLDERS))
     target = fill_target(step, evaluator.names, values)
@@ -222,8 +222,8 @@ class StepExecution:
         lesson = self._course.lesson_of(self.step.id)
         if unfinished is not None and unfinished is not lesson:
             reason = describe_unfinished_lesson(unfinished, self._course, names.adapt_text)
-            todo = complete_commands(f"Run `pghalab goto {lesson.id}` to run it and to prepare this lesson.")
-            return self.end("refused", f"{reason}. {todo}", code="guard")
+            fix = complete_commands(f"Run `pghalab goto {lesson.id}` to run it and to prepare this lesson.")
+            return self.end("refused", f"{reason}. {fix}", code="guard")
         if self.step.guard:
             code, message = await self._check_guard()
             if code:
@@ -261,7 +261,9 @@ class StepExecution:
         if not results:
             return ""
         running = {container.name for container in await self.lab.containers() if container.state == "running"}
-        return "; ".join(dict.fromkeys(result.saw for result in results if result.node and result.node not in running))
+        return "; ".join(
+            dict.fromkeys(result.actual for result in results if result.node and result.node not in running)
+        )
 
     # Its command
 
@@ -348,7 +350,7 @@ class StepExecution:
                         result = piece
         if result is None:
             raise LabError(
-                "the connection was lost while the command ran.", node=target.node or None, todo="Run the step again."
+                "the connection was lost while the command ran.", node=target.node or None, fix="Run the step again."
             )
         self._record.exit_status = result.exit_status
         if self.step.reads_output:

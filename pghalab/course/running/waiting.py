@@ -80,8 +80,8 @@ class UnmetCondition:
             return f"The cluster is not ready. {describe_causes(self.causes)}"
         if self.slow_limit:
             return f"The cluster is not ready: {self.slow_limit}; {self.text}. {SLOW_ADVICE}"
-        todo = complete_commands("Go back to the newest snapshot with `pghalab restore`, or run `pghalab doctor`.")
-        return f"The cluster is not ready: {self.text}. {todo}"
+        fix = complete_commands("Go back to the newest snapshot with `pghalab restore`, or run `pghalab doctor`.")
+        return f"The cluster is not ready: {self.text}. {fix}"
 
 
 def describe_causes(causes: Sequence[Diagnosis]) -> str:
@@ -89,14 +89,14 @@ def describe_causes(causes: Sequence[Diagnosis]) -> str:
     causes = list(map(without_restart, causes))
     if any("\n" in cause.advice for cause in causes):
         return "\n".join(cause.to_text() for cause in causes)
-    return " ".join(f"{cause.problem.removesuffix('.')}. {cause.todo}" for cause in causes)
+    return " ".join(f"{cause.problem.removesuffix('.')}. {cause.fix}" for cause in causes)
 
 
 def without_restart(diagnosis: Diagnosis) -> Diagnosis:
     """Return a diagnosis that does not advise starting the services, because that has just been tried."""
     if diagnosis.name not in _STOPPED or diagnosis.has_drift:
         return diagnosis
-    return replace(diagnosis, todo=_STOPPED_AGAIN.format(diagnosis.name.removesuffix("-ended")))
+    return replace(diagnosis, fix=_STOPPED_AGAIN.format(diagnosis.name.removesuffix("-ended")))
 
 
 def explains_stop(diagnosis: Diagnosis) -> bool:

@@ -21,7 +21,7 @@ class RootCause(NamedTuple):
     depth: int
     cause: str
     proof: Sequence[Event]
-    todo: str = ""
+    fix: str = ""
     is_proven: bool = True
 
 
@@ -167,14 +167,14 @@ def _weigh_postgres(evidence: Evidence) -> Iterator[RootCause]:
     shutdown = evidence.find_own("shutdown")
     # A session can end with the same errors as a start, so they count only if a start failed.
     errors = evidence.find_own("fatal") if reason.kind in ("failed", "slow_start") or not evidence.outage.end else []
-    todo = evidence.ask_for(POSTGRES, SYSTEM)
+    fix = evidence.ask_for(POSTGRES, SYSTEM)
     if full:
         yield RootCause(ROOT, f"The disk of {old} was full.", full, f"On {old}: df -h")
     if errors:
         cause = f"PostgreSQL on {old} had stopped, and could not start: {errors[-1].detail.rstrip('.')}."
         yield RootCause(FAULT, cause, crashes + errors[-1:])
     elif crashes:
-        yield RootCause(FAULT, f"PostgreSQL on {old} crashed: {crashes[0].detail.rstrip('.')}.", crashes[:1], todo)
+        yield RootCause(FAULT, f"PostgreSQL on {old} crashed: {crashes[0].detail.rstrip('.')}.", crashes[:1], fix)
     elif shutdown and shutdown[0].when < evidence.start:
         cause = f"PostgreSQL on {old} received a request to stop, which Patroni did not log."
         yield RootCause(FAULT, cause, shutdown[:1], evidence.ask_for(SYSTEM))
@@ -182,7 +182,7 @@ def _weigh_postgres(evidence: Evidence) -> Iterator[RootCause]:
         "paused": "had stopped while Patroni was paused, so Patroni did not start it",
         "slow_start": "did not start within primary_start_timeout",
     }.get(reason.kind, "had stopped")
-    yield RootCause(SYMPTOM, f"PostgreSQL on {old} {state}. These logs do not show why.", [reason], todo)
+    yield RootCause(SYMPTOM, f"PostgreSQL on {old} {state}. These logs do not show why.", [reason], fix)
 
 
 def _weigh_key(evidence: Evidence) -> Iterator[RootCause]:
@@ -259,20 +259,20 @@ def _weigh_store(evidence: Evidence) -> Iterator[RootCause]:
         proof = failures + evidence.find_requests("silent")
         if outage.end and has_successor:
             proof.append(outage.end)
-        todo = f"Check the network and the firewall of {old}." if has_successor else read_store
+        fix = f"Check the network and the firewall of {old}." if has_successor else read_store
         is_proven = has_successor and failures[0].when < evidence.decided
-        yield RootCause(FAULT, f"{old} alone could not reach {{store}}.", proof, todo, is_proven)
+        yield RootCause(FAULT, f"{old} alone could not reach {{store}}.", proof, fix, is_proven)
     # A request that timed out can still have changed the key, and then its repetition conflicts with it.
     if conflict and not any(event.when <= evidence.start for event in failures):
         cause = f"{old} could not renew its key: {{store}} reported a concurrent update."
         yield RootCause(FAULT, cause, conflict, read_store)
-    todo = read_store if others else "Add the Patroni logs of the other nodes, and read the log of {store}."
+    fix = read_store if others else "Add the Patroni logs of the other nodes, and read the log of {store}."
     if failures:
         cause = f"{old} got no answer from {{store}}. These logs do not show whether {{store}} or the network failed."
-        yield RootCause(SYMPTOM, cause, failures, todo)
+        yield RootCause(SYMPTOM, cause, failures, fix)
     elif evidence.find_trouble("unrenewed"):
         cause = f"{old} could not renew its leader key in {{store}}. These logs do not show why."
-        yield RootCause(SYMPTOM, cause, evidence.find_trouble("unrenewed", "expired"), todo)
+        yield RootCause(SYMPTOM, cause, evidence.find_trouble("unrenewed", "expired"), fix)
 
 
 def _weigh_freeze(evidence: Evidence) -> Iterator[RootCause]:
@@ -298,8 +298,8 @@ def _weigh_freeze(evidence: Evidence) -> Iterator[RootCause]:
     is_proven = bool(hanging or (before is healthy and reason is not None and was_replaced and not trouble))
     duration = f" for {woken.when - before.when:.0f} s" if evidence.is_steady else ""
     cause = f"{old} was frozen or overloaded{duration}, and then continued."
-    todo = f"Check the load and the host of {old} at that time."
-    yield RootCause(FAULT, cause, [*hanging, reason or woken], todo, is_proven)
+    fix = f"Check the load and the host of {old} at that time."
+    yield RootCause(FAULT, cause, [*hanging, reason or woken], fix, is_proven)
 
 
 def _weigh_absence(evidence: Evidence) -> Iterator[RootCause]:
@@ -326,8 +326,8 @@ def _weigh_absence(evidence: Evidence) -> Iterator[RootCause]:
         # A manual failover can also be the repair of an outage.
         yield RootCause(FAULT, _STATED["requested"], chosen, evidence.ask_for(PATRONI), is_proven=False)
     elif shutdown and is_quiet and not (silent or hanging):
-        todo = journal if delay else evidence.ask_for(PATRONI)
-        yield RootCause(FAULT, normal_stop, shutdown, todo, is_proven=delay is not None)
+        fix = journal if delay else evidence.ask_for(PATRONI)
+        yield RootCause(FAULT, normal_stop, shutdown, fix, is_proven=delay is not None)
     elif refused and is_quiet and delay is not None and delay > SILENCE:
         if evidence.has_postgres_survived:
             yield RootCause(FAULT, f"Patroni on {old} died, but its machine kept running.", refused, journal)
@@ -336,24 +336,24 @@ def _weigh_absence(evidence: Evidence) -> Iterator[RootCause]:
             yield RootCause(FAULT, cause, refused, f"On {old}: journalctl --since {{since}}", is_proven=False)
     elif is_quiet and is_early and not (silent or hanging):
         yield RootCause(FAULT, normal_stop, [outage.start], evidence.ask_for(POSTGRES, SYSTEM), is_proven=False)
-    todo = evidence.ask_for(PATRONI, SYSTEM)
+    fix = evidence.ask_for(PATRONI, SYSTEM)
     if silent:
-        yield RootCause(SYMPTOM, f"The machine {old} did not answer: it was off, or cut off.", silent, todo)
+        yield RootCause(SYMPTOM, f"The machine {old} did not answer: it was off, or cut off.", silent, fix)
     elif hanging:
         cause = f"{old} accepted connections, but did not answer: it was frozen or overloaded."
-        yield RootCause(SYMPTOM, cause, hanging, todo)
+        yield RootCause(SYMPTOM, cause, hanging, fix)
     elif refused:
-        yield RootCause(SYMPTOM, f"Patroni on {old} was not running, but its machine answered.", refused, todo)
+        yield RootCause(SYMPTOM, f"Patroni on {old} was not running, but its machine answered.", refused, fix)
     elif evidence.was_restarted:
         starts = [event for event in evidence.pulse if event.kind == "started"]
         cause = f"Patroni on {old} had ended, and started again. These logs do not show why."
-        yield RootCause(SYMPTOM, cause, starts[:1], todo)
+        yield RootCause(SYMPTOM, cause, starts[:1], fix)
     failures = evidence.find("unreachable", "electing", "store_error", "denied")
     trouble = [event for event in failures if event in evidence.elsewhere]
     if trouble and not outage.healthy:
         nodes = ", ".join(sorted({event.node for event in trouble}))
         cause = f"The leader could not use {{store}}, which failed for {nodes}."
-        yield RootCause(FAULT, cause, trouble, todo, is_proven=False)
+        yield RootCause(FAULT, cause, trouble, fix, is_proven=False)
 
 
 _WEIGHERS: Dict[str, Callable[[Evidence], Iterator[RootCause]]] = {

@@ -5,7 +5,7 @@ import textwrap
 from collections import Counter
 from typing import Iterator, List, Sequence, Tuple
 
-from .causes import AFTER, BEFORE, SYMPTOM, Evidence, Finding
+from .causes import AFTER, BEFORE, SYMPTOM, Evidence, RootCause
 from .clocks import Clocks
 from .logs import CYCLE, SILENCE, Event, Log
 from .messages import VACANT_KINDS
@@ -62,12 +62,12 @@ class Printer:
     def _format_meaning(self, event: Event) -> str:
         return event.meaning.format(store=self.store, detail=event.detail)
 
-    def summarize(self, outage: Outage, findings: List[Finding]) -> str:
+    def summarize(self, outage: Outage, findings: List[RootCause]) -> str:
         """Return an outage in one line."""
         change = f"{_name_old(outage) or '?'} -> {outage.new or '-'}"
         return f"{self._format_time(outage.start)}  {change}: {self._fill(_format_cause(findings[0]), outage)}"
 
-    def describe(self, evidence: Evidence, findings: List[Finding]) -> Iterator[str]:
+    def describe(self, evidence: Evidence, findings: List[RootCause]) -> Iterator[str]:
         """Yield the whole report of an outage."""
         outage = evidence.outage
         if outage.new:
@@ -108,8 +108,8 @@ class Printer:
         yield from wrap("Blocked", *self._list_obstacles(evidence))
         shift = self.clocks.get_display(outage.start)[0]
         yield from wrap("Danger", *_find_dangers(evidence, shift))
-        if findings[-1].todo:
-            yield "Next    " + self._fill(findings[-1].todo, outage)
+        if findings[-1].fix:
+            yield "Next    " + self._fill(findings[-1].fix, outage)
         yield ""
         proof = [event for finding in findings if finding.is_proven for event in finding.proof]
         yield from self._list_events(evidence, proof, shift)
@@ -235,7 +235,7 @@ def _name_old(outage: Outage) -> str:
     return f"possibly {outage.old}" if outage.is_old_guessed else outage.old
 
 
-def _format_cause(finding: Finding) -> str:
+def _format_cause(finding: RootCause) -> str:
     return finding.cause if finding.is_proven else f"Possibly: {finding.cause}"
 
 

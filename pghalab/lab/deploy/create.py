@@ -90,7 +90,7 @@ async def create(
         except LabError as failure:
             if isinstance(error, LabError):
                 raise LabError(
-                    f"{error.what} Also: {failure.what}", node=error.node, todo=failure.todo, kind=error.kind
+                    f"{error.what} Also: {failure.what}", node=error.node, fix=failure.fix, kind=error.kind
                 ) from error
             log.warning("rollback failed: %s", failure)
         raise
@@ -105,8 +105,8 @@ async def _wait_ready(
         if not created.containers or error.kind == "no-port":
             raise
         # The original advice is to read the logs of containers that are about to be removed.
-        todo = "Rebuild the image: pghalab build, then pghalab up. `pghalab doctor` checks this machine."
-        raise LabError(error.what, node=error.node, todo=todo, kind=error.kind) from error
+        fix = "Rebuild the image: pghalab build, then pghalab up. `pghalab doctor` checks this machine."
+        raise LabError(error.what, node=error.node, fix=fix, kind=error.kind) from error
 
 
 async def _start_existing(
@@ -275,7 +275,7 @@ async def _undo(engine: Engine, created: _Created, report: Report) -> None:
         await remove(f"network {name}", api.remove_network, id_)
     await asyncio.gather(*(remove(f"volume {name}", api.remove_volume, name) for name in created.volumes))
     if failures:
-        raise LabError(failures[0].what, todo="Remove the rest: pghalab down -f", kind=failures[0].kind)
+        raise LabError(failures[0].what, fix="Remove the rest: pghalab down -f", kind=failures[0].kind)
 
 
 async def should_build(engine: Engine, settings: LabSettings) -> bool:

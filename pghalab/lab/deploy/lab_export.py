@@ -43,7 +43,7 @@ def plan_export(settings: LabSettings, *, read_only: bool = False) -> Deployment
 def write_file(path: Path, text: str, *, force: bool, executable: bool = False) -> None:
     """Write an export that only the user can read, as it contains the password; raises LabError if it exists."""
     if path.exists() and not force:
-        raise LabError(f"{path} already exists.", todo="Move the file, or add --force to overwrite it.")
+        raise LabError(f"{path} already exists.", fix="Move the file, or add --force to overwrite it.")
     try:
         files.write_atomic(path, text, 0o700 if executable else 0o600)
     except OSError as error:

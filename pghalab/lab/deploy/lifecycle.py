@@ -56,7 +56,7 @@ def by_node_name(containers: Iterable[FoundContainer], settings: LabSettings) ->
 async def _require_nodes(engine: Engine, settings: LabSettings) -> dict[str, FoundContainer]:
     existing = await fetch_nodes(engine, settings)
     if not existing:
-        raise LabError(f"Lab {settings.name} has no nodes.", todo="Create them: pghalab up", kind="no-lab")
+        raise LabError(f"Lab {settings.name} has no nodes.", fix="Create them: pghalab up", kind="no-lab")
     return existing
 
 
@@ -166,7 +166,7 @@ async def _save_files(engine: Engine, container: FoundContainer) -> None:
         raise LabError(
             f"the files outside its volumes, such as backups and logs, cannot be saved. {error.what}",
             node=container.name,
-            todo="Repair the node: pghalab up. "
+            fix="Repair the node: pghalab up. "
             f"To remove it without these files: {find_client_command()} rm -f {container.name}",
             kind=error.kind,
         ) from error
@@ -178,7 +178,7 @@ async def remove_volumes(engine: Engine, settings: LabSettings, report: Report, 
     if containers:
         names = ", ".join(sorted(container.name for container in containers))
         raise LabError(
-            f"The volumes are in use by {names}.", todo="Remove the containers first: pghalab rm", kind="in-use"
+            f"The volumes are in use by {names}.", fix="Remove the containers first: pghalab rm", kind="in-use"
         )
     for volume in await engine.volumes():
         if volume.lab == settings.name and (snapshots or SNAPSHOT_LABEL not in dict(volume.labels)):
@@ -217,7 +217,7 @@ async def down(engine: Engine, settings: LabSettings, report: Report, *, volumes
                 raise
             raise LabError(
                 f"Network {network.name} is in use by containers outside the lab: {', '.join(guests)}.",
-                todo=f"Disconnect them: {find_client_command()} network disconnect {network.name} {guests[0]}. "
+                fix=f"Disconnect them: {find_client_command()} network disconnect {network.name} {guests[0]}. "
                 "Then run: pghalab down",
                 kind="in-use",
             ) from error
@@ -244,7 +244,7 @@ async def start_node(
             raise LabError(
                 f"the container was renamed to {container.name}, and another container now has its name.",
                 node=name,
-                todo="Rename or remove that one. "
+                fix="Rename or remove that one. "
                 f"Or recreate the node: {find_client_command()} rm -f {container.name}, then pghalab up",
                 kind="taken",
             ) from error
@@ -297,14 +297,14 @@ async def explain_start_error(engine: Engine, error: LabError, name: str, addres
                 return LabError(
                     f"its address {address} is in use by container {other.name} ({other.state}).",
                     node=name,
-                    todo=f"Remove it: {find_client_command()} rm -f {other.name}. "
+                    fix=f"Remove it: {find_client_command()} rm -f {other.name}. "
                     "Or move the lab: pghalab down, then pghalab up --auto",
                     kind="taken",
                 )
-    todo = error.todo
+    fix = error.fix
     if error.kind == "no-network":
-        todo = "The lab's network was removed. Create it again: pghalab up"
-    return LabError(error.what, node=name, todo=todo, kind=error.kind)
+        fix = "The lab's network was removed. Create it again: pghalab up"
+    return LabError(error.what, node=name, fix=fix, kind=error.kind)
 
 
 async def wait_ready(
@@ -340,7 +340,7 @@ async def wait_ready(
             await require_reachable(first, container.ssh_port, last)
         raise LabError(
             f"Could not log in to {late} {deadline.describe()}. Last log lines of {first}: {last or '(none)'}",
-            todo=f"Read the log: {find_client_command()} logs {container.name if container else first}",
+            fix=f"Read the log: {find_client_command()} logs {container.name if container else first}",
             kind="timeout",
         ) from error
     await run_all(node_files.restore_files(engine, container) for container in ready.values())
@@ -353,7 +353,7 @@ def require_connected(settings: LabSettings, name: str, container: FoundContaine
         raise LabError(
             f"the container is not connected to the lab's network {settings.network}.",
             node=name,
-            todo="Reconnect it: pghalab up",
+            fix="Reconnect it: pghalab up",
             kind="no-network",
         )
 
@@ -363,7 +363,7 @@ async def _require_alive(engine: Engine, settings: LabSettings, name: str, conta
         raise LabError(
             "the container was removed while it started.",
             node=name,
-            todo="Create it again: pghalab up",
+            fix="Create it again: pghalab up",
             kind="not-found",
         )
     if container.state == "exited":
@@ -371,7 +371,7 @@ async def _require_alive(engine: Engine, settings: LabSettings, name: str, conta
         raise LabError(
             f"the container stopped right after its start. Last log lines: {last or '(none)'}",
             node=name,
-            todo=f"Read the log: {find_client_command()} logs {container.name}",
+            fix=f"Read the log: {find_client_command()} logs {container.name}",
             kind="not-running",
         )
     if container.state == "running":

@@ -80,7 +80,7 @@ async def restore_files(engine: Engine, container: FoundContainer) -> None:
         raise LabError(
             f"its files outside the volumes cannot be restored. {error.what}",
             node=container.name,
-            todo="They remain saved. Try again: pghalab up",
+            fix="They remain saved. Try again: pghalab up",
             kind=error.kind,
         ) from error
 

@@ -202,11 +202,11 @@ async def _require_image(engine: Engine, settings: LabSettings) -> None:
         if error.kind != "not-found":
             raise
         raise LabError(
-            f"Image {settings.image} does not exist yet.", todo=f"Build it: pghalab build{option}", kind="no-image"
+            f"Image {settings.image} does not exist yet.", fix=f"Build it: pghalab build{option}", kind="no-image"
         ) from error
     require_own(settings.image, image)
     if problem := await engine.query("Inspecting the image", describe_other_architecture, engine.api, settings.image):
-        raise LabError(problem, todo=f"Load the right image file, or build it: pghalab build{option}", kind="no-image")
+        raise LabError(problem, fix=f"Load the right image file, or build it: pghalab build{option}", kind="no-image")
 
 
 def _free_names(settings: LabSettings, survey: EngineSurvey, *, auto: bool) -> LabSettings:
@@ -221,7 +221,7 @@ def _free_names(settings: LabSettings, survey: EngineSurvey, *, auto: bool) -> L
         offer = f"Use free names: -c {free.prefix} -w {free.network} (or --auto)."
     else:
         offer = "Choose other names with -c and -w."
-    raise LabError(f"{holder}. It is not part of lab {settings.name} and was not changed.", todo=offer, kind="taken")
+    raise LabError(f"{holder}. It is not part of lab {settings.name} and was not changed.", fix=offer, kind="taken")
 
 
 def _name_holder(settings: LabSettings, survey: EngineSurvey) -> str | None:
@@ -257,14 +257,14 @@ def _free_addresses(settings: LabSettings, survey: EngineSurvey, *, auto: bool, 
     addresses = f"{settings.subnet}.{FIRST_HOST} to .{FIRST_HOST + settings.nodes - 1} in {settings.subnet}.0/24"
     what = f"The lab needs {addresses}, which is in use by {holder.who}."
     if survey.has_data(settings.name):
-        todo = "The lab's data is tied to its subnet. Free the addresses, then run: pghalab up"
-        raise LabError(what, todo=todo, kind="taken")
+        fix = "The lab's data is tied to its subnet. Free the addresses, then run: pghalab up"
+        raise LabError(what, fix=fix, kind="taken")
     free = find_free_subnet(settings, holders)
     if auto and free is not None:
         log.info("subnet: used by %s; using %s", holder.who, free)
         return replace(settings, subnet=free)
     offer = f"Use the next free subnet: -s {free} (or --auto)." if free else "Choose another subnet with -s."
-    raise LabError(what, todo=offer, kind="taken")
+    raise LabError(what, fix=offer, kind="taken")
 
 
 def describe_wider_route(settings: LabSettings, survey: EngineSurvey) -> str:
@@ -280,12 +280,12 @@ async def _require_same_lab(engine: Engine, settings: LabSettings, survey: Engin
     existing = survey.nodes(settings.name)
     if not existing:
         return
-    todo = "Run `pghalab up` with the original options. Or remove the nodes first, which keeps the data: pghalab down"
+    fix = "Run `pghalab up` with the original options. Or remove the nodes first, which keeps the data: pghalab down"
     network = survey.network(settings.name)
     plan = plan_deployment(settings, "")
     if network is not None and (network.name, network.subnets) != (plan.network.name, (plan.network.subnet,)):
         existing_network = f"{network.name} ({', '.join(network.subnets)})"
-        raise LabError(f"Lab {settings.name} already exists on network {existing_network}.", todo=todo, kind="differs")
+        raise LabError(f"Lab {settings.name} already exists on network {existing_network}.", fix=fix, kind="differs")
     environment = await engine.environment(next(iter(existing.values())).id)
     expected = dict(plan.nodes[0].environment)
     for key, difference in (
@@ -296,13 +296,13 @@ async def _require_same_lab(engine: Engine, settings: LabSettings, survey: Engin
         if environment.get(key) != expected[key]:
             raise LabError(
                 f"Lab {settings.name} already exists with {difference.format(environment.get(key))}.",
-                todo=todo,
+                fix=fix,
                 kind="differs",
             )
     for number, container in existing.items():
         if not await _has_image(engine, container, settings):
             name = settings.node_names[number - 1]
-            raise LabError(f"{name} already exists with image {container.image}.", todo=todo, kind="differs")
+            raise LabError(f"{name} already exists with image {container.image}.", fix=fix, kind="differs")
 
 
 async def _has_image(engine: Engine, container: FoundContainer, settings: LabSettings) -> bool:

@@ -18,7 +18,7 @@ async def require_reachable(node: str, port: int, log: str) -> None:
         raise LabError(
             f"sshd is running, but its published port 127.0.0.1:{port} cannot be reached from here.",
             node=node,
-            todo="Run pghalab on the engine's machine; a dev container needs an engine of its own. "
+            fix="Run pghalab on the engine's machine; a dev container needs an engine of its own. "
             "With Podman in WSL, turn off mirrored networking. Then: pghalab up",
             kind="no-port",
         )

@@ -93,7 +93,7 @@ def require_same_settings(settings: LabSettings, volumes: Iterable[FoundVolume])
     if differences:
         raise LabError(
             f"The volumes of lab {settings.name} were created with other settings: {', '.join(differences)}.",
-            todo=f"To use the old settings: {command}. To delete the data: pghalab down -f, then pghalab up",
+            fix=f"To use the old settings: {command}. To delete the data: pghalab down -f, then pghalab up",
             kind="differs",
         )
 

@@ -69,21 +69,21 @@ def explain_unreachable(error: BaseException, address: EngineAddress) -> LabErro
     if is_caused_by(docker.errors.TLSParameterError, ssl.SSLError, requests.exceptions.SSLError):
         return _tls_error(address)
     if is_caused_by(PermissionError):
-        todo = str(install.suggest_socket_access(address.socket))
-        return LabError(f"Permission denied by the container engine at {address}.", todo=todo, kind="no-permission")
+        fix = str(install.suggest_socket_access(address.socket))
+        return LabError(f"Permission denied by the container engine at {address}.", fix=fix, kind="no-permission")
     if is_caused_by(requests.exceptions.Timeout, TimeoutError):
-        todo = "It may be overloaded or still starting. Try again, then check the engine's log."
-        return LabError(f"The container engine at {address} did not answer in time.", todo=todo, kind="engine-timeout")
+        fix = "It may be overloaded or still starting. Try again, then check the engine's log."
+        return LabError(f"The container engine at {address} did not answer in time.", fix=fix, kind="engine-timeout")
     if not is_caused_by(OSError):
         # The client failed before it tried to connect.
         has_bad_settings = is_caused_by(AttributeError, TypeError, ValueError, docker.errors.InvalidConfigFile)
         if has_bad_settings and (file := _settings_file()):
             what = f"Cannot use the docker client's settings in {file}: {_describe_root_cause(chain)}."
-            return LabError(what, todo=f"Fix the file, or rename it: mv {file} {file}.old", kind="engine-settings")
+            return LabError(what, fix=f"Fix the file, or rename it: mv {file} {file}.old", kind="engine-settings")
         if address.setting:
-            todo = f"To use this machine's engine: {address.reset_command}"
-            return LabError(f"Not a valid engine address: {address}.", todo=todo, kind="engine-settings")
-    return LabError(f"No container engine answers at {address}.", todo=DOCTOR, kind="no-engine")
+            fix = f"To use this machine's engine: {address.reset_command}"
+            return LabError(f"Not a valid engine address: {address}.", fix=fix, kind="engine-settings")
+    return LabError(f"No container engine answers at {address}.", fix=DOCTOR, kind="no-engine")
 
 
 def _tls_error(address: EngineAddress) -> LabError:
@@ -93,7 +93,7 @@ def _tls_error(address: EngineAddress) -> LabError:
         reset_command = f"env {' '.join(f'-u {name}' for name in names)} pghalab doctor"
     what = f"The TLS connection to the engine at {address} failed."
     needs = f"It needs ca.pem, cert.pem and key.pem in {address.certificates}."
-    return LabError(what, todo=f"{needs} To use this machine's engine: {reset_command}", kind="engine-settings")
+    return LabError(what, fix=f"{needs} To use this machine's engine: {reset_command}", kind="engine-settings")
 
 
 def _walk_causes(error: BaseException) -> Iterator[BaseException]:
@@ -380,9 +380,9 @@ def to_lab_error(doing: str, error: BaseException, address: EngineAddress) -> La
         )
     if isinstance(error, requests.exceptions.RequestException | OSError | docker.errors.DockerException):
         cause = explain_unreachable(error, address)
-        return LabError(f"{doing}: {cause.what[0].lower()}{cause.what[1:]}", todo=cause.todo, kind=cause.kind)
+        return LabError(f"{doing}: {cause.what[0].lower()}{cause.what[1:]}", fix=cause.fix, kind=cause.kind)
     log.error("%s failed unexpectedly", doing, exc_info=error)
-    return LabError(f"{doing} failed: {error!r}", todo="See the log file for details.")
+    return LabError(f"{doing} failed: {error!r}", fix="See the log file for details.")
 
 
 def _classify(explanation: str, status: int | None) -> ErrorKind:

@@ -36,7 +36,7 @@ def required_bytes() -> int:
     if not 0 <= gigabytes < 1e6:
         raise LabError(
             f"PGHALAB_MIN_FREE_GB={text!r} is not a valid number of GiB.",
-            todo="Example: PGHALAB_MIN_FREE_GB=3",
+            fix="Example: PGHALAB_MIN_FREE_GB=3",
             kind="bad-value",
         )
     return int(gigabytes * GIB)
@@ -70,7 +70,7 @@ def require_free_space(info: Mapping[str, Any] | None) -> None:
             raise LabError(
                 f"Only {space.free / GIB:.1f} GiB are free for {space.what} ({space.path}); "
                 f"the lab needs {required / GIB:.1f} GiB.",
-                todo=f"Free some space ({find_client_command()} system df shows what the engine uses), "
+                fix=f"Free some space ({find_client_command()} system df shows what the engine uses), "
                 "or set PGHALAB_MIN_FREE_GB.",
                 kind="no-space",
             )

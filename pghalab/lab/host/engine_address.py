@@ -99,8 +99,8 @@ def resolve() -> EngineAddress:
         what = (
             f"Cannot use the engine at {address}, because it is on another host and the nodes' ports are local to it."
         )
-        todo = f"To use this machine's engine: {address.reset_command}"
-        raise LabError(what, todo=todo, kind="engine-settings")
+        fix = f"To use this machine's engine: {address.reset_command}"
+        raise LabError(what, fix=fix, kind="engine-settings")
     return address
 
 
@@ -158,16 +158,16 @@ def _from_context(name: str, setting: Literal["DOCKER_CONTEXT", "currentContext"
         return EngineAddress()
     path = config_folder() / "contexts" / "meta" / _folder_name(name) / "meta.json"
     reset = EngineAddress(setting=setting).reset_command
-    todo = f"List the contexts: docker context ls. To use this machine's engine: {reset}"
+    fix = f"List the contexts: docker context ls. To use this machine's engine: {reset}"
     try:
         endpoint: dict[str, Any] = files.read_json(path)["Endpoints"]["docker"]
         url = endpoint.get("Host") or DEFAULT_URL
         return EngineAddress(str(url), setting, name, bool(endpoint.get("SkipTLSVerify")))
     except FileNotFoundError as error:
-        raise LabError(f"The Docker context {name} does not exist.", todo=todo, kind="engine-settings") from error
+        raise LabError(f"The Docker context {name} does not exist.", fix=fix, kind="engine-settings") from error
     except (OSError, files.UnusableFile, LookupError, TypeError, AttributeError) as error:
         what = f"Cannot read the Docker context {name} from {path}: {error}."
-        raise LabError(what, todo=todo, kind="engine-settings") from error
+        raise LabError(what, fix=fix, kind="engine-settings") from error
 
 
 def _folder_name(context: str) -> str:

@@ -124,12 +124,12 @@ def unusable_file(path: Path, error: OSError | UnusableFile) -> LabError:
     else:
         cause = error.strerror or str(error)
     if isinstance(error, PermissionError):
-        todo = suggest_access(path, state_root())
+        fix = suggest_access(path, state_root())
     elif isinstance(error, FileNotFoundError):
-        todo = "Its folder was deleted. Set PGHALAB_STATE_DIR to the full path of another one."
+        fix = "Its folder was deleted. Set PGHALAB_STATE_DIR to the full path of another one."
     else:
-        todo = f"Rename it: mv {shlex.quote(str(path))} {shlex.quote(f'{path}.old')}"
-    return LabError(f"Cannot use {path}: {cause}.", todo=todo, kind="state-folder")
+        fix = f"Rename it: mv {shlex.quote(str(path))} {shlex.quote(f'{path}.old')}"
+    return LabError(f"Cannot use {path}: {cause}.", fix=fix, kind="state-folder")
 
 
 def disk_full_error(error: OSError) -> LabError | None:
@@ -137,13 +137,13 @@ def disk_full_error(error: OSError) -> LabError | None:
     filename = error.filename if isinstance(error.filename, str) else ""
     if error.errno in _UNWRITABLE:
         what = f"Cannot write {filename}" if filename else "Cannot write to the disk"
-        todo = "Free some space, or set PGHALAB_STATE_DIR to a folder on another disk."
-        return LabError(f"{what}: {error.strerror}.", todo=todo, kind="no-space")
+        fix = "Free some space, or set PGHALAB_STATE_DIR to a folder on another disk."
+        return LabError(f"{what}: {error.strerror}.", fix=fix, kind="no-space")
     if error.errno not in _FULL:
         return None
     return LabError(
         f"The disk is full: cannot write {filename or state_root()}.",
-        todo="Free some space (docker system df shows what the engine uses), or set PGHALAB_STATE_DIR to another disk.",
+        fix="Free some space (docker system df shows what the engine uses), or set PGHALAB_STATE_DIR to another disk.",
         kind="no-space",
     )
 

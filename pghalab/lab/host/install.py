@@ -38,12 +38,12 @@ _PROFILE_ADVICE = "Add the export to your shell's profile too, because each new 
 class Advice:
     """A suggestion for the user, with the command to copy."""
 
-    todo: str
+    fix: str
     command: str
 
     def __str__(self) -> str:
         """Return the suggestion, followed by its command if it has one."""
-        return f"{self.todo} ({self.command})" if self.command else self.todo
+        return f"{self.fix} ({self.command})" if self.command else self.fix
 
 
 def read_os_release(path: Path = Path("/etc/os-release")) -> dict[str, str]:
@@ -104,8 +104,8 @@ def suggest_engine(system: System, *, installed: bool, root: bool, inside: Syste
         )
     if system == "rhel":
         podman = suggest_podman(root=root)
-        todo = f"Install Podman, and start its socket. {_PROFILE_ADVICE}"
-        return Advice(todo, f"{sudo}dnf install -y podman && {podman.command}")
+        fix = f"Install Podman, and start its socket. {_PROFILE_ADVICE}"
+        return Advice(fix, f"{sudo}dnf install -y podman && {podman.command}")
     return Advice("Install Docker Engine: https://docs.docker.com/engine/install/", "")
 
 
@@ -150,8 +150,8 @@ def _suggest_own_engine() -> Advice | None:
         socket = runtime_directory / name
         if _is_own_socket(socket):
             url = shlex.quote(f"unix://{socket}")
-            todo = f"You have your own {engine} socket. Set DOCKER_HOST to its address. {_PROFILE_ADVICE}"
-            return Advice(todo, f"export DOCKER_HOST={url}")
+            fix = f"You have your own {engine} socket. Set DOCKER_HOST to its address. {_PROFILE_ADVICE}"
+            return Advice(fix, f"export DOCKER_HOST={url}")
     return None
 
 

@@ -30,8 +30,8 @@ def find_current_folder() -> Path:
     try:
         return Path.cwd()
     except FileNotFoundError as error:
-        todo = "Change to another folder with `cd`, then start pghalab again."
-        raise LabError("The current folder no longer exists.", todo=todo) from error
+        fix = "Change to another folder with `cd`, then start pghalab again."
+        raise LabError("The current folder no longer exists.", fix=fix) from error
 
 
 def state_root() -> Path:
@@ -60,7 +60,7 @@ def require_name(lab: str) -> None:
     if not _NAME.fullmatch(lab):
         raise LabError(
             f"{lab!r} is not a valid lab name.",
-            todo="Begin with a lower-case letter, followed by at most 30 lower-case letters, digits, '-' or '_'.",
+            fix="Begin with a lower-case letter, followed by at most 30 lower-case letters, digits, '-' or '_'.",
             kind="bad-value",
         )
 
@@ -91,8 +91,8 @@ def create_folder(folder: Path) -> Path:
 
 
 def _unwritable(path: Path, error: OSError) -> LabError:
-    todo = "Set PGHALAB_STATE_DIR to a writable folder."
+    fix = "Set PGHALAB_STATE_DIR to a writable folder."
     if isinstance(error, PermissionError) and os.access(state_root(), os.F_OK):
         # Progress and settings are here, so another folder would hide them.
-        todo = suggest_access(path, state_root())
-    return LabError(f"Cannot write to {path}: {error.strerror}.", todo=todo, kind="state-folder")
+        fix = suggest_access(path, state_root())
+    return LabError(f"Cannot write to {path}: {error.strerror}.", fix=fix, kind="state-folder")

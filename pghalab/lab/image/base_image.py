@@ -81,7 +81,7 @@ def _require_native(api: Any, image: Mapping[str, Any]) -> None:
         command = f"{find_client_command()} pull --platform linux/{native} {REGISTRY_IMAGE}"
         raise LabError(
             f"Your image {REGISTRY_IMAGE} is not for {native}. It was not changed.",
-            todo=f"Replace it, then build again: {command}",
+            fix=f"Replace it, then build again: {command}",
         )
 
 
@@ -135,7 +135,7 @@ def require_own(tag: str, image: Mapping[str, Any]) -> None:
     if not is_own(image):
         raise LabError(
             f"An image {tag} exists that pghalab did not build. It was not changed.",
-            todo="Choose another name: pghalab build -i NAME, then pghalab up -i NAME",
+            fix="Choose another name: pghalab build -i NAME, then pghalab up -i NAME",
             kind="taken",
         )
 
@@ -177,7 +177,7 @@ def relabel(api: Any, image: str, tag: str, labels: dict[str, str]) -> str:
     for chunk in build(api, {"Dockerfile": f"FROM {image}\nLABEL {pairs}\n".encode()}, tag=tag):
         log_parser.feed(chunk)
     if not log_parser.image_id:
-        raise LabError(f"The engine did not return the ID of the image {tag}.", todo="Try again: pghalab build")
+        raise LabError(f"The engine did not return the ID of the image {tag}.", fix="Try again: pghalab build")
     return log_parser.image_id
 
 
@@ -196,7 +196,7 @@ def bootstrap(api: Any, pull_error: str, report: Report, cancel: Cancellation) -
         import_base(api, target, report, cancel)
     except LabError as error:
         # debootstrap does not report why a download has failed, but the engine does.
-        raise LabError(f"{_describe_failed_pull(pull_error)}\n{error.what}", todo=error.todo) from error
+        raise LabError(f"{_describe_failed_pull(pull_error)}\n{error.what}", fix=error.fix) from error
     finally:
         remove_tree(folder)
 
@@ -228,7 +228,7 @@ def require_debootstrap(host_sources: Sequence[str], pull_error: str) -> None:
     elif install := _GET_DEBOOTSTRAP.get(detect_system(release="")):
         sudo = "" if is_root else "sudo "
         lines.append(f"Without a registry, install debootstrap and Debian's keyring instead: {sudo}{install}")
-    raise LabError(_describe_failed_pull(pull_error), todo="\n".join(lines))
+    raise LabError(_describe_failed_pull(pull_error), fix="\n".join(lines))
 
 
 def _describe_failed_pull(pull_error: str) -> str:
@@ -275,7 +275,7 @@ def _run(command: list[str], report: Report, cancel: Cancellation) -> None:
     if process.returncode != 0:
         raise LabError(
             f"debootstrap failed: {last}",
-            todo="Check its output above, your network and the free disk space. Behind a proxy, set http_proxy.",
+            fix="Check its output above, your network and the free disk space. Behind a proxy, set http_proxy.",
         )
 
 
@@ -302,7 +302,7 @@ def _read_blocks(source: IO[bytes], process: subprocess.Popen[bytes], cancel: Ca
             cancel.check()
             yield block
         if process.wait() != 0:
-            raise LabError("Packing the base image failed.", todo="Check the free disk space: df -h /var/tmp")
+            raise LabError("Packing the base image failed.", fix="Check the free disk space: df -h /var/tmp")
     finally:
         if process.poll() is None:
             process.kill()

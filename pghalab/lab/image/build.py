@@ -49,7 +49,7 @@ def ca_bundle(environment: Mapping[str, str] | None = None) -> Path | None:
     environment = os.environ if environment is None else environment
     if bundle := environment.get("PGHALAB_CA_BUNDLE", ""):
         if not Path(bundle).is_file():
-            raise LabError(f"PGHALAB_CA_BUNDLE: there is no file {bundle}.", todo="Correct or unset the variable.")
+            raise LabError(f"PGHALAB_CA_BUNDLE: there is no file {bundle}.", fix="Correct or unset the variable.")
         return Path(bundle)
     default_bundle = environment.get("SSL_CERT_FILE", "")
     return Path(default_bundle) if default_bundle and Path(default_bundle).is_file() else None
@@ -124,7 +124,7 @@ async def build_image(engine: Engine, tag: str, report: Report, packages: Sequen
         except Exception as error:
             log.info("building %s", tag, exc_info=True)
             raise LabError(
-                f"The container engine aborted the build: {error}", todo="Check the engine: pghalab doctor"
+                f"The container engine aborted the build: {error}", fix="Check the engine: pghalab doctor"
             ) from error
 
     if not await engine.query("Looking for the image", _require_free, engine.api, tag):
@@ -139,7 +139,7 @@ async def build_image(engine: Engine, tag: str, report: Report, packages: Sequen
         except LabError as error:
             # Without a network, the right image file is the only fix.
             if mismatch:
-                error.todo += f"\n{mismatch} If it came from a file, you can load the right one instead."
+                error.fix += f"\n{mismatch} If it came from a file, you can load the right one instead."
             raise
     await engine.call("Removing the containers of interrupted builds", _remove_abandoned_containers, engine.api)
     versions = await image_versions(engine, tag) or {}

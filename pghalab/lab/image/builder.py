@@ -120,10 +120,10 @@ class BuildLog:
         lines.append(truncate(remove_overwritten_text(error), MAX_TEXT_CHARACTERS))
         cause = find_cause(self._tail, self._proxy_hosts)
         if cause is None:
-            return LabError("\n".join(lines), todo="Fix the cause, then try again.")
+            return LabError("\n".join(lines), fix="Fix the cause, then try again.")
         # The console shows only the first line, and a terminal only the last ones.
         advice = f"{cause.problem} {cause.build_fix}."
-        return LabError("\n".join([advice, *lines]), todo=advice)
+        return LabError("\n".join([advice, *lines]), fix=advice)
 
     def _close(self) -> None:
         rest = self._partial

@@ -51,7 +51,7 @@ async def clone_snapshot(engine: Engine, settings: LabSettings, source: Snapshot
     """
     if source.format > FORMAT:
         raise LabError(
-            f"Snapshot {source.name} was created by a newer pghalab release.", todo="Update pghalab.", kind="differs"
+            f"Snapshot {source.name} was created by a newer pghalab release.", fix="Update pghalab.", kind="differs"
         )
     snapshots = store.list_finished(await engine.volumes(), settings.name)
     for snapshot in snapshots.values():
@@ -108,7 +108,7 @@ async def _copy(engine: Engine, settings: LabSettings, source: SnapshotInfo, nam
     if old.password not in (None, recorded_settings.fingerprint(source.lab, password)):
         raise LabError(
             f"The password of lab {source.lab} is not in snapshot {source.name}, because its nodes were not running.",
-            todo="Take the snapshot while the nodes are running.",
+            fix="Take the snapshot while the nodes are running.",
             kind="differs",
         )
     return password, result["size"]

@@ -77,7 +77,7 @@ async def create_snapshot(
     if name and require_name(name) in existing:
         raise LabError(
             f"A snapshot {name} already exists.",
-            todo=f"Choose another name, or remove the snapshot: pghalab snapshot --remove {name}",
+            fix=f"Choose another name, or remove the snapshot: pghalab snapshot --remove {name}",
             kind="taken",
         )
     if not name:
@@ -182,12 +182,12 @@ def _require_data_and_no_paused_node(
     settings: LabSettings, nodes: Mapping[str, FoundContainer], volumes: tuple[str, ...]
 ) -> None:
     if not volumes:
-        raise LabError(f"Lab {settings.name} has no data.", todo="Create the lab: pghalab up", kind="no-lab")
+        raise LabError(f"Lab {settings.name} has no data.", fix="Create the lab: pghalab up", kind="no-lab")
     paused = [name for name, container in nodes.items() if container.state == "paused"]
     if paused:
         raise LabError(
             f"A snapshot would be incomplete: {join_names(paused)} {'is' if len(paused) == 1 else 'are'} paused.",
-            todo="Resume first: pghalab start",
+            fix="Resume first: pghalab start",
             kind="paused",
         )
 
@@ -206,7 +206,7 @@ async def make_snapshot_volume(engine: Engine, settings: LabSettings, name: str,
     if not created:
         raise LabError(
             f"The volume {volume} already exists and is not a snapshot of this lab. It was not changed.",
-            todo="Choose another name: pghalab snapshot NAME",
+            fix="Choose another name: pghalab snapshot NAME",
             kind="taken",
         )
 
@@ -226,8 +226,7 @@ def disk_space_error(needed: int, free: int, what: str) -> LabError:
     return LabError(
         f"{what[0].upper()}{what[1:]} needs {needed / disk_space.GIB:.1f} GiB, but the engine's disk has only "
         f"{free / disk_space.GIB:.1f} GiB free.",
-        todo="Remove snapshots (pghalab snapshots lists them), "
-        f"or free some space ({find_client_command()} system df).",
+        fix=f"Remove snapshots (pghalab snapshots lists them), or free some space ({find_client_command()} system df).",
         kind="no-space",
     )
 
@@ -267,7 +266,7 @@ async def _copy_changes(engine: Engine, copier: str, running: Mapping[str, Found
         if isinstance(error, ContainerCommandFailed) and error.status == scripts.TIMED_OUT_STATUS:
             raise LabError(
                 f"Copying the volumes took too long: the nodes may be paused for at most {MAX_PAUSE_SECONDS:g} s.",
-                todo="Try again when the machine is less busy, or stop the nodes first: pghalab stop, pghalab snapshot",
+                fix="Try again when the machine is less busy, or stop the nodes first: pghalab stop, pghalab snapshot",
                 kind="timeout",
             ) from error
         raise

@@ -79,15 +79,13 @@ class SnapshotManager:
         engine = await self._engine()
         lab = self._settings().name
         if not name:
-            raise LabError(
-                "The snapshot's name is missing.", todo="List the names: pghalab snapshots", kind="bad-value"
-            )
+            raise LabError("The snapshot's name is missing.", fix="List the names: pghalab snapshots", kind="bad-value")
         volumes = await engine.volumes()
         snapshot = store.find(volumes, lab, name)
         if store.restoring(volumes, lab) == snapshot.name:
             raise LabError(
                 f"The lab is being restored from snapshot {snapshot.name}.",
-                todo=f"Finish the restore first: pghalab restore {snapshot.name}",
+                fix=f"Finish the restore first: pghalab restore {snapshot.name}",
                 kind="in-use",
             )
         await store.remove(engine, lab, snapshot.name)

@@ -157,14 +157,14 @@ async def _require_free_space(engine: Engine, copier: str, snapshot: SnapshotInf
 def _require_compatible(settings: LabSettings, snapshot: SnapshotInfo, versions: Mapping[str, str]) -> None:
     if snapshot.format > FORMAT:
         raise LabError(
-            f"Snapshot {snapshot.name} was created by a newer pghalab release.", todo="Update pghalab.", kind="differs"
+            f"Snapshot {snapshot.name} was created by a newer pghalab release.", fix="Update pghalab.", kind="differs"
         )
     stored = recorded_settings.from_labels(snapshot.settings)
     differences, command = recorded_settings.describe_differences(settings, stored)
     if differences:
         raise LabError(
             f"Snapshot {snapshot.name} was taken with other settings: {', '.join(differences)}.",
-            todo=f"Recreate the lab with these settings: pghalab down (without -f, which deletes the snapshots), "
+            fix=f"Recreate the lab with these settings: pghalab down (without -f, which deletes the snapshots), "
             f"then {command}",
             kind="differs",
         )
@@ -175,7 +175,7 @@ def _require_compatible(settings: LabSettings, snapshot: SnapshotInfo, versions:
             raise LabError(
                 f"Snapshot {snapshot.name} contains data of {program} {saved}, "
                 f"but image {settings.image} has {current}.",
-                todo=f"Restore it with the original image ({snapshot.image}).",
+                fix=f"Restore it with the original image ({snapshot.image}).",
                 kind="differs",
             )
 
@@ -222,7 +222,7 @@ async def _start_services(
             f"Patroni did not become the leader within {deadline.seconds:.0f} s, as it was in the snapshot. "
             "Patroni was not started on the other nodes.",
             node=snapshot.leader,
-            todo="Check its log on the node: /var/log/patroni/patroni.log",
+            fix="Check its log on the node: /var/log/patroni/patroni.log",
             kind="no-answer",
         )
     if leader:

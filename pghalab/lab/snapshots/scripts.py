@@ -298,4 +298,4 @@ async def run_on_node(engine: Engine, name: str, container: FoundContainer, scri
     try:
         return await run_script(engine, container.id, script, *arguments)
     except LabError as error:
-        raise LabError(error.what, node=name, todo=error.todo, kind=error.kind) from error
+        raise LabError(error.what, node=name, fix=error.fix, kind=error.kind) from error

@@ -159,7 +159,7 @@ def require_name(name: str) -> str:
     if not _NAME.fullmatch(name):
         raise LabError(
             f"{name!r} is not a valid snapshot name.",
-            todo="Use at most 41 lower-case letters, digits, '-' and '_': pghalab snapshot before-lunch",
+            fix="Use at most 41 lower-case letters, digits, '-' and '_': pghalab snapshot before-lunch",
             kind="bad-value",
         )
     return name
@@ -247,13 +247,13 @@ def find(volumes: Iterable[FoundVolume], lab: str, name: str) -> SnapshotInfo:
         if name in list_finished(volumes, other):
             raise LabError(
                 f"Snapshot {name} belongs to lab {other}, not to {lab}.",
-                todo=f"Restore it there: pghalab --lab {other} restore {name}",
+                fix=f"Restore it there: pghalab --lab {other} restore {name}",
                 kind="differs",
             )
     if not snapshots:
-        raise LabError(f"Lab {lab} has no snapshots.", todo="Take one: pghalab snapshot", kind="not-found")
+        raise LabError(f"Lab {lab} has no snapshots.", fix="Take one: pghalab snapshot", kind="not-found")
     raise LabError(
-        f"Lab {lab} has no snapshot {name}.", todo=f"Available snapshots: {', '.join(snapshots)}.", kind="not-found"
+        f"Lab {lab} has no snapshot {name}.", fix=f"Available snapshots: {', '.join(snapshots)}.", kind="not-found"
     )
 
 

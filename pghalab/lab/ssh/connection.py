@@ -55,14 +55,14 @@ class ConnectionFailure:
 
     state: LinkState
     what: str
-    todo: str = ""
+    fix: str = ""
     kind: ErrorKind = "unreachable"
     cause: Cause = ""
 
     @property
     def reason(self) -> str:
         """The cause and the fix in one line."""
-        return f"{self.what} {complete_commands(self.todo)}".strip()
+        return f"{self.what} {complete_commands(self.fix)}".strip()
 
 
 CONNECTING = ConnectionFailure("connecting", "the console is connecting.", kind="connecting")
@@ -205,7 +205,7 @@ class SshConnection:
     def error(self, otherwise: ConnectionFailure = LOST) -> LabError:
         """Return the error that explains why there is no connection."""
         failure = self._failure or otherwise
-        return LabError(failure.what, node=self._name, todo=failure.todo, kind=failure.kind)
+        return LabError(failure.what, node=self._name, fix=failure.fix, kind=failure.kind)
 
     async def _open(self) -> asyncssh.SSHClientConnection:
         """Open a connection and log in; raises ConnectionAttemptFailed with the cause, or LabError."""
@@ -258,7 +258,7 @@ class SshConnection:
         except (asyncssh.KeyImportError, ValueError) as error:
             what = "the stored host key is damaged."
             raise ConnectionAttemptFailed(
-                ConnectionFailure("refused", what, OTHER_HOST_KEY.todo, "refused", "host-key")
+                ConnectionFailure("refused", what, OTHER_HOST_KEY.fix, "refused", "host-key")
             ) from error
 
     def _load_private_key(self) -> asyncssh.SSHKey:
@@ -271,7 +271,7 @@ class SshConnection:
         except (asyncssh.KeyImportError, asyncssh.KeyEncryptionError, ValueError) as error:
             what = f"the console's key file {self._key} is damaged."
             raise ConnectionAttemptFailed(
-                ConnectionFailure("refused", what, NO_KEY.todo, "refused", "key-file")
+                ConnectionFailure("refused", what, NO_KEY.fix, "refused", "key-file")
             ) from error
         except OSError as error:
             what = f"cannot read the console's key file {self._key}: {error.strerror}."
@@ -295,7 +295,7 @@ class SshConnection:
                         continue
                     self._set_failure(attempt.failure)
                 except LabError as error:
-                    self._set_failure(ConnectionFailure("down", error.what, error.todo, error.kind))
+                    self._set_failure(ConnectionFailure("down", error.what, error.fix, error.kind))
                 except Exception:
                     _log.exception("%s: the connection failed unexpectedly", self._name)
                     self._set_failure(ConnectionFailure("down", "the connection failed unexpectedly; see the log."))

@@ -239,7 +239,7 @@ class SshNode:
             raise LabError(
                 f"{PROBES if probe else COMMANDS} commands are already running on this node.",
                 node=self._name,
-                todo="Wait until one has finished.",
+                fix="Wait until one has finished.",
                 kind="busy",
             ) from error
         run = f"{self._run_prefix}.{uuid.uuid4().hex}"
@@ -316,7 +316,7 @@ class SshNode:
         connection = await self._link.connection(self._timeouts.connect)
         if self._shells.locked():
             raise LabError(
-                f"{MAX_SHELLS} shells are already open on this node.", node=self._name, todo="Close one.", kind="busy"
+                f"{MAX_SHELLS} shells are already open on this node.", node=self._name, fix="Close one.", kind="busy"
             )
         await self._shells.acquire()
         try:

@@ -48,7 +48,7 @@ async def run_shell(node: SshNode, user: User = "root", observer: ShellObserver 
         raise LabError(
             "a shell needs a terminal.",
             node=node.name,
-            todo="Run the command in a terminal, without a pipe.",
+            fix="Run the command in a terminal, without a pipe.",
             kind="no-terminal",
         )
     size = os.get_terminal_size(sink)

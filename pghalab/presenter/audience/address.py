@@ -103,11 +103,11 @@ def open_socket(host: str, port: int) -> socket.socket:
     except ValueError as error:
         raise LabError(
             f"{host!r} is not an address.",
-            todo="Use an address of this machine, for example --listen 192.168.1.20, or 0.0.0.0 for all of them.",
+            fix="Use an address of this machine, for example --listen 192.168.1.20, or 0.0.0.0 for all of them.",
             kind="bad-value",
         ) from error
     if not 0 <= port < 65536:
-        raise LabError(f"{port} is not a port.", todo="Choose a port from 1 to 65535 with --port.", kind="bad-value")
+        raise LabError(f"{port} is not a port.", fix="Choose a port from 1 to 65535 with --port.", kind="bad-value")
     listening = socket.socket(socket.AF_INET6 if kind == 6 else socket.AF_INET, socket.SOCK_STREAM)
     try:
         listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -124,18 +124,18 @@ def _listen_error(host: str, port: int, error: OSError) -> LabError:
     if error.errno == errno.EADDRINUSE:
         return LabError(
             f"Port {port} on {host} is in use by another program.",
-            todo="Choose another port, or omit --port to use a free one.",
+            fix="Choose another port, or omit --port to use a free one.",
             kind="taken",
         )
     if error.errno == errno.EADDRNOTAVAIL:
         return LabError(
             f"This machine does not have the address {host}.",
-            todo="`ip address` (or `ifconfig`) lists its addresses; 0.0.0.0 means all of them.",
+            fix="`ip address` (or `ifconfig`) lists its addresses; 0.0.0.0 means all of them.",
             kind="bad-value",
         )
     if error.errno in (errno.EACCES, errno.EPERM):
         return LabError(
-            f"You are not allowed to use port {port}.", todo="Choose a port above 1023 with --port.", kind="bad-value"
+            f"You are not allowed to use port {port}.", fix="Choose a port above 1023 with --port.", kind="bad-value"
         )
     return LabError(f"Cannot listen on port {port} of {host}: {error.strerror or error}.", kind="bad-value")
 
@@ -182,7 +182,7 @@ def check_address(folder: Path) -> DoctorFinding:
     try:
         open_socket(LOOPBACK, 0).close()
     except LabError as error:
-        return DoctorFinding(CHECK, False, error.what, error.todo)
+        return DoctorFinding(CHECK, False, error.what, error.fix)
     here = f"`pghalab serve` listens on {LOOPBACK}"
     if last := load_address(folder):
         here += f":{last.port}, as before"

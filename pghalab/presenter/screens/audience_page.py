@@ -71,7 +71,7 @@ async def control_page(app: PresentingApp) -> None:
     if app.session.state.read_only:
         raise LabError(
             "Only the console that controls the lab can serve the audience's page.",
-            todo="Press `T` to take control.",
+            fix="Press `T` to take control.",
             kind="controlled",
         )
     addresses = _find_addresses(app) or await _start_page(app)

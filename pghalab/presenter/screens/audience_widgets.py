@@ -160,7 +160,7 @@ class AudiencePage(VerticalScroll, can_focus=False):
     _key: object = None
     drawn: object = None
     """The key of the current content."""
-    wanted_rows = 0
+    preferred_rows = 0
     """The height at which the content needs one page, with its output unfolded and the map directly below it."""
 
     least_rows = 0
@@ -200,21 +200,21 @@ class AudiencePage(VerticalScroll, can_focus=False):
         if not self.children or not self.display:
             return
         used = self.children[-1].virtual_region.bottom - self.children[0].virtual_region.y
-        wanted = used + self.styles.padding.top
-        least = wanted
+        preferred = used + self.styles.padding.top
+        least = preferred
         # A conclusion moves to the next page rather than fold the output.
         needed = used - sum(part.outer_size.height for part in self.query_children(".conclusion"))
         # Only the longest output folds. If all did, each would give up the rows that are missing.
         for output in sorted(self.query_children(ExplainedOutput), key=lambda output: output.whole_rows)[-1:]:
             output.fit(self.scrollable_content_region.height - needed + output.outer_size.height)
-            wanted += output.whole_rows - output.outer_size.height
+            preferred += output.whole_rows - output.outer_size.height
             least += min(output.whole_rows, MIN_OUTPUT_ROWS) - output.outer_size.height
         if self._shows_end:
             self.scroll_end(animate=False, immediate=True)
         self._hide_split_diagrams()
-        if not self.is_measured or (wanted, least) != (self.wanted_rows, self.least_rows):
+        if not self.is_measured or (preferred, least) != (self.preferred_rows, self.least_rows):
             self.is_measured = True
-            self.wanted_rows = wanted
+            self.preferred_rows = preferred
             self.least_rows = least
             self.post_message(self.Measured())
 

@@ -34,11 +34,11 @@ SIDE_COLUMNS = 60
 """The width of the tables beside the step; see `demo.tcss`."""
 _OVERVIEW = ("patroni", "etcd", "events")
 """The tables that the view of the whole cluster has below the map."""
-_OVERVIEW_ROWS = StepRows(wanted=19, least=14)
+_OVERVIEW_ROWS = StepRows(preferred=19, least=14)
 """The member list and etcd's status, with and without some events."""
-_MEMBER_ROWS = StepRows(wanted=7, least=7)
+_MEMBER_ROWS = StepRows(preferred=7, least=7)
 """The member list alone, which is all that must stay visible below a story."""
-_NO_ROWS = StepRows(wanted=0, least=0, grows=False)
+_NO_ROWS = StepRows(preferred=0, least=0, grows=False)
 _MAX_EVENTS = 5
 """The events below a step."""
 
@@ -94,7 +94,7 @@ class ClusterViews(Vertical):
             else:
                 plan = plan_rows(height, views.rows, heights, others)
         else:
-            spare = min(max(height - views.rows.wanted, height // 2), height - views.kept_rows)
+            spare = min(max(height - views.rows.preferred, height // 2), height - views.kept_rows)
             plan = RowPlan(0, fit_tables(spare, others))
         plan = replace(plan, tables=(*mentioned, *plan.tables))
         self._show(cluster, plan.map_rows, views.tables if is_beside else plan.tables, plan.story_rows)

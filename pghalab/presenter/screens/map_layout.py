@@ -39,7 +39,7 @@ def list_map_heights(cluster: ClusterState, width: int) -> tuple[int, ...]:
 class StepRows:
     """The rows that a step asks for."""
 
-    wanted: int
+    preferred: int
     """With these, all of it is visible."""
     least: int
     """It shrinks to these before the map loses its boxes."""
@@ -63,7 +63,7 @@ def plan_rows(height: int, step: StepRows, map_heights: Sequence[int], tables: M
     """
     if not map_heights or height - step.least < map_heights[0]:
         return RowPlan(STRIP_ROWS if height >= STRIP_ROWS + MIN_STEP_ROWS else 0)
-    free = max(height - step.wanted, map_heights[0])
+    free = max(height - step.preferred, map_heights[0])
     # Only the smallest boxes lack the source and the timeline, so a table must not force the map into them.
     readable = max(_USUAL_ROWS, *map_heights[:2])
     shown = fit_tables(free - readable, tables)
@@ -79,7 +79,7 @@ def plan_rows_with_story(height: int, step: StepRows, map_heights: Sequence[int]
     smallest_map = map_heights[0] if plan.map_rows > STRIP_ROWS else STRIP_ROWS
     if height - step.least - smallest_map < MIN_STORY_ROWS or not plan.map_rows:
         return plan
-    free = height - step.wanted - smallest_map
+    free = height - step.preferred - smallest_map
     shown = fit_tables(free - MIN_STORY_ROWS, {name: tables[name] for name in plan.tables})
     table_rows = sum(tables[name] for name in shown)
     story_rows = max(MIN_STORY_ROWS, min(MAX_STORY_ROWS, free - table_rows))
@@ -100,7 +100,7 @@ def plan_rows_above_map(
     spare = height - map_rows - step.least
     if not map_rows or spare < 0:
         return None
-    free = height - map_rows - step.wanted
+    free = height - map_rows - step.preferred
     if not has_story or spare < MIN_STORY_ROWS:
         return RowPlan(map_rows, fit_tables(free, tables))
     shown = fit_tables(free - MIN_STORY_ROWS, tables)

@@ -210,8 +210,8 @@ def render_checks(results: Iterable[CheckStatus]) -> Content:
     lines = []
     for result in failed[:MAX_CHECKS]:
         mark = plain("✗ " if result.known else "? ", BAD if result.known else WARN)
-        location = f" ({result.node})" if result.node and result.node not in result.saw else ""
-        lines.append(Content.assemble(mark, plain(_join_lines(f"{result.check}: {result.saw}{location}"))))
+        location = f" ({result.node})" if result.node and result.node not in result.actual else ""
+        lines.append(Content.assemble(mark, plain(_join_lines(f"{result.check}: {result.actual}{location}"))))
     if len(failed) > MAX_CHECKS:
         lines.append(plain(f"and {len(failed) - MAX_CHECKS} more failed", QUIET))
     passed = len(rows) - len(failed)

@@ -629,7 +629,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         """Return the views of the cluster that share a height with the content."""
         content = self.content
         step = self.step
-        text_rows = self.page.wanted_rows
+        text_rows = self.page.preferred_rows
         if content == "waiting":
             return StepViews(StepRows(TEXT_ROWS, TEXT_ROWS), has_map=True)
         if (

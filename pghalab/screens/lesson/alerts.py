@@ -60,9 +60,7 @@ class AlertController(LessonController):
 
     def _describe_misplaced(self) -> Content:
         mistakes = self._session.command_tracker.find_misplaced(self._step.id)
-        return Content("\n").join(
-            plain(f"! {mistake.problem} ", WARN) + paragraph(mistake.todo) for mistake in mistakes
-        )
+        return Content("\n").join(plain(f"! {mistake.problem} ", WARN) + paragraph(mistake.fix) for mistake in mistakes)
 
     def _describe_lab(self) -> Content:
         screen = self._screen

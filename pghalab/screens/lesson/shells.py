@@ -316,7 +316,7 @@ class ShellArea(ShellPane):
         except LabError as error:
             self._report_failure(error)
         except TimeoutError:
-            self._report_failure(LabError("the shell has no prompt yet.", node=node, todo="Try again."))
+            self._report_failure(LabError("the shell has no prompt yet.", node=node, fix="Try again."))
         self._update_tabs()
 
     async def _open_root_shell(self, node: str) -> Shell:
@@ -422,7 +422,7 @@ async def open_shell(app: BaseApp, node_name: str, user: User) -> None:
 
     node = backend.lab.nodes[node_name]
     if node.link != "up":
-        raise LabError(node.link_reason or "ssh does not answer.", node=node_name, todo="Start the node (lab menu).")
+        raise LabError(node.link_reason or "ssh does not answer.", node=node_name, fix="Start the node (lab menu).")
     try:
         with app.suspend(), app.batch_update():
             clear()
@@ -432,6 +432,6 @@ async def open_shell(app: BaseApp, node_name: str, user: User) -> None:
                 await run_shell(cast(Any, node), user, parser)
     except SuspendNotSupported as error:
         raise LabError(
-            "this terminal cannot run a shell.", todo=f"In another terminal: pghalab shell -u {user} {node_name}"
+            "this terminal cannot run a shell.", fix=f"In another terminal: pghalab shell -u {user} {node_name}"
         ) from error
     app.session.step_watcher.check_soon()

@@ -234,7 +234,7 @@ class CommandTracker:
         state.bus.publish(CommandTyped(replace(command, step=step)))
         if command.status or self._find_refusal(step, command):
             for mistake in self._find_mistakes(step, command):
-                state.bus.notice(f"{mistake.problem} {mistake.todo}", "warning")
+                state.bus.notice(f"{mistake.problem} {mistake.fix}", "warning")
         if step and step == self.unfinished_step and _stops_step(state.course.step(step), command):
             self.unfinished_step = ""
         is_unfinished = bool(step) and step == self.unfinished_step
@@ -406,8 +406,8 @@ class CommandTracker:
         if command is None or state.is_done(step_id):
             return ()
         target = command.step_target or state.get_target(state.course.step(step_id))
-        problem, todo = describe_misplaced(command, target, state.cluster)
-        return (Diagnosis(TYPED_ELSEWHERE, problem, todo, (command.node,)),)
+        problem, fix = describe_misplaced(command, target, state.cluster)
+        return (Diagnosis(TYPED_ELSEWHERE, problem, fix, (command.node,)),)
 
     def find_mistyped(self, step_id: str) -> tuple[Diagnosis, ...]:
         """Return the mistake that the output of a step's last command shows, or else a typo that is not corrected."""
@@ -442,8 +442,8 @@ class CommandTracker:
         if backend is None:
             return ()
         if refusal := self._find_refusal(step_id, command):
-            todo = "Remove the cause, and run the command again."
-            return (Diagnosis("patronictl-refused", f"{refusal}.", todo, (command.node,)),)
+            fix = "Remove the cause, and run the command again."
+            return (Diagnosis("patronictl-refused", f"{refusal}.", fix, (command.node,)),)
         role = get_node_role(command.node, list(backend.lab.nodes), backend.runner.course.definition.data_nodes)
         return find_in_output(command.node, command.command, command.output, role)
 

@@ -18,14 +18,14 @@ def describe_misplaced(command: ShellCommand, target: CommandTarget, cluster: Cl
     """Return the problem, with the effect that the cluster shows now, and the way back."""
     node = "every node" if target.node == EVERY_NODE else target.node
     problem = f"Your command ran as {command.user} on {command.node}; this step needs {target.user} on {node}."
-    todo = f"Run it as {target.user} on {node}."
+    fix = f"Run it as {target.user} on {node}."
     if stopped := _list_stopped(command, cluster):
         names = join_words([_SERVICES[service] for service in stopped])
         problem += f" Since then, {names} {'has' if len(stopped) == 1 else 'have'} stopped on {_name_node(command)}."
     if units := [unit for unit in _UNITS if unit in stopped]:
         start = "; ".join(f"sudo systemctl start {unit}" for unit in units)
-        todo = f"First run `{start}` on {command.node}. Then run the step's command on {node}."
-    return problem, todo
+        fix = f"First run `{start}` on {command.node}. Then run the step's command on {node}."
+    return problem, fix
 
 
 def _list_stopped(command: ShellCommand, cluster: ClusterState) -> list[str]:

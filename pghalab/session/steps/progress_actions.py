@@ -111,9 +111,9 @@ class ProgressActions:
             return
         lesson, _ = place
         if lesson not in state.course.find_route(route):
-            todo = next_step(state.course, state.steps, "", state.skipped, route)
-            if todo is not None:
-                _, step = todo
+            next_open = next_step(state.course, state.steps, "", state.skipped, route)
+            if next_open is not None:
+                _, step = next_open
                 self.set_place(step.id)
 
     def mark_read(self, step_id: str) -> None:

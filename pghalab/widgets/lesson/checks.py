@@ -179,25 +179,25 @@ def _describe_failure(same: Sequence[CheckResult], *, brief: bool = False) -> Co
     """
     result = same[0]
     if result.is_reworded:
-        return Content("\n").join([paragraph(result.saw), *_list_observations(same)])
-    finding = Content.assemble((_name_nodes(same), "bold"), plain(shorten(result.saw)))
-    is_long = brief and max(len(result.saw), len(result.wanted)) > MAX_EXPECTED_CHARACTERS
+        return Content("\n").join([paragraph(result.actual), *_list_observations(same)])
+    finding = Content.assemble((_name_nodes(same), "bold"), plain(shorten(result.actual)))
+    is_long = brief and max(len(result.actual), len(result.expected)) > MAX_EXPECTED_CHARACTERS
     if not result.known or result.names_expectation or is_long:
         return finding
-    return Content.assemble(finding, ("; expected: ", QUIET), plain(shorten(result.wanted)))
+    return Content.assemble(finding, ("; expected: ", QUIET), plain(shorten(result.expected)))
 
 
 def _list_observations(same: Sequence[CheckResult]) -> list[Content]:
     """Return what the checks have observed, once for all nodes on which it is the same."""
-    groups = _group_alike([replace(result, saw=result.observed) for result in same if result.observed])
+    groups = _group_alike([replace(result, actual=result.observed) for result in same if result.observed])
     return [
-        Content.assemble((_name_nodes(group), "bold"), plain(shorten(group[0].saw)))
+        Content.assemble((_name_nodes(group), "bold"), plain(shorten(group[0].actual)))
         for group in groups[:MAX_OBSERVATIONS]
     ]
 
 
 def _list_own_words(status: StepStatus) -> list[Content]:
-    texts = dict.fromkeys(result.saw for result in status.results if result.is_reworded)
+    texts = dict.fromkeys(result.actual for result in status.results if result.is_reworded)
     return [Content.assemble(("○ not yet  ", QUIET), plain(text)) for text in texts]
 
 
@@ -235,7 +235,7 @@ def _list_checks(status: StepStatus, expected: int, *, running: bool, untried: b
             same, *others = _group_alike(failures)
             nodes = format_node_names([result.node for alike in others for result in alike if result.node])
             more = f" · also open on {nodes}" if nodes else ""
-            finding = f"  {_name_nodes(same) if same[0].wanted else ''}{shorten(same[0].saw)}{more}"
+            finding = f"  {_name_nodes(same) if same[0].expected else ''}{shorten(same[0].actual)}{more}"
             lines.append(Content.assemble(("○ not yet  ", QUIET), plain(check), plain(finding, QUIET)))
             continue
         if unknown:
@@ -254,10 +254,10 @@ def _group_alike(results: Sequence[CheckResult]) -> list[list[CheckResult]]:
     """Group results with the same finding and expectation."""
     groups: dict[tuple[str, str], list[CheckResult]] = {}
     for result in results:
-        groups.setdefault((result.saw, result.wanted), []).append(result)
+        groups.setdefault((result.actual, result.expected), []).append(result)
     return list(groups.values())
 
 
 def _name_nodes(results: Sequence[CheckResult]) -> str:
-    names = [result.node for result in results if result.node and result.node not in result.saw]
+    names = [result.node for result in results if result.node and result.node not in result.actual]
     return f"{format_node_names(names)}: " if names else ""

@@ -80,7 +80,7 @@ def test_damaged_class_is_renamed_and_its_cause_is_named(content, reason):
         load_classroom()
     (aside,) = path.parent.glob("class.json.corrupt-*")
     assert aside.read_text() == content
-    assert str(aside) in caught.value.what and "pghalab class stop" in caught.value.todo
+    assert str(aside) in caught.value.what and "pghalab class stop" in caught.value.fix
     assert load_classroom() is None
 
 
@@ -96,7 +96,7 @@ def test_class_of_a_newer_release_stays_in_place():
     path.write_text('{"version": 99, "class": {}}')
     with pytest.raises(LabError, match="its version is 99") as caught:
         load_classroom()
-    assert caught.value.todo == "Update pghalab."
+    assert caught.value.fix == "Update pghalab."
     assert [each.name for each in path.parent.iterdir()] == ["class.json"]
 
 

@@ -136,13 +136,13 @@ async def test_failed_tunnel_makes_the_node_unreachable(monkeypatch):
     node.link = "up"
 
     async def refused(port, host="localhost", *, tls=False):
-        raise LabError("its sessions are taken", todo="Wait.", kind="busy")
+        raise LabError("its sessions are taken", fix="Wait.", kind="busy")
 
     monkeypatch.setattr(node, "tunnel", refused)
     with pytest.raises(http.NodeUnreachable) as caught:
         await http.open_tunnel(node, 8008)
     error = caught.value
-    assert (error.what, error.todo, error.kind, error.node) == ("its sessions are taken", "Wait.", "busy", "pgha1")
+    assert (error.what, error.fix, error.kind, error.node) == ("its sessions are taken", "Wait.", "busy", "pgha1")
 
 
 @pytest.mark.parametrize(

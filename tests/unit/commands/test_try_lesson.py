@@ -113,5 +113,5 @@ async def test_output_that_is_not_recorded_is_named(attempt, step, reason):
 async def test_lab_with_short_names_is_refused_first(attempt):
     with pytest.raises(LabError, match="must be as long as") as raised:
         await attempt(LIST, lab=FakeLab(name="ins", prefix="ins"))
-    assert "Leave out `--lab`" in raised.value.todo
+    assert "Leave out `--lab`" in raised.value.fix
     module.return_to_start.assert_not_awaited()

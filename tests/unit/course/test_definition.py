@@ -69,7 +69,7 @@ async def test_command_check(lab, sources):
     node.answers = {"count pgha2 192.168.50.11": "3 rows\n", "broken": CommandOutput(2, "no\nway\n", "", 0.0)}
     how = {"on": "pgha2", "command": "count {{node}} {{address}}"}
     (result,) = await look(lab, sources, "command", how, prints="3 rows", words="three rows")
-    assert (result.ok, result.check, result.saw) == (True, "three rows", "printed `3 rows`")
+    assert (result.ok, result.check, result.actual) == (True, "three rows", "printed `3 rows`")
     assert failed(await look(lab, sources, "command", how, prints="4")) == "the check printed `3 rows`, not `4`"
     assert failed(await look(lab, sources, "command", on="pgha2", command="broken")) == (
         "the check fails with `no way`"
@@ -95,7 +95,7 @@ async def test_diagnosis_from_the_definition(folder, lab, sources):
     mistakes = create_mistakes(load_course(folder).definition)
     (found,) = await diagnose(["old-backup"], probe, list(lab.nodes.values()), LabNames(), mistakes)
     await probe.aclose()
-    assert (found.problem, found.todo) == ("The last backup of pgha2 is old. {Really}", "Run `backup --on pgha2`.")
+    assert (found.problem, found.fix) == ("The last backup of pgha2 is old. {Really}", "Run `backup --on pgha2`.")
 
 
 @pytest.mark.parametrize(

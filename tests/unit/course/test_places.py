@@ -30,7 +30,7 @@ def test_step_id_selects_its_lesson():
 def test_unknown_name_is_answered_with_those_near_it(name, near):
     with pytest.raises(LabError, match=f"no lesson and no step `{name}`") as error:
         find_lesson(COURSE, name)
-    assert near in error.value.todo
+    assert near in error.value.fix
 
 
 @pytest.mark.parametrize(

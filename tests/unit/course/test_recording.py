@@ -83,7 +83,7 @@ def test_shipped_recording_has_the_whole_cluster_history(shipped):
 def test_shipped_recording_has_no_secret(shipped):
     data = zlib.decompress(SHIPPED.read_bytes(), 31).decode()
     for played in shipped.steps.values():
-        for text in (played.command, played.output, *(result.saw for result in played.results)):
+        for text in (played.command, played.output, *(result.actual for result in played.results)):
             assert clean(text) == text and Secrets().redact(text) == text and MARK not in text, played.step
     assert "192.168.50." in data and "PRIVATE KEY" not in data and "SCRAM-SHA-256$" not in data
     # The sources of the image's packages are private.

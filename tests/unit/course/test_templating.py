@@ -6,7 +6,7 @@ OTHER = LabNames("cr", "10.9.8", "md5")
 
 
 @pytest.mark.parametrize(
-    ("text", "wanted"),
+    ("text", "expected"),
     [
         ("ssh pgha2 ls", "ssh cr2 ls"),
         ("pgha1:2379,pgha5:2379", "cr1:2379,cr5:2379"),
@@ -17,8 +17,8 @@ OTHER = LabNames("cr", "10.9.8", "md5")
         ("192.168.5.10 1192.168.50.10 192.168.50.1000", None),
     ],
 )
-def test_names_in_text_are_localised(text, wanted):
-    assert OTHER.adapt_text(text) == (text if wanted is None else wanted)
+def test_names_in_text_are_localised(text, expected):
+    assert OTHER.adapt_text(text) == (text if expected is None else expected)
     assert LabNames().adapt_text(text) == text
 
 

@@ -225,7 +225,7 @@ async def test_restarts_are_counted(run):
 async def test_program_that_does_not_work_is_not_tested(run, world, problem, hint):
     with pytest.raises(LabError, match=f"Not tested: shop {problem}.\nIts last output:\n  its last words") as raised:
         await run(World(**world))
-    assert hint in raised.value.todo
+    assert hint in raised.value.fix
 
 
 async def test_slow_start_can_be_allowed(run):

@@ -57,7 +57,7 @@ def test_install_command_fits_the_system():
     assert "podman" in commands[3] and "moby" not in commands[3]
     assert "sudo" not in install.suggest_engine("debian", installed=False, root=True).command
     assert "install" not in install.suggest_engine("debian", installed=True, root=True).command
-    assert "https://" in install.suggest_engine("other", installed=False, root=False).todo
+    assert "https://" in install.suggest_engine("other", installed=False, root=False).fix
 
 
 def test_wsl_advice_fits_the_distribution():
@@ -68,13 +68,13 @@ def test_wsl_advice_fits_the_distribution():
 def test_packet_filters_are_checked_against_the_settings():
     def reached(*states, to_open=False):
         named = {f"pgha{number}": state for number, state in enumerate(states, start=9)}
-        return [(fact.ok, fact.found, fact.todo) for fact in doctor.check_packet_filters(named, to_open=to_open)]
+        return [(fact.ok, fact.found, fact.fix) for fact in doctor.check_packet_filters(named, to_open=to_open)]
 
     assert reached() == []
     ((ok, found, _),) = reached("closed", "closed")
     assert ok and "each other" in found
-    ((ok, found, todo),) = reached("open", "closed", "open")
-    assert not ok and "on pgha9 and pgha11, because the lab is open" in found and "pghalab up --open" in todo
+    ((ok, found, fix),) = reached("open", "closed", "open")
+    assert not ok and "on pgha9 and pgha11, because the lab is open" in found and "pghalab up --open" in fix
     ((ok, _, _),) = reached("open", "open", to_open=True)
     assert ok
     ((ok, found, _),) = reached("closed", "closed", to_open=True)
@@ -93,7 +93,7 @@ def test_packet_filters_are_checked_against_the_settings():
 def test_remote_engine_is_not_started_here(monkeypatch):
     monkeypatch.setenv("DOCKER_HOST", "tcp://far:2375")
     advice = install.suggest_for_this_system()
-    assert "tcp://far:2375" in advice.todo
+    assert "tcp://far:2375" in advice.fix
     assert advice.command == "env -u DOCKER_HOST pghalab doctor"
 
 
@@ -163,7 +163,7 @@ def test_disk_advice_reaches_the_users_podman(monkeypatch, tmp_path):
 
 def test_virtual_machine_with_2_gib_has_enough_memory():
     assert doctor.check_memory(int(1.9 * disk_space.GIB)).ok
-    assert doctor.check_memory(int(1.7 * disk_space.GIB)).todo == "Give the engine at least 2 GiB."
+    assert doctor.check_memory(int(1.7 * disk_space.GIB)).fix == "Give the engine at least 2 GiB."
 
 
 def test_inaccessible_folders_are_reported_or_ignored(monkeypatch, tmp_path):
@@ -208,7 +208,7 @@ def test_os_release_is_read(tmp_path):
 def test_old_engine_is_reported(api, ok):
     fact = doctor.check_engine_version({"Version": "x", "ApiVersion": api, "Os": "linux"})
     assert fact.ok is ok
-    assert bool(fact.todo) is not ok
+    assert bool(fact.fix) is not ok
 
 
 def test_architecture_and_memory():
@@ -228,7 +228,7 @@ def test_nearly_full_disk_is_reported(monkeypatch, tmp_path):
     assert [fact.ok for fact in doctor.check_disk(info)] == [False, False]
     with pytest.raises(LabError) as caught:
         disk_space.require_free_space(info)
-    assert "PGHALAB_MIN_FREE_GB" in caught.value.todo
+    assert "PGHALAB_MIN_FREE_GB" in caught.value.fix
 
 
 @pytest.mark.parametrize("value", ["lots", "-1", "nan", "inf"])
@@ -273,9 +273,9 @@ def test_engine_advice_depends_on_the_error(kind, command, monkeypatch):
     # The real advice depends on this machine's system and engine.
     monkeypatch.setattr(install, "suggest_for_this_system", lambda: install.Advice("Start it.", "start"))
     monkeypatch.setattr(install, "suggest_socket_access", lambda socket: install.Advice("Join its group.", "usermod"))
-    fact = doctor.explain_missing_engine(LabError("It cannot be used.", todo="Mend the settings.", kind=kind))
+    fact = doctor.explain_missing_engine(LabError("It cannot be used.", fix="Mend the settings.", kind=kind))
     assert fact.command == command
-    assert (fact.todo == "Mend the settings.") is (kind == "engine-settings")
+    assert (fact.fix == "Mend the settings.") is (kind == "engine-settings")
 
 
 @pytest.fixture
@@ -301,12 +301,12 @@ def test_users_own_engine_is_suggested_first(create_own_socket, kind, name, engi
     path = create_own_socket(name)
     finding = doctor.explain_missing_engine(LabError("It cannot be used.", kind=kind))
     assert finding.command == f"export DOCKER_HOST=unix://{path}"
-    assert engine in finding.todo and "shell's profile" in finding.todo
+    assert engine in finding.fix and "shell's profile" in finding.fix
 
 
 def test_other_commands_suggest_the_users_own_engine_too(create_own_socket):
     path = create_own_socket("podman/podman.sock")
-    assert f"export DOCKER_HOST=unix://{path}" in explain_unreachable(PermissionError(), EngineAddress()).todo
+    assert f"export DOCKER_HOST=unix://{path}" in explain_unreachable(PermissionError(), EngineAddress()).fix
 
 
 @pytest.mark.parametrize("kind", ["no-permission", "no-engine"])
@@ -317,7 +317,7 @@ def test_chosen_engine_is_not_replaced_by_the_users_own(create_own_socket, monke
 
 
 def test_advice_to_start_podman_names_the_shells_profile():
-    assert "shell's profile" in install.suggest_podman(root=False).todo
+    assert "shell's profile" in install.suggest_podman(root=False).fix
 
 
 def test_vs_code_gets_the_setting_for_its_keys():
@@ -343,7 +343,7 @@ async def test_other_checks_run_without_an_engine(monkeypatch):
     monkeypatch.setenv("DOCKER_HOST", "unix:///nonexistent/docker.sock")
     facts = await doctor.check_machine(default_settings("pgha"))
     assert (facts[0].check, facts[0].ok) == ("engine", False)
-    assert facts[0].todo
+    assert facts[0].fix
     assert {"python", "state folder", "ssh key", "disk"} <= {fact.check for fact in facts}
     assert not doctor.all_ok(facts)
     assert json.loads(json.dumps([asdict(fact) for fact in facts]))[0]["ok"] is False

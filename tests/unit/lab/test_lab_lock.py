@@ -353,7 +353,7 @@ def test_removal_is_not_suggested_for_a_running_console(docker, monkeypatch):
         monkeypatch.setattr(process, "machine", lambda: "pid:[1]")
         with pytest.raises(LabError) as caught, LabLock("pgha"):
             pass
-    assert "volume rm" not in caught.value.todo
+    assert "volume rm" not in caught.value.fix
 
 
 # Changes
@@ -397,7 +397,7 @@ async def test_change_within_a_change_does_not_wait(docker):
             async with LabLock("pgha").change(engine, "removes it", force=True):
                 pass
     assert caught.value.kind == "controlled"
-    assert COURSE in caught.value.what and f"kill {os.getpid()}" in caught.value.todo
+    assert COURSE in caught.value.what and f"kill {os.getpid()}" in caught.value.fix
     assert docker.vols == {}
 
 
@@ -427,7 +427,7 @@ async def test_change_does_not_wait_for_another_machine(docker, lock_as):
         async with LabLock("pgha").change(docker.engine(), "stops its nodes", collect_text(output)):
             pass
     assert caught.value.kind == "controlled" and output == []
-    assert "docker volume rm $(docker volume ls -q -f label=pghalab.right=pgha/change)" in caught.value.todo
+    assert "docker volume rm $(docker volume ls -q -f label=pghalab.right=pgha/change)" in caught.value.fix
 
 
 async def test_cancelled_wait_leaves_no_lock(docker):

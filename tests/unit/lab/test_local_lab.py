@@ -182,7 +182,7 @@ async def test_read_only_lab_changes_nothing(docker, tmp_path):
     for verb in (looking.stop(), looking.up(), looking.down(volumes=True)):
         with pytest.raises(LabError) as refused:
             await verb
-        assert (refused.value.kind, refused.value.todo) == ("controlled", "Press `T` to take control.")
+        assert (refused.value.kind, refused.value.fix) == ("controlled", "Press `T` to take control.")
     await looking.close()
     assert len(docker.held) == 3 and list(tmp_path.iterdir()) == []
 
@@ -267,14 +267,14 @@ async def test_lost_settings_are_recovered_and_saved(docker):
 
 
 @pytest.mark.parametrize(
-    ("state", "what", "todo"),
+    ("state", "what", "fix"),
     [
         ("exited", "the container is not running.", "Start it with `pghalab start`."),
         ("paused", "the container is paused.", "Resume it with `pghalab start`."),
         ("absent", "the node does not exist.", "Create it with `pghalab up`."),
     ],
 )
-async def test_connecting_to_a_stopped_node_fails_at_once(lab, docker, state, what, todo):
+async def test_connecting_to_a_stopped_node_fails_at_once(lab, docker, state, what, fix):
     if state == "absent":
         docker.remove_container(docker.named("pgha1").id, force=True, v=True)
     else:
@@ -282,7 +282,7 @@ async def test_connecting_to_a_stopped_node_fails_at_once(lab, docker, state, wh
     with pytest.raises(LabError) as refused:
         async with asyncio.timeout(30):
             await lab.connect("pgha1", 3600)
-    assert (refused.value.node, refused.value.what, refused.value.todo) == ("pgha1", what, todo)
+    assert (refused.value.node, refused.value.what, refused.value.fix) == ("pgha1", what, fix)
 
 
 @pytest.fixture
@@ -302,7 +302,7 @@ async def test_subnet_that_another_lab_takes_meanwhile_is_named(lab, lost_race):
     with pytest.raises(LabError) as refused:
         await lab.up()
     assert f"in {SETTINGS.subnet}.0/24, which is in use by another network." in refused.value.what
-    assert "or --auto" in refused.value.todo
+    assert "or --auto" in refused.value.fix
 
 
 async def test_subnet_that_another_lab_takes_meanwhile_is_replaced(docker, lab, lost_race, monkeypatch):

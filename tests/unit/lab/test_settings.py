@@ -131,7 +131,7 @@ def test_corrupt_file_is_renamed_and_reported(content):
 def test_invalid_settings_are_errors_with_advice(change):
     with pytest.raises(LabError) as caught:
         checked(replace(default_settings("pgha"), **change))
-    assert caught.value.todo
+    assert caught.value.fix
 
 
 def test_read_only_loading_writes_nothing(state):
@@ -149,4 +149,4 @@ def test_unusable_state_folder_is_an_error(tmp_path, monkeypatch):
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path / "file"))
     with pytest.raises(LabError) as caught:
         load_settings("pgha")
-    assert "PGHALAB_STATE_DIR" in caught.value.todo
+    assert "PGHALAB_STATE_DIR" in caught.value.fix

@@ -203,7 +203,7 @@ def test_busy_processor_is_reported():
     idle = check_processor(2, 0.25)
     busy = check_processor(2, 7.5)
     assert idle.ok and idle.found.startswith("1.8 of 2 cores free")
-    assert not busy.ok and busy.found.startswith("0.0 of 2 cores free") and busy.todo
+    assert not busy.ok and busy.found.startswith("0.0 of 2 cores free") and busy.fix
 
 
 def test_only_terminals_of_the_user_count(tmp_path):

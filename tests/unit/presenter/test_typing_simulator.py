@@ -53,13 +53,13 @@ def test_speed_is_limited():
     assert TypingSpeed(1.0, 0.2, True).faster(1).instant
 
 
-def wanted(*lines):
+def expected(*lines):
     found = user_settings.read("\n".join(["[demo]", *lines]))
     return settings.parse_settings(found), found.problems()
 
 
 def test_settings_are_read():
-    found, wrong = wanted("# for the big hall", "speed = 2  # times", "jitter = 0.25", 'background = "light"')
+    found, wrong = expected("# for the big hall", "speed = 2  # times", "jitter = 0.25", 'background = "light"')
     assert wrong == [] and found == settings.PresenterSettings(TypingSpeed(2.0, 0.25), "light")
 
 
@@ -80,14 +80,14 @@ def test_settings_are_read():
     ],
 )
 def test_invalid_setting_is_reported_and_ignored(line, message):
-    found, wrong = wanted("jitter = 0.1" if "jitter" not in line else "speed = 1", line)
+    found, wrong = expected("jitter = 0.1" if "jitter" not in line else "speed = 1", line)
     assert len(wrong) == 1 and wrong[0].startswith("line 3: ") and message in wrong[0]
     assert wrong[0].isprintable() and len(wrong[0]) < 200
     assert found in (settings.PresenterSettings(TypingSpeed(1.0, 0.1)), settings.PresenterSettings())
 
 
 def test_first_of_two_equal_settings_is_used():
-    found, wrong = wanted("speed = 2", "speed = 3")
+    found, wrong = expected("speed = 2", "speed = 3")
     assert found.typing_speed.speed == 2.0 and "line 2 sets speed already" in wrong[0]
 
 

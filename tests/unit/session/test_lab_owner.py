@@ -229,4 +229,4 @@ async def test_refusal_does_not_claim_to_know_who_created_unlabelled_data(docker
     with pytest.raises(LabError, match=r"does not record who created it.*0\.6") as raised:
         async with open_lab("pgct", claim=TEST_OWNER.claim):
             pass
-    assert "not from a test" not in raised.value.what and "down -f" in raised.value.todo
+    assert "not from a test" not in raised.value.what and "down -f" in raised.value.fix

@@ -217,11 +217,11 @@ async def test_failed_build_names_the_reason_and_the_next_command(folder, lab, m
     edit(folder / "01-one.md", "make one", "make fail")
     with pytest.raises(LabError) as raised, lesson_start.explain_failed_start("this night", "Start it again."):
         await go(lab, load_start(folder))
-    problem, todo = str(raised.value).splitlines()
+    problem, fix = str(raised.value).splitlines()
     assert problem.startswith("The lab for this night could not be prepared. The step “")
     assert "” failed: the command exited" in problem
     assert problem.endswith(cause)
-    assert todo.startswith("Start it again.") and todo.endswith("pghalab doctor")
+    assert fix.startswith("Start it again.") and fix.endswith("pghalab doctor")
 
 
 async def test_cause_is_reported_while_a_start_waits(folder, lab, monkeypatch):

@@ -178,7 +178,7 @@ async def test_left_out_step_that_only_reads_is_not_a_cause(bench):
 
 async def test_error_ends_only_the_step(bench):
     def lost(node, command):
-        raise LabError("the connection was lost.", node="pgha1", todo="Start the node.")
+        raise LabError("the connection was lost.", node="pgha1", fix="Start the node.")
 
     def faulty(node, command):
         raise ValueError("a fault of ours")
@@ -312,7 +312,7 @@ async def test_console_stays_read_only_if_a_third_one_is_faster(bench, monkeypat
 
 async def test_trouble_is_published_until_it_ends(bench, monkeypatch):
     monkeypatch.setattr(session_module, "RETRY_SECONDS", 0.01)
-    bench.lab.trouble = LabError("The state folder cannot be used.", todo="Mend it.", kind="state-folder")
+    bench.lab.trouble = LabError("The state folder cannot be used.", fix="Mend it.", kind="state-folder")
     write_course(bench.folder.parent / "lessons", START)
     session = Session(SessionState("pgha"), connect=bench.connect, lessons=bench.folder.parent / "lessons")
     published = PublishedEvents(session)

@@ -51,7 +51,7 @@ async def test_task_cancelled_before_its_start_gives_no_warning():
 @pytest.mark.parametrize(
     ("error", "words"),
     [
-        (LabError("it is gone.", node="pgha1", todo="Start it."), "pgha1: it is gone.\nStart it."),
+        (LabError("it is gone.", node="pgha1", fix="Start it."), "pgha1: it is gone.\nStart it."),
         (OSError(28, "No space left on device", "/state/x"), "The disk is full: cannot write /state/x."),
         (KeyError("x"), "watch: KeyError: 'x'; more in the log."),
     ],

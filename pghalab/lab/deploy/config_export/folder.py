@@ -47,7 +47,7 @@ def write_folder(folder: Path, texts: Mapping[str, str], *, force: bool) -> list
         if existing:
             raise LabError(
                 f"{existing[0]} already exists.",
-                todo="Use another folder, or add --force to update this one. It keeps the passwords and your changes.",
+                fix="Use another folder, or add --force to update this one. It keeps the passwords and your changes.",
             )
     digests = read_digests(folder)
     kept = []
@@ -69,7 +69,7 @@ def write_folder(folder: Path, texts: Mapping[str, str], *, force: bool) -> list
             if _digest_file(beside) not in (None, new, *exported):
                 raise LabError(
                     f"{beside} has your changes, and there is a newer version of it.",
-                    todo=f"Move them to {path.name}, delete {beside.name}, and export again.",
+                    fix=f"Move them to {path.name}, delete {beside.name}, and export again.",
                 )
             writes[beside] = text
             kept.append(path)
@@ -92,7 +92,7 @@ def read_digests(folder: Path) -> Digests:
     # An export's own order. No listing of a folder has it.
     has_own_order = names[:1] == ["README.md"] and names[-1] == "application/pg_service.conf"
     if (folder / SUMS).exists() and not has_own_order:
-        raise LabError(f"{folder / SUMS} is not the list that pghalab writes.", todo="Rename it, and export again.")
+        raise LabError(f"{folder / SUMS} is not the list that pghalab writes.", fix="Rename it, and export again.")
     return Digests(finished, _read_sums(folder / _UNFINISHED_SUMS))
 
 
@@ -119,7 +119,7 @@ def _read_sums(path: Path) -> list[tuple[str, str]]:
     except OSError as error:
         raise LabError(f"Cannot read {path}: {error.strerror}.") from error
     except UnusableFile as error:
-        raise LabError(f"Cannot read {path}.", todo="Correct or delete the file.") from error
+        raise LabError(f"Cannot read {path}.", fix="Correct or delete the file.") from error
     entries = (line.partition("  ") for line in lines)
     return [(name, digest) for digest, _, name in entries]
 
@@ -134,7 +134,7 @@ def _digest_file(path: Path) -> str | None:
             # No exported file is this large, so the rest cannot make it equal to one.
             return _digest(file.read(MAX_FILE_BYTES))
     except UnusableFile as error:
-        raise LabError(f"Cannot read {path}: {error}.", todo="Rename it, and export again.") from error
+        raise LabError(f"Cannot read {path}: {error}.", fix="Rename it, and export again.") from error
     except FileNotFoundError:
         return None
     except OSError as error:

@@ -135,8 +135,8 @@ def _parse(entry: str) -> Machine:
     return Machine(name, address)
 
 
-def _bad_value(what: str, todo: str) -> LabError:
-    return LabError(what, todo=todo, kind="bad-value")
+def _bad_value(what: str, fix: str) -> LabError:
+    return LabError(what, fix=fix, kind="bad-value")
 
 
 def find_remark(machines: list[Machine]) -> str:

@@ -33,7 +33,7 @@ def read_passwords(folder: Path, servers: Collection[str] = ()) -> dict[str, str
         if passwords.setdefault(name, password) != password:
             raise LabError(
                 f"{places[name]} and {path} have different passwords ({name}).",
-                todo="Write the one that the cluster uses in both files.",
+                fix="Write the one that the cluster uses in both files.",
             )
         places.setdefault(name, path)
     return passwords
@@ -51,7 +51,7 @@ def _find_passwords(folder: Path, servers: Collection[str]) -> Iterator[tuple[Pa
                 passwords = read(path.read_text(encoding="utf-8"))
             except (OSError, ValueError, LookupError, TypeError, yaml.YAMLError) as error:
                 raise LabError(
-                    f"Cannot read the passwords in {path}.", todo="Correct the file, or move it to another folder."
+                    f"Cannot read the passwords in {path}.", fix="Correct the file, or move it to another folder."
                 ) from error
             for name, password in passwords.items():
                 yield path, name, password

@@ -53,7 +53,7 @@ class PreviousExport:
         if additions:
             raise LabError(
                 problem or "etcd.yaml has members that the earlier export does not have.",
-                todo="\n".join(["Nothing was changed. Run the command again with these additions:", *additions]),
+                fix="\n".join(["Nothing was changed. Run the command again with these additions:", *additions]),
             )
         if self.options and applications is None:
             applications = self.options.applications

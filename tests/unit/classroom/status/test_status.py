@@ -272,7 +272,7 @@ async def test_instructor_gets_the_error_and_the_wrong_line_once(bench, lab):
         async with followed(session, bench) as server:
             await server.until(lambda seen: seen.step == "start")
             (problem,) = (one for one in await server.client.diagnose() if "KeyError" in one.text)
-    assert "line 62\n-   data-dir" in problem.todo
+    assert "line 62\n-   data-dir" in problem.fix
 
 
 NOHUP = "nohup etcd --config-file /pgha/config/etcd.yaml &"

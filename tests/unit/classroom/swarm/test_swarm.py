@@ -210,13 +210,13 @@ class FakeEngine(SimpleNamespace):
 
 
 async def test_swarm_that_cannot_run_a_class_is_explained():
-    for known, message, todo in (
+    for known, message, fix in (
         ({"LocalNodeState": "inactive"}, "not in a swarm", "docker swarm init"),
         ({"ControlAvailable": False}, "not a manager", "docker node promote one"),
     ):
         with pytest.raises(LabError, match=message) as raised:
             await global_service.find_other_nodes(FakeEngine(api=FakeSwarm(**known)))
-        assert todo in raised.value.todo
+        assert fix in raised.value.fix
     known = FakeSwarm()
     assert await global_service.find_other_nodes(FakeEngine(api=known)) == [
         SwarmNode("id-two", "two", "192.0.2.2", {"MemTotal": 2**34, "NCPU": 4})
@@ -226,7 +226,7 @@ async def test_swarm_that_cannot_run_a_class_is_explained():
     known.states["two"] = "down"
     with pytest.raises(LabError, match="two is down") as raised:
         await global_service.find_other_nodes(FakeEngine(api=known))
-    assert "docker node update --availability drain id-two" in raised.value.todo
+    assert "docker node update --availability drain id-two" in raised.value.fix
     del known.states["two"]
     with pytest.raises(LabError, match="no other machine"):
         await global_service.find_other_nodes(FakeEngine(api=known))

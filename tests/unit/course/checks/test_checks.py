@@ -31,12 +31,12 @@ async def look(lab, sources, kind, /, *given, output=None, **params):
     finally:
         await facts.aclose()
     # Each result names its subject, the expected state and the observed one.
-    assert all(isinstance(one.ok, bool) and one.check and one.wanted and one.saw for one in seen)
+    assert all(isinstance(one.ok, bool) and one.check and one.expected and one.actual for one in seen)
     return seen
 
 
 def failed(results):
-    return "; ".join(result.saw for result in results if not result.ok)
+    return "; ".join(result.actual for result in results if not result.ok)
 
 
 def test_documentation_has_every_parameter():
@@ -68,7 +68,7 @@ async def test_containers(lab, sources):
 
 
 @pytest.mark.parametrize(
-    ("container", "saw"),
+    ("container", "actual"),
     [
         (Container("pgha2", "absent", "192.168.50.11", None), "no container"),
         (Container("pgha2", "foreign", "192.168.50.11", 2200), "the container pgha2 does not belong to this lab"),
@@ -77,10 +77,10 @@ async def test_containers(lab, sources):
         (Container("pgha2", "running", "", 2200), "pgha2 is not on the lab's network"),
     ],
 )
-async def test_foreign_stopped_or_misplaced_container_fails(lab, sources, container, saw):
+async def test_foreign_stopped_or_misplaced_container_fails(lab, sources, container, actual):
     lab.states["pgha2"] = container
     seen = await look(lab, sources, "containers")
-    assert failed(seen) == saw
+    assert failed(seen) == actual
     assert [result.node for result in seen if not result.ok] == ["pgha2"]
 
 
@@ -129,15 +129,15 @@ async def test_resolves(lab, sources):
         "pgha2 192.168.50.11  STREAM pgha2\n192.168.50.11  DGRAM  \n192.168.50.11  RAW    \n"
         "etcd3 192.168.50.99  STREAM pgha3\n192.168.50.99  DGRAM  \n192.168.50.99  RAW    \netcd4 \n"
     )
-    wanted = {"on": ["pgha1"], "names": ["pgha2", "etcd3", "etcd4"]}
-    assert failed(await look(lab, sources, "resolves", wanted)) == (
+    expected = {"on": ["pgha1"], "names": ["pgha2", "etcd3", "etcd4"]}
+    assert failed(await look(lab, sources, "resolves", expected)) == (
         "etcd3 is 192.168.50.99, not 192.168.50.12; etcd4 does not resolve".replace(";", ",")
     )
     assert failed(await look(lab, sources, "resolves", on=["pgha1"], names=["pgha2"])) == ""
 
 
 @pytest.mark.parametrize(
-    ("answer", "params", "saw"),
+    ("answer", "params", "actual"),
     [
         ("regular file|postgres|644\n0\nname: pgha1\n", {"type": "file", "owner": "postgres", "mode": "644"}, ""),
         ("regular file|root|600\n0\nx\n", {"owner": "postgres", "mode": "700"}, "/x is owned by root and has mode 600"),
@@ -151,33 +151,33 @@ async def test_resolves(lab, sources):
         ("", {"type": "file"}, "/x does not exist"),
     ],
 )
-async def test_path(lab, sources, answer, params, saw):
+async def test_path(lab, sources, answer, params, actual):
     lab.nodes["pgha1"].answers["stat -L"] = answer
-    assert failed(await look(lab, sources, "path", params, on=["pgha1"], path="/x")) == saw
+    assert failed(await look(lab, sources, "path", params, on=["pgha1"], path="/x")) == actual
 
 
 async def test_path_names_an_existing_file(lab, sources):
     lab.nodes["pgha1"].answers["stat -L"] = "regular file|postgres|644\n0\nx\n"
     (seen,) = await look(lab, sources, "path", on=["pgha1"], path="/x", type="file")
-    assert (seen.ok, seen.saw) == (True, "/x exists")
+    assert (seen.ok, seen.actual) == (True, "/x exists")
 
 
 async def test_emptied_accepts_directory_that_patroni_is_filling(lab, sources):
     node = lab.nodes["pgha1"]
-    wanted = {"on": ["pgha1"], "path": "/data"}
-    assert failed(await look(lab, sources, "emptied", wanted)) == ""
+    expected = {"on": ["pgha1"], "path": "/data"}
+    assert failed(await look(lab, sources, "emptied", expected)) == ""
     node.answers["p=/data\n"] = "directory|postgres|700\n9\n"
-    assert failed(await look(lab, sources, "emptied", wanted)) == "/data is not empty"
+    assert failed(await look(lab, sources, "emptied", expected)) == "/data is not empty"
     node.processes["patroni"] = "postgres"
-    (seen,) = await look(lab, sources, "emptied", wanted)
-    assert (seen.ok, seen.saw) == (True, "Patroni is filling /data")
+    (seen,) = await look(lab, sources, "emptied", expected)
+    assert (seen.ok, seen.actual) == (True, "Patroni is filling /data")
     node.lines["patroni"] = (
         "/opt/patroni/bin/python3 /usr/local/bin/patroni --validate-config /pgha/config/patroni.yaml"
     )
-    assert failed(await look(lab, sources, "emptied", wanted)) == "/data is not empty"
+    assert failed(await look(lab, sources, "emptied", expected)) == "/data is not empty"
     node.answers["p=/data/patroni.dynamic.json\n"] = "regular file|postgres|600\n0\n{}"
-    (seen,) = await look(lab, sources, "emptied", wanted)
-    assert (seen.ok, seen.saw) == (True, "Patroni manages /data")
+    (seen,) = await look(lab, sources, "emptied", expected)
+    assert (seen.ok, seen.actual) == (True, "Patroni manages /data")
 
 
 @pytest.mark.parametrize(
@@ -212,12 +212,12 @@ async def test_yaml(lab, sources):
     assert other == "methods lacks `c` and has the unexpected `b`"
     either = {"name": {"one_of": ["pgha9", "{{node}}"]}, "url": "http://{{address}}:2380"}
     (seen,) = await look(lab, sources, "yaml", on=["pgha1"], path="/x", values=either)
-    assert (seen.ok, seen.wanted) == (True, "name: pgha9 or pgha1, url: http://192.168.50.10:2380")
+    assert (seen.ok, seen.expected) == (True, "name: pgha9 or pgha1, url: http://192.168.50.10:2380")
     neither = {"name": {"one_of": ["pgha8", "pgha9"]}}
     assert failed(await look(lab, sources, "yaml", on=["pgha1"], path="/x", values=neither)) == "name is pgha1"
     lab.nodes["pgha1"].answers["stat -L"] = "regular file|postgres|644\n0\nnodes: b=2,a=1\n"
-    for listed, saw in (("a=1,b=2", ""), ("a=1", "nodes is b=2,a=1"), ("a=1,b=2,c=3", "nodes is b=2,a=1")):
-        assert failed(await look(lab, sources, "yaml", on=["pgha1"], path="/x", values={"nodes": listed})) == saw
+    for listed, actual in (("a=1,b=2", ""), ("a=1", "nodes is b=2,a=1"), ("a=1,b=2,c=3", "nodes is b=2,a=1")):
+        assert failed(await look(lab, sources, "yaml", on=["pgha1"], path="/x", values={"nodes": listed})) == actual
     lab.nodes["pgha1"].answers["stat -L"] = "regular file|postgres|644\n0\n{"
     assert failed(await look(lab, sources, "yaml", on=["pgha1"], path="/x", values=good)) == "/x is not valid YAML"
 
@@ -249,19 +249,19 @@ async def test_etcd(lab, sources):
 
 
 @pytest.mark.parametrize(
-    ("leader", "second", "terms", "saw"),
+    ("leader", "second", "terms", "actual"),
     [
         ("nobody", "", {}, f"no leader, term {TERM}"),
         ("pgha2", "pgha4", {}, f"pgha2 and pgha4 are leaders, term {TERM}"),
         ("pgha2", "", {"pgha3": TERM + 4}, f"pgha2 is the leader, terms {TERM}, {TERM + 4}"),
     ],
 )
-async def test_etcd_has_one_leader_and_one_term(lab, sources, leader, second, terms, saw):
+async def test_etcd_has_one_leader_and_one_term(lab, sources, leader, second, terms, actual):
     cluster_of_three(lab, sources)
     sources.etcd_leader = leader
     sources.also_leads = second
     sources.terms = terms
-    assert failed(await look(lab, sources, "etcd", members=5)) == saw
+    assert failed(await look(lab, sources, "etcd", members=5)) == actual
 
 
 async def test_member_of_another_cluster_is_not_counted(lab, sources):
@@ -326,7 +326,7 @@ async def test_internal_error_leaves_result_unknown(lab, sources, monkeypatch):
     monkeypatch.setattr(lab, "image_versions", breaks)
     (seen,) = await look(lab, sources, "image")
     assert (seen.ok, seen.known, seen.check) == (False, False, "image")
-    assert seen.saw == "the check failed to run: a fault"
+    assert seen.actual == "the check failed to run: a fault"
 
 
 async def test_cluster_with_two_leaders_fails(lab, sources):
@@ -335,8 +335,8 @@ async def test_cluster_with_two_leaders_fails(lab, sources):
     seen = await look(lab, sources, "cluster", streaming=1, max_lag=0)
     assert [result.ok for result in seen] == [False, False]
     members = "pgha1 is leader, running; pgha2 is replica, streaming; pgha3 is leader, running"
-    assert seen[0].saw == f"2 members are leaders; {members}"
-    assert seen[1].saw == "the lag of pgha2 is unknown"
+    assert seen[0].actual == f"2 members are leaders; {members}"
+    assert seen[1].actual == "the lag of pgha2 is unknown"
 
 
 @pytest.mark.parametrize(
@@ -355,7 +355,7 @@ async def test_patroni_role_member_matches_leader_and_streaming_replica(lab, sou
     sources.patronis["pgha2"] = truth
     (seen,) = await look(lab, sources, "patroni", on=["pgha2"], role="member")
     assert seen.ok is holds
-    assert seen.wanted == "leader or streaming replica"
+    assert seen.expected == "leader or streaming replica"
 
 
 async def test_config(lab, sources):
@@ -365,13 +365,13 @@ async def test_config(lab, sources):
     assert failed(await look(lab, sources, "config", values={"ttl": 31})) == "ttl is 30"
     rules = ["local all all peer", "host all bubba all md5", "host all postgres all md5"]
     sources.dcs["config"] = json.dumps({"postgresql": {"pg_hba": rules}})
-    for wanted, said in (
+    for expected, said in (
         (rules, ""),
         (rules[::2], ""),
         (rules[::-1], ""),
         ([rules[0], "host all all all md5"], "postgresql.pg_hba lacks `host all all all md5`"),
     ):
-        assert failed(await look(lab, sources, "config", values={"postgresql.pg_hba": wanted})) == said
+        assert failed(await look(lab, sources, "config", values={"postgresql.pg_hba": expected})) == said
     del sources.dcs["config"]
     assert failed(await look(lab, sources, "config", values=good)) == "etcd has no dynamic configuration of Patroni yet"
 
@@ -383,8 +383,8 @@ async def test_output(lab, sources):
     (seen,) = await look(lab, sources, "output", output=text, contains=["four"])
     assert explain(seen) == "the output does not show `four`"
     (seen,) = await look(lab, sources, "output", output=text, contains=["one"], matches="^t[w]o", words="a line of two")
-    assert (seen.ok, seen.saw) == (False, "the output does not show a line of two")
-    assert seen.wanted == "`one`, a line of two"
+    assert (seen.ok, seen.actual) == (False, "the output does not show a line of two")
+    assert seen.expected == "`one`, a line of two"
 
 
 ALL = ["pgha1", "pgha2", "pgha3", "pgha4", "pgha5"]
@@ -619,7 +619,7 @@ async def test_quorum_is_lost_below_majority(lab, sources):
     for node, lost in (("pgha5", False), ("pgha4", False), ("pgha3", True)):
         del lab.nodes[node].processes["etcd"]
         (result,) = await look(lab, sources, "etcd", quorum=False)
-        assert result.ok is lost, result.saw
+        assert result.ok is lost, result.actual
     lab.nodes["pgha2"].link = "down"
     lab.nodes["pgha3"].processes["etcd"] = "postgres"
     (result,) = await look(lab, sources, "etcd", quorum=False)
@@ -642,7 +642,7 @@ async def test_failover_needs_stopped_and_new_leader(lab, sources, monkeypatch, 
 
     monkeypatch.setattr(patroni, "read_situation", situation)
     (result,) = await look(lab, sources, "failover")
-    assert (result.ok, result.known) == (ok, old.data != "unknown"), result.saw
+    assert (result.ok, result.known) == (ok, old.data != "unknown"), result.actual
 
 
 async def test_stopped_service_names_a_lack_of_memory(lab, sources):
@@ -694,7 +694,7 @@ async def test_etcd_key_is_unknown_while_a_member_is_silent(lab, sources):
     sources.own = {name: {"/a/b": "c"} for name in lab.nodes}
     lab.nodes["pgha2"].link = "down"
     (result,) = await look(lab, sources, "etcd_key", key="/a/b", equals="c")
-    assert not result.ok and not result.known and "pgha2" in result.saw
+    assert not result.ok and not result.known and "pgha2" in result.actual
 
 
 @pytest.mark.parametrize(

@@ -23,7 +23,7 @@ async def test_setting(lab, sources):
 
 
 @pytest.mark.parametrize(
-    ("text", "wanted"),
+    ("text", "expected"),
     [
         ("host  all   postgres 192.168.50.0/24  md5", "host all postgres 192.168.50.0/24 md5"),
         ("host all postgres 192.168.50.0 255.255.255.0 md5", "host all postgres 192.168.50.0/24 md5"),
@@ -33,8 +33,8 @@ async def test_setting(lab, sources):
         ("host all all ::1/128 trust", "host all all ::1/128 trust"),
     ],
 )
-def test_hba_rules_are_normalised(text, wanted):
-    assert normalise_rule(text) == wanted
+def test_hba_rules_are_normalised(text, expected):
+    assert normalise_rule(text) == expected
 
 
 async def test_hba(lab, sources):
@@ -61,8 +61,8 @@ async def test_hba_reports_trust_rules(lab, sources):
     assert failed(await look(lab, sources, "hba", on=["pgha1"], without=["trust"])) == ""
     rules.append(("host", ["all"], ["all"], "10.0.0.0", "255.0.0.0", "trust", None, 2))
     (seen,) = await look(lab, sources, "hba", on=["pgha1"], has=["local all all peer"], without=["trust"])
-    assert (seen.ok, seen.saw) == (False, "line 2 uses trust")
-    assert seen.wanted == "`local all all peer`, no rule that uses trust"
+    assert (seen.ok, seen.actual) == (False, "line 2 uses trust")
+    assert seen.expected == "`local all all peer`, no rule that uses trust"
 
 
 async def test_login(lab, sources):
@@ -138,7 +138,7 @@ async def test_database_and_role(lab, sources):
     )
     assert failed(await look(lab, sources, "role", name="bubba", superuser=True, on="leader")) == ""
     (seen,) = await look(lab, sources, "role", name="bubba", login=False, superuser=False, on="leader")
-    assert (seen.ok, seen.wanted) == (False, "exists, no login, no superuser")
+    assert (seen.ok, seen.expected) == (False, "exists, no login, no superuser")
     assert failed(await look(lab, sources, "role", name="other", on="leader")) == "the role other is missing"
 
 

@@ -67,7 +67,7 @@ async def test_keys_without_answering_etcd_member(lab, sources, monkeypatch):
 
     monkeypatch.setattr(sources, "keys", keys)
     (result,) = await look(lab, sources, "dcs_key", key="leader")
-    assert result.saw == "no etcd member answers (etcdserver: no leader)" and not result.known
+    assert result.actual == "no etcd member answers (etcdserver: no leader)" and not result.known
 
 
 async def test_repeated_command_runs_once(lab, sources):
@@ -214,7 +214,7 @@ async def test_every_check_explains_missing_lab(sources):
         results = await look(lab, sources, name, params)
         assert results, name
         assert not any(result.ok for result in results), name
-        assert all(result.saw and result.wanted for result in results), name
+        assert all(result.actual and result.expected for result in results), name
 
 
 async def test_silent_etcd_member_does_not_delay_keys(lab, sources, monkeypatch):

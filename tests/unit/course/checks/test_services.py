@@ -8,17 +8,17 @@ from tests.unit.course.checks.test_checks import failed, look
 NODE = {"on": ["pgha1"], "user": "postgres"}
 
 
-async def saw(lab, sources, name):
+async def actual(lab, sources, name):
     (result,) = await look(lab, sources, "service", NODE, name=name)
-    return result.ok, result.saw
+    return result.ok, result.actual
 
 
 async def test_answering_etcd_passes_at_any_age(lab, sources):
     cluster_of_three(lab, sources)
     lab.nodes["pgha1"].ages["etcd"] = 0
-    assert await saw(lab, sources, "etcd") == (True, "etcd is running on pgha1 and answering")
+    assert await actual(lab, sources, "etcd") == (True, "etcd is running on pgha1 and answering")
     lab.nodes["pgha1"].processes["etcd"] = "root"
-    assert await saw(lab, sources, "etcd") == (False, "etcd is running as root on pgha1")
+    assert await actual(lab, sources, "etcd") == (False, "etcd is running as root on pgha1")
 
 
 @pytest.mark.parametrize(("age", "holds"), [(0, False), (2, False), (3, True), (90, True)])
@@ -28,19 +28,19 @@ async def test_silent_etcd_passes_after_some_seconds(lab, sources, age, holds):
     lab.nodes["pgha1"].ages["etcd"] = age
     assert [one.begins for one in await look(lab, sources, "service", NODE, name="etcd")] == [not holds]
     words = "etcd is running on pgha1" if holds else f"etcd was started {age} s ago on pgha1"
-    assert await saw(lab, sources, "etcd") == (holds, f"{words}; it is not answering yet")
+    assert await actual(lab, sources, "etcd") == (holds, f"{words}; it is not answering yet")
 
 
 async def test_waiting_etcd_passes_at_any_age(lab, sources):
     cluster_of_three(lab, sources)
     lab.nodes["pgha1"].ages["etcd"] = 0
     sources.waiting = {"pgha1", "pgha2"}
-    assert await saw(lab, sources, "etcd") == (
+    assert await actual(lab, sources, "etcd") == (
         True,
         "etcd is running on pgha1 and is waiting for a majority of the members",
     )
     sources.clusters["pgha1"] = "c9"
-    ok, words = await saw(lab, sources, "etcd")
+    ok, words = await actual(lab, sources, "etcd")
     assert not ok
     assert words.startswith("etcd on pgha1 belongs to cluster c9, the other members to ")
 
@@ -48,15 +48,15 @@ async def test_waiting_etcd_passes_at_any_age(lab, sources):
 async def test_etcd_without_leader_passes_after_some_seconds(lab, sources):
     cluster_of_three(lab, sources)
     sources.errors = {"pgha1": "etcdserver: no leader"}
-    assert await saw(lab, sources, "etcd") == (True, "etcd is running on pgha1; etcdserver: no leader")
+    assert await actual(lab, sources, "etcd") == (True, "etcd is running on pgha1; etcdserver: no leader")
     lab.nodes["pgha1"].ages["etcd"] = 1
-    assert await saw(lab, sources, "etcd") == (False, "etcd was started 1 s ago on pgha1; etcdserver: no leader")
+    assert await actual(lab, sources, "etcd") == (False, "etcd was started 1 s ago on pgha1; etcdserver: no leader")
 
 
 async def test_single_member_etcd_cluster_fails(lab, sources):
     cluster_of_three(lab, sources)
     sources.members_of["pgha1"] = ["pgha1"]
-    ok, words = await saw(lab, sources, "etcd")
+    ok, words = await actual(lab, sources, "etcd")
     assert not ok
     assert words.startswith(
         "etcd on pgha1 did not read the course's configuration: its cluster includes only 1 of this"
@@ -67,14 +67,14 @@ async def test_etcd_member_of_another_cluster_fails(lab, sources):
     cluster_of_three(lab, sources)
     sources.clusters["pgha1"] = "c9"
     others = (await sources.endpoint(lab.nodes["pgha2"])).cluster_id
-    assert await saw(lab, sources, "etcd") == (
+    assert await actual(lab, sources, "etcd") == (
         False,
         f"etcd on pgha1 belongs to cluster c9, the other members to {others}",
     )
     assert failed(await look(lab, sources, "service", name="etcd", on=["pgha2"])) == ""
     # Of two clusters with one member each, neither is known to be the lab's.
     sources.silent = {"pgha3", "pgha4", "pgha5"}
-    assert (await saw(lab, sources, "etcd"))[0]
+    assert (await actual(lab, sources, "etcd"))[0]
 
 
 async def test_replaced_etcd_member_passes(lab, sources):
@@ -82,9 +82,9 @@ async def test_replaced_etcd_member_passes(lab, sources):
     sources.members_of = {f"pgha{number}": ["pgha1", "pgha2", "pgha3", "pgha4"] for number in range(1, 6)}
     assert failed(await look(lab, sources, "service", name="etcd", on="all")) == ""
     sources.members_of["pgha1"] = ["pgha1", "pgha2", "pgha3"]
-    assert (await saw(lab, sources, "etcd"))[0]
+    assert (await actual(lab, sources, "etcd"))[0]
     sources.members_of["pgha1"] = ["pgha1", "pgha2"]
-    assert not (await saw(lab, sources, "etcd"))[0]
+    assert not (await actual(lab, sources, "etcd"))[0]
 
 
 @pytest.mark.parametrize(
@@ -120,7 +120,7 @@ async def test_patroni_passes_after_first_loop(lab, sources, truth, age, holds, 
     cluster_of_three(lab, sources)
     sources.patronis["pgha1"] = truth
     lab.nodes["pgha1"].ages["patroni"] = age
-    ok, told = await saw(lab, sources, "patroni")
+    ok, told = await actual(lab, sources, "patroni")
     assert ok is holds
     assert words in told
 
@@ -138,32 +138,35 @@ async def test_postgresql_passes_when_it_accepts_connections(lab, sources, error
         raise LabError(error, node="pgha1")
 
     cluster_of_three(lab, sources)
-    assert await saw(lab, sources, "postgres") == (True, "PostgreSQL is running on pgha1 and accepting connections")
+    assert await actual(lab, sources, "postgres") == (True, "PostgreSQL is running on pgha1 and accepting connections")
     monkeypatch.setattr(sources, "query", refused)
-    ok, words = await saw(lab, sources, "postgres")
+    ok, words = await actual(lab, sources, "postgres")
     assert ok is holds
     assert sources.asked[-1] == "pgha1: select 1"
     assert holds or words == f"PostgreSQL on pgha1 does not accept connections: {error}"
 
 
 async def test_stopped_service_quotes_its_logs(lab, sources):
-    assert await saw(lab, sources, "patroni") == (False, "Patroni is not running on pgha1")
+    assert await actual(lab, sources, "patroni") == (False, "Patroni is not running on pgha1")
     lab.nodes["pgha1"].answers["tail"] = (
         "==> pghalab 7 /var/log/patroni/patroni.log\n"
         "2026-11-25 09:31:16,794 INFO: bye\n\n"
         "==> pghalab 86400 /var/lib/postgresql/patroni.log\nold\n\n"
     )
-    assert await saw(lab, sources, "patroni") == (False, "Patroni is not running on pgha1; patroni.log, 7 s ago: “bye”")
+    assert await actual(lab, sources, "patroni") == (
+        False,
+        "Patroni is not running on pgha1; patroni.log, 7 s ago: “bye”",
+    )
     await look(lab, sources, "service", name="patroni", on=["pgha1"], log="/home/x/my own.log")
     assert "'/home/x/my own.log' /var/log/patroni/patroni.log" in lab.nodes["pgha1"].ran[-1]
-    assert await saw(lab, sources, "postgres") == (False, "PostgreSQL is not running on pgha1")
+    assert await actual(lab, sources, "postgres") == (False, "PostgreSQL is not running on pgha1")
 
 
 async def test_etcd_members_with_alias_pass(lab, sources):
     cluster_of_three(lab, sources)
     for names, ours in ((["etcd1", "etcd3", "etcd5"], True), (["etcd6", "etcd3", "etcd5"], False)):
         sources.members_of["pgha1"] = names
-        assert (await saw(lab, sources, "etcd"))[0] is ours
+        assert (await actual(lab, sources, "etcd"))[0] is ours
 
 
 @pytest.mark.parametrize(

@@ -34,7 +34,7 @@ def cut_off(lab, node, link="down", state="running"):
 
 
 @pytest.mark.parametrize(
-    ("state", "verdict", "saw"),
+    ("state", "verdict", "actual"),
     [
         ("running", "unknown", "pgha3 is unreachable: it does not answer any more"),
         ("paused", "unknown", "pgha3 is paused"),
@@ -42,24 +42,24 @@ def cut_off(lab, node, link="down", state="running"):
         ("absent", "fails", "pgha3 has no container"),
     ],
 )
-async def test_unreachable_node_is_unknown_and_stopped_container_fails(lab, sources, state, verdict, saw):
+async def test_unreachable_node_is_unknown_and_stopped_container_fails(lab, sources, state, verdict, actual):
     cut_off(lab, "pgha3", state=state)
     (result,) = await check(lab, sources, *ETCD)
-    assert (result.verdict, result.saw, result.ok) == (verdict, saw, False)
+    assert (result.verdict, result.actual, result.ok) == (verdict, actual, False)
     if verdict == "unknown":
-        assert explain(result) == f"“etcd is running” cannot be checked: {saw}"
+        assert explain(result) == f"“etcd is running” cannot be checked: {actual}"
 
 
 async def test_stopped_service_fails(lab, sources):
     (result,) = await check(lab, sources, *ETCD)
-    assert (result.verdict, result.saw) == ("fails", "etcd is not running on pgha3")
+    assert (result.verdict, result.actual) == ("fails", "etcd is not running on pgha3")
 
 
 async def test_etcd_is_unknown_without_a_reachable_node(lab, sources):
     for name in lab.nodes:
         cut_off(lab, name, state="paused")
     (result,) = await check(lab, sources, "dcs_key", {"key": "leader"})
-    assert result.verdict == "unknown" and "etcd is not running" not in result.saw
+    assert result.verdict == "unknown" and "etcd is not running" not in result.actual
     for found in await check(lab, sources, "etcd", {"members": 5}):
         assert found.verdict == "unknown", found
 
@@ -108,13 +108,13 @@ async def test_guard_that_cannot_check_names_the_fix(tmp_path, lab):
 
 
 @pytest.mark.parametrize(
-    ("state", "saw"), [("absent", "pgha3 has no container"), ("exited", "pgha3 is stopped")], ids=str
+    ("state", "actual"), [("absent", "pgha3 has no container"), ("exited", "pgha3 is stopped")], ids=str
 )
-async def test_guard_names_the_stopped_node(tmp_path, lab, state, saw):
+async def test_guard_names_the_stopped_node(tmp_path, lab, state, actual):
     cut_off(lab, "pgha3", state=state)
     end = (await events(runner(tmp_path, lab, STEP + GUARD)))[-1]
     assert (end.outcome, end.code) == ("refused", "lab")
-    assert end.reason == f"{saw}. Run `pghalab up` to create and start missing nodes."
+    assert end.reason == f"{actual}. Run `pghalab up` to create and start missing nodes."
     assert "do it" not in lab.nodes["pgha1"].ran
 
 

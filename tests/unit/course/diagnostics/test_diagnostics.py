@@ -41,7 +41,7 @@ async def problems(lab, sources, *names, nodes=("pgha2",)):
         found = await diagnose(names, facts, [lab.nodes[name] for name in nodes], LabNames())
     finally:
         await facts.aclose()
-    return [f"{one.problem} {one.todo}" for one in found]
+    return [f"{one.problem} {one.fix}" for one in found]
 
 
 def configured(sources, **config):
@@ -484,7 +484,7 @@ async def test_command_on_another_node_is_about_all_servers(lab, sources):
         nodes = find_step_nodes(step, probe, LabNames())
         found = await diagnose(["patroni-ended"], probe, nodes, LabNames())
     assert [one.problem for one in found] == ["Patroni is not running on pgha2."]
-    assert found[0].todo.startswith("Run `sudo systemctl start patroni` there.")
+    assert found[0].fix.startswith("Run `sudo systemctl start patroni` there.")
 
 
 async def test_last_leader_starts_first(lab, sources, monkeypatch):
@@ -787,7 +787,7 @@ async def test_configuration_file_with_another_name(lab, sources):
 )
 def test_typed_command_is_corrected(typed, corrected):
     (found,) = find_in_output("pgha2", typed, "Error: Can not find suitable configuration of distributed store\n")
-    assert found.todo.endswith(f"Run: {corrected}")
+    assert found.fix.endswith(f"Run: {corrected}")
 
 
 def test_invalid_yaml_in_a_typed_configuration():
@@ -817,7 +817,7 @@ expected <block end>, but found '<block mapping start>'
 )
 def test_command_for_a_missing_unit_gets_advice_for_its_node(lab, node, typed, output, advice):
     (found,) = find_in_output(node, typed, output, get_node_role(node, list(lab.nodes), 3))
-    assert found.name == "systemd-missing" and advice in found.todo and "nohup" not in found.todo
+    assert found.name == "systemd-missing" and advice in found.fix and "nohup" not in found.fix
 
 
 def test_unit_that_exists_is_no_mistake():

@@ -144,7 +144,7 @@ async def test_fault_of_one_node_changes_no_shared_setting(examine, lab, sources
     del node.processes["postgres"]
     node.answers["ls -1tr /var/log/patroni/patroni.out"] = f"{PREFIX}FATAL:  {error}\n"
     (diagnosis,) = await examine()
-    assert advice in diagnosis.todo and "edit-config" not in diagnosis.todo
+    assert advice in diagnosis.fix and "edit-config" not in diagnosis.fix
 
 
 @pytest.mark.parametrize(
@@ -167,7 +167,7 @@ async def test_fault_of_one_node_changes_no_shared_setting(examine, lab, sources
 async def test_ignored_key_is_named_at_any_depth(examine, configure, config, severity, options):
     configure(config)
     (diagnosis,) = await examine()
-    assert diagnosis.severity == severity and diagnosis.todo.endswith(f"edit-config {options} --force")
+    assert diagnosis.severity == severity and diagnosis.fix.endswith(f"edit-config {options} --force")
 
 
 async def test_valid_keys_are_not_reported(examine, configure):
@@ -187,7 +187,7 @@ async def test_value_that_is_not_in_force_is_named_with_its_reason(examine, conf
     put_file(node, AUTO_FILE, "work_mem = '1MB'\n")
     rejected, overridden = await examine()
     assert "wal_keep_size is 128MB, not 2G" in rejected.problem and "failed validation" in rejected.problem
-    assert overridden.severity == "notice" and AUTO_FILE in overridden.todo
+    assert overridden.severity == "notice" and AUTO_FILE in overridden.fix
     assert await examine(conceals=True) == []
 
 
@@ -225,14 +225,14 @@ async def test_section_that_the_problem_names_comes_first(examine, configure, la
         text = text.replace(f"{other.name}:", f"{other.address}:")
     put_file(node, PATRONI_YAML, text)
     problem, drift = await examine()
-    assert "its own list" in problem.todo
-    assert "pg_hba" in drift.evidence[1] and not drift.todo
+    assert "its own list" in problem.fix
+    assert "pg_hba" in drift.evidence[1] and not drift.fix
 
 
 async def test_file_in_another_encoding_is_named_with_its_line(examine, lab):
     edit_patroni_yaml(lab, "pgha2", "restapi:", "# f\ufffdr\nrestapi:")
     (diagnosis,) = await examine()
-    assert f"{PATRONI_YAML}, line 9" in diagnosis.evidence and "Save it as UTF-8" in diagnosis.todo
+    assert f"{PATRONI_YAML}, line 9" in diagnosis.evidence and "Save it as UTF-8" in diagnosis.fix
 
 
 @pytest.mark.parametrize("is_saved", [False, True])

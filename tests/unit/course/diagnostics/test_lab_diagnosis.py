@@ -117,7 +117,7 @@ async def test_diagnoses_are_sorted_by_severity(lab, sources):
     assert [one.name for one in found.diagnoses if one.name != "hba-old"] == ["hba-no-localhost", "etcd-root", "paused"]
     assert [fact.ok for fact in to_findings(found, ())][-1:] == [True]
     root = next(fact for fact in to_findings(found, ()) if "running as root" in fact.found)
-    assert not root.ok and root.found.startswith("etcd is running as root on pgha2") and "chown" in root.todo
+    assert not root.ok and root.found.startswith("etcd is running as root on pgha2") and "chown" in root.fix
 
 
 async def test_doctor_repeats_problems_of_status_by_severity(lab, sources):
@@ -152,7 +152,7 @@ async def test_stopped_lab_is_one_finding(lab, sources):
     lab.put("exited")
     alerts = [ClusterAlert("node", "warning", f"{name} is down (exited)", (name,)) for name in lab.nodes]
     (fact,) = to_findings(await seen(lab, sources), alerts)
-    assert fact.found == "Not running: pgha1, pgha2, pgha3, pgha4 and pgha5 (stopped)." and "Press `B`" in fact.todo
+    assert fact.found == "Not running: pgha1, pgha2, pgha3, pgha4 and pgha5 (stopped)." and "Press `B`" in fact.fix
     lab.put("absent")
     (fact,) = to_findings(await seen(lab, sources), ())
     assert fact.ok and fact.found == "no node is running"
@@ -253,7 +253,7 @@ async def test_advice_for_lost_etcd_data_depends_on_the_majority(lab, sources, l
         put_logs(node, "etcd", (0, '{"level":"fatal","msg":"member 1 has already been bootstrapped"}'))
     found = (await seen(lab, sources)).diagnoses
     (diagnosis,) = (one for one in found if one.name == "etcd-bootstrapped")
-    assert len(diagnosis.nodes) == lost and advice in diagnosis.todo
+    assert len(diagnosis.nodes) == lost and advice in diagnosis.fix
 
 
 async def test_effects_are_not_reported_beside_their_cause(lab, sources, monkeypatch):
@@ -318,7 +318,7 @@ async def test_stopped_services_are_one_finding(lab, sources):
     assert finding.found == (
         "etcd is not running on pgha1, pgha2, pgha3, pgha4 and pgha5. Patroni is not running on pgha1, pgha2 and pgha3."
     )
-    assert "Press `B`" in finding.todo
+    assert "Press `B`" in finding.fix
 
 
 async def test_alert_about_several_writers_has_a_cause_on_one_of_them():

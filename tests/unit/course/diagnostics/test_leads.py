@@ -58,7 +58,7 @@ async def test_other_line_is_not_called_the_cause(lab, sources):
     crash(lab)
     edit_patroni_yaml(lab, "pgha2", "INFO", "DEBUG")
     (diagnosis,) = (await examine(lab, sources)).diagnoses
-    assert diagnosis.todo.startswith("This line may be the cause.")
+    assert diagnosis.fix.startswith("This line may be the cause.")
 
 
 async def test_only_the_program_is_quoted_without_a_reference(lab, sources):
@@ -74,7 +74,7 @@ async def test_difference_is_shown_only_beside_a_problem(lab, sources):
     (finding,) = to_findings(found, ())
     assert finding.ok and "no common mistakes" in finding.found
     _, drift = to_findings(found, [ClusterAlert("rest-api", "warning", "no answer")])
-    assert drift.ok and "level: DEBUG" in drift.todo
+    assert drift.ok and "level: DEBUG" in drift.fix
     put_file(lab.nodes["pgha2"], SAVED_PATHS["patroni"], text)
     assert (await examine(lab, sources)).drifts == ()
 
@@ -123,4 +123,4 @@ async def test_cluster_is_created_again_only_if_the_file_made_it_and_no_server_j
     put_file(node, "/pgdata/17/data/PG_VERSION", "17")
     node.answers |= {"/proc/uptime": "100 2 1000 1000 900\n", "-newer": "/pgdata/17/data/PG_VERSION" * is_newer}
     (drift,) = (await examine(lab, sources)).drifts
-    assert ("etcdctl del" in drift.todo) is starts_over and "rm " not in drift.todo
+    assert ("etcdctl del" in drift.fix) is starts_over and "rm " not in drift.fix

@@ -29,7 +29,7 @@ async def test_old_leader_needs_a_rule_and_no_new_copy(lab, sources, find, has_r
     (diagnosis,) = await find("rewind-refused", *OF_A_REPLICA)
     assert (diagnosis.name, diagnosis.nodes) == ("rewind-refused", ("pgha1",))
     assert "the new leader pgha3 had no pg_hba rule" in diagnosis.problem
-    assert "press `B`" in diagnosis.todo and "reinit" not in diagnosis.advice
+    assert "press `B`" in diagnosis.fix and "reinit" not in diagnosis.advice
 
 
 async def test_old_leader_that_has_not_diverged_needs_no_rewind(lab, sources, find):
@@ -54,7 +54,7 @@ async def test_failed_rewind_needs_a_new_copy(lab, sources, find):
     old = lab.nodes["pgha1"]
     old.answers[ATTEMPTS] += f"ERROR: Failed to rewind\n{read_recording('attempts').splitlines()[-1]}\n"
     (diagnosis,) = await find("rewind-refused", "replica-diverged")
-    assert diagnosis.name == "replica-diverged" and "First save the rows" in diagnosis.todo
+    assert diagnosis.name == "replica-diverged" and "First save the rows" in diagnosis.fix
 
 
 async def test_refusal_before_a_successful_login_asks_for_no_new_copy(lab, sources, find):
@@ -70,11 +70,11 @@ async def test_advice_follows_the_rules(lab, sources, find):
     config = json.loads(sources.dcs["config"])
     config["postgresql"]["pg_hba"] = ["local all all peer"]
     sources.dcs["config"] = json.dumps(config)
-    assert "Wait a moment" in (await find("rewind-refused"))[0].todo, "the leader has not applied the list"
+    assert "Wait a moment" in (await find("rewind-refused"))[0].fix, "the leader has not applied the list"
     put_config(lab, sources, config)
-    assert "Add a rule for postgres" in (await find("rewind-refused"))[0].todo
+    assert "Add a rule for postgres" in (await find("rewind-refused"))[0].fix
     sources.logins["pgha1", "pgha3"] = (True, "")
-    assert "Wait a moment" in (await find("rewind-refused"))[0].todo
+    assert "Wait a moment" in (await find("rewind-refused"))[0].fix
 
 
 async def test_leader_has_not_diverged_because_it_has_refused_a_replica(lab, sources, find):

@@ -62,7 +62,7 @@ def test_progress_of_a_newer_release_stays_in_place(tmp_path):
     path.write_text('{"version": 99, "steps": {"a": {"done": true}}}')
     with pytest.raises(LabError, match="its version is 99, but this pghalab reads version 1") as caught:
         Progress.load(path)
-    assert caught.value.todo == "Update pghalab."
+    assert caught.value.fix == "Update pghalab."
     assert "version is 99" in Progress.load(path, read_only=True).notices[0]
     assert [each.name for each in tmp_path.iterdir()] == ["progress.json"]
 
@@ -97,11 +97,11 @@ def test_unreadable_progress_is_not_overwritten(tmp_path, monkeypatch):
     monkeypatch.setattr("pghalab.course.progress.progress.read_json", refuse)
     with pytest.raises(LabError, match="Permission denied") as own:
         Progress.load(path)
-    assert f"chmod u+rw {path}" in own.value.todo
+    assert f"chmod u+rw {path}" in own.value.fix
     monkeypatch.setattr("os.geteuid", lambda: 4321)
     with pytest.raises(LabError) as other:
         Progress.load(path)
-    assert f"sudo chown -R 4321 {tmp_path}" in other.value.todo
+    assert f"sudo chown -R 4321 {tmp_path}" in other.value.fix
     assert [each.name for each in tmp_path.iterdir()] == ["progress.json"]
 
 

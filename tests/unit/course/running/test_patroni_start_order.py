@@ -35,8 +35,8 @@ def unknown(name, why=""):
     return MemberData(name, "unknown", reason=why or f"{name} is unreachable")
 
 
-def ask(wanted, *members, **more):
-    return decide_start_order(StartContext(members, **{"initialize": ID, **more}), wanted)
+def ask(expected, *members, **more):
+    return decide_start_order(StartContext(members, **{"initialize": ID, **more}), expected)
 
 
 LATER = primary("b", 2, 900, shut_down=True)
@@ -45,7 +45,7 @@ OLD = primary("a", 1, 500)
 
 
 @pytest.mark.parametrize(
-    ("wanted", "members", "more", "verdict", "first"),
+    ("expected", "members", "more", "verdict", "first"),
     [
         # With a leader, any node may start.
         ("a", [OLD, LATER], {"leader": "b"}, "start", ""),
@@ -93,8 +93,8 @@ OLD = primary("a", 1, 500)
         ("a", [primary("a", 2, 500), LATER], {}, "refuse", ""),
     ],
 )
-def test_start_order(wanted, members, more, verdict, first):
-    decision = ask(wanted, *members, **more)
+def test_start_order(expected, members, more, verdict, first):
+    decision = ask(expected, *members, **more)
     assert (decision.verdict, decision.first) == (verdict, first), decision.reason
     assert bool(decision.reason) == (verdict != "start")
 
@@ -110,7 +110,7 @@ def test_refusal_names_last_leader_and_unreachable_node():
 
 
 @pytest.mark.parametrize(
-    ("wanted", "members", "without", "verdict", "first"),
+    ("expected", "members", "without", "verdict", "first"),
     [
         # With `without`, an unreachable node does not prevent the start; the others are compared as before.
         ("a", [OLD, unknown("c")], {"c"}, "start", ""),
@@ -127,8 +127,8 @@ def test_refusal_names_last_leader_and_unreachable_node():
         ("a", [primary("a", 2, 500), LATER, unknown("c")], {"c"}, "refuse", ""),
     ],
 )
-def test_unreachable_nodes_can_be_left_out(wanted, members, without, verdict, first):
-    decision = decide_start_order(StartContext(tuple(members), initialize=ID), wanted, without)
+def test_unreachable_nodes_can_be_left_out(expected, members, without, verdict, first):
+    decision = decide_start_order(StartContext(tuple(members), initialize=ID), expected, without)
     assert (decision.verdict, decision.first) == (verdict, first), decision.reason
 
 

@@ -179,7 +179,7 @@ async def test_finished_step_stays_done(make, lab):
     assert await runner.find_lost_result("start") == ""
     lab.nodes["pgha1"].processes.clear()
     status = await runner.evaluate("start")
-    assert status.done and status.results[0].saw == "etcd is not running on pgha1"
+    assert status.done and status.results[0].actual == "etcd is not running on pgha1"
     assert "etcd is not running on pgha1" in await runner.find_lost_result("start")
     assert end(await run(runner, "start")).outcome == "already", "it runs again only on demand"
     runner.tracker.reset(["start"])
@@ -348,7 +348,7 @@ async def test_closing_a_run_stops_the_command(make, lab):
 
 async def test_lab_error_fails_the_step(make, lab):
     def gone(node, command):
-        raise LabError("is unreachable", node=node.name, todo="start it")
+        raise LabError("is unreachable", node=node.name, fix="start it")
 
     lab.nodes["pgha1"].script = gone
     ended = end(await run(make(START), "start"))

@@ -160,4 +160,4 @@ async def test_node_that_stays_late_gets_advice(runner, lab, monkeypatch, slowdo
     lab.nodes["pgha1"].slow = 100_000
     with pytest.raises(LabError, match="pgha1") as caught:
         await runner.list_stopped()
-    assert advice in caught.value.todo
+    assert advice in caught.value.fix

@@ -102,7 +102,7 @@ async def test_late_answer_keeps_the_known_cause(runner, lab):
     lab.nodes["pgha1"].slow = 1000
     late, _ = (await runner.evaluate("start")).results
     assert late.verdict == "unknown"
-    assert late.saw == "last seen: etcd is not running on pgha1; now: pgha1: it gave no answer"
+    assert late.actual == "last seen: etcd is not running on pgha1; now: pgha1: it gave no answer"
 
 
 async def test_known_cause_comes_before_a_late_answer(runner, lab):

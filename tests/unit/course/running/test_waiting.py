@@ -95,7 +95,7 @@ async def test_step_that_fails_in_a_preparation_does_not_advise_one(runner, lab)
     lab.nodes["pgha4"].link = "down"
     runner.diagnose = AsyncMock(return_value=(ENDED,))
     report = await run_step(runner, COURSE.step("failover-shop"), SilentReporter(), RunOptions(concurrent=True))
-    assert not report.ok and [diagnosis.todo.split(".")[0] for diagnosis in report.diagnoses] == [
+    assert not report.ok and [diagnosis.fix.split(".")[0] for diagnosis in report.diagnoses] == [
         "Starting it has not helped"
     ]
 

@@ -204,7 +204,7 @@ async def test_failed_rollback_suggests_down(docker, output):
         "Starting the container: the engine reported an error: first "
         "Also: Removing volume pgha-keys: the engine reported an error: second"
     )
-    assert error.todo == "Remove the rest: pghalab down -f"
+    assert error.fix == "Remove the rest: pghalab down -f"
     assert error.kind == "engine-refused"
     assert everything(docker) == (set(), set(), {"pgha-keys"})
 
@@ -227,7 +227,7 @@ async def test_unreachable_new_nodes_are_rolled_back(docker, output, monkeypatch
     with pytest.raises(LabError) as caught:
         await up(docker, output, can_log_in=never)
     assert caught.value.kind == "timeout" and "pgha1, pgha2" in caught.value.what
-    assert caught.value.todo.startswith("Rebuild the image: pghalab build, then pghalab up")
+    assert caught.value.fix.startswith("Rebuild the image: pghalab build, then pghalab up")
     assert everything(docker) == (set(), set(), set())
 
 
@@ -235,11 +235,11 @@ async def test_unreachable_existing_nodes_are_kept(docker, output):
     docker.deploy(SETTINGS)
 
     async def refuses(name, found):
-        raise LabError("It lets nobody in.", node=name, todo="See: docker logs", kind="refused")
+        raise LabError("It lets nobody in.", node=name, fix="See: docker logs", kind="refused")
 
     with pytest.raises(LabError) as caught:
         await up(docker, output, can_log_in=refuses)
-    assert (caught.value.kind, caught.value.todo) == ("refused", "See: docker logs")
+    assert (caught.value.kind, caught.value.fix) == ("refused", "See: docker logs")
     assert everything(docker)[0] == {"pgha1", "pgha2"}
 
 

@@ -119,13 +119,13 @@ def test_script_commands(tmp_path, words, calls):
     done = subprocess.run([str(file), *words], env=environment, capture_output=True, text=True, timeout=60)
     assert done.returncode == 0, done.stderr
     volumes = " ".join(volume.name for volume in made.volumes)
-    wanted = [
+    expected = [
         call.replace("NODE", node.name).replace("VOLUMES", volumes).split()
         for call in calls
         for node in (made.nodes if "NODE" in call else made.nodes[:1])
     ]
     told = record.read_text() if record.exists() else ""
-    assert [line.split("\0")[:-1] for line in told.splitlines()] == wanted
+    assert [line.split("\0")[:-1] for line in told.splitlines()] == expected
 
 
 @pytest.mark.parametrize(("words", "status"), [(["down", "-x"], 2), (["-h"], 0)])
@@ -143,7 +143,7 @@ def test_exports_are_private_and_not_overwritten(tmp_path):
     assert file.stat().st_mode & 0o777 == 0o600
     with pytest.raises(LabError, match="exists") as caught:
         lab_export.write_file(file, "two", force=False)
-    assert caught.value.todo == "Move the file, or add --force to overwrite it."
+    assert caught.value.fix == "Move the file, or add --force to overwrite it."
     assert file.read_text() == "one"
     file.chmod(0o644)
     lab_export.write_file(file, "two", force=True)

@@ -98,7 +98,7 @@ async def test_lab_without_nodes_suggests_up(verb, output):
     with pytest.raises(LabError) as caught:
         await verb(FakeDocker().engine(), SETTINGS, collect_text(output), reached)
     assert (caught.value.kind, caught.value.what) == ("no-lab", "Lab pgha has no nodes.")
-    assert caught.value.todo == "Create them: pghalab up"
+    assert caught.value.fix == "Create them: pghalab up"
 
 
 async def test_start_continues_after_a_failure(docker, output):
@@ -119,7 +119,7 @@ async def test_used_address_names_its_container(docker):
     error = caught.value
     assert (error.node, error.kind) == ("pgha2", "taken")
     assert error.what == "its address 192.168.50.11 is in use by container guest (running)."
-    assert error.todo == "Remove it: docker rm -f guest. Or move the lab: pghalab down, then pghalab up --auto"
+    assert error.fix == "Remove it: docker rm -f guest. Or move the lab: pghalab down, then pghalab up --auto"
 
 
 async def test_renamed_node_gets_its_name_back(docker, output):
@@ -136,7 +136,7 @@ async def test_renamed_node_reports_a_taken_name(docker):
     with pytest.raises(LabError) as caught:
         await lifecycle.start(docker.engine(), SETTINGS, quiet, reached)
     assert (caught.value.node, caught.value.kind) == ("pgha2", "taken")
-    assert "was renamed to mine" in caught.value.what and "docker rm -f mine" in caught.value.todo
+    assert "was renamed to mine" in caught.value.what and "docker rm -f mine" in caught.value.fix
 
 
 # Waiting until the nodes are reached
@@ -173,7 +173,7 @@ async def test_login_timeout_shows_last_log_lines(docker, soon, monkeypatch):
     with pytest.raises(LabError) as caught:
         await lifecycle.wait_ready(docker.engine(), SETTINGS, SETTINGS.node_names, all_but_two)
     error = caught.value
-    assert (error.kind, error.todo) == ("timeout", "Read the log: docker logs pgha2")
+    assert (error.kind, error.fix) == ("timeout", "Read the log: docker logs pgha2")
     assert error.what == (
         "Could not log in to pgha2, pgha3 within 0.1 s. Last log lines of pgha2: one\nsshd: no hostkeys available"
     )
@@ -186,7 +186,7 @@ async def test_wait_ready_fails_at_once_for_a_stopped_node(docker, soon):
         await lifecycle.wait_ready(docker.engine(), SETTINGS, ("pgha1", "pgha2"), never)
     assert (caught.value.node, caught.value.kind) == ("pgha2", "not-running")
     assert caught.value.what == "the container stopped right after its start. Last log lines: no such file"
-    assert caught.value.todo == "Read the log: docker logs pgha2"
+    assert caught.value.fix == "Read the log: docker logs pgha2"
     docker.named("pgha2").printed = ""
     with pytest.raises(LabError, match=r"Last log lines: \(none\)"):
         await lifecycle.wait_ready(docker.engine(), SETTINGS, ("pgha2",), never)
@@ -195,7 +195,7 @@ async def test_wait_ready_fails_at_once_for_a_stopped_node(docker, soon):
         await lifecycle.wait_ready(docker.engine(), SETTINGS, ("pgha2",), never)
     assert (caught.value.node, caught.value.kind) == ("pgha2", "not-found")
     assert caught.value.what == "the container was removed while it started."
-    assert caught.value.todo == "Create it again: pghalab up"
+    assert caught.value.fix == "Create it again: pghalab up"
 
 
 async def test_wait_ready_fails_at_once_for_a_disconnected_node(docker, soon):
@@ -320,7 +320,7 @@ async def test_volumes_in_use_are_not_removed(docker, output):
         await lifecycle.remove_volumes(docker.engine(), SETTINGS, collect_text(output))
     assert caught.value.kind == "in-use"
     assert caught.value.what == "The volumes are in use by pgha1, pgha2, pgha3."
-    assert caught.value.todo == "Remove the containers first: pghalab rm"
+    assert caught.value.fix == "Remove the containers first: pghalab rm"
     assert output == []
     await lifecycle.remove(docker.engine(), SETTINGS, quiet)
     await lifecycle.remove_volumes(docker.engine(), SETTINGS, collect_text(output))
@@ -345,7 +345,7 @@ async def test_foreign_container_on_network_is_named(docker):
         await lifecycle.down(docker.engine(), SETTINGS, quiet, volumes=True)
     assert caught.value.kind == "in-use"
     assert caught.value.what == "Network pghanet is in use by containers outside the lab: guest."
-    assert caught.value.todo == "Disconnect them: docker network disconnect pghanet guest. Then run: pghalab down"
+    assert caught.value.fix == "Disconnect them: docker network disconnect pghanet guest. Then run: pghalab down"
     assert "pgha1-pgdata" in docker.vols
 
 

@@ -48,7 +48,7 @@ async def test_no_node_is_removed_if_files_cannot_be_saved(docker):
     with pytest.raises(LabError) as caught:
         await lifecycle.remove(docker.engine(), SETTINGS, quiet)
     assert caught.value.node == "pgha2" and "No space left" in caught.value.what
-    assert "docker rm -f pgha2" in caught.value.todo
+    assert "docker rm -f pgha2" in caught.value.fix
     assert [one.name for one in docker.held.values()] == ["pgha1", "pgha2"]
 
 

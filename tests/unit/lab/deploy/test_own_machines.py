@@ -202,7 +202,7 @@ def test_public_addresses_need_the_networks_of_the_applications(address):
     machines = parse_machines(f"db1={address},db2=10.0.0.12,db3=10.0.0.13")
     with pytest.raises(LabError, match="strangers") as caught:
         parse_networks("", machines)
-    assert "--applications" in caught.value.todo
+    assert "--applications" in caught.value.fix
     assert parse_networks("10.1.0.0/16", machines)
 
 
@@ -278,7 +278,7 @@ def test_systemd_accepts_the_units(files, tmp_path):
 def test_wrong_hosts_are_refused(hosts, message):
     with pytest.raises(LabError, match=message.replace(".", r"\.")) as caught:
         parse_machines(hosts)
-    assert caught.value.todo
+    assert caught.value.fix
 
 
 def test_two_database_servers_and_one_for_etcd_are_enough():

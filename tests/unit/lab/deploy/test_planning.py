@@ -66,7 +66,7 @@ async def test_missing_image_names_the_build_command(docker, image, command):
     docker.images.clear()
     error = await refused(docker, replace(SETTINGS, image=image))
     assert (error.kind, error.what) == ("no-image", f"Image {image} does not exist yet.")
-    assert error.todo == f"Build it: {command}"
+    assert error.fix == f"Build it: {command}"
 
 
 async def test_foreign_image_is_refused(docker):
@@ -88,7 +88,7 @@ async def test_used_name_suggests_a_free_one(docker):
         "The name pgha2 is in use by a container that pghalab did not create. "
         "It is not part of lab pgha and was not changed."
     )
-    assert error.todo == "Use free names: -c pghab -w pghabnet (or --auto)."
+    assert error.fix == "Use free names: -c pghab -w pghabnet (or --auto)."
 
 
 async def test_used_network_and_volume_are_named(docker):
@@ -126,7 +126,7 @@ async def test_used_subnet_suggests_the_next_free_one(docker, routes):
     assert error.kind == "taken"
     assert error.what.startswith("The lab needs 192.168.50.10 to .12 in 192.168.50.0/24, which is in use by ")
     assert "eth7" in error.what
-    assert error.todo == "Use the next free subnet: -s 192.168.51 (or --auto)."
+    assert error.fix == "Use the next free subnet: -s 192.168.51 (or --auto)."
     assert await check(docker, auto=True) == replace(SETTINGS, subnet="192.168.51")
 
 
@@ -135,7 +135,7 @@ async def test_existing_lab_keeps_its_subnet(docker):
     docker.add("web", network="pghanet", address="192.168.50.11")
     error = await refused(docker, auto=True)
     assert error.kind == "taken" and "web" in error.what
-    assert "-s" not in error.todo
+    assert "-s" not in error.fix
 
 
 @pytest.mark.parametrize("down", [False, True])
@@ -179,7 +179,7 @@ async def test_other_settings_are_refused(docker, change, words):
     docker.deploy(SETTINGS)
     error = await refused(docker, replace(SETTINGS, **change))
     assert (error.kind, error.what) == ("differs", f"Lab pgha already exists {words}.")
-    assert error.todo.startswith("Run `pghalab up` with the original options.")
+    assert error.fix.startswith("Run `pghalab up` with the original options.")
 
 
 async def test_nodes_of_another_image_are_refused(docker):

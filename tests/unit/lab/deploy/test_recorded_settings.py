@@ -44,7 +44,7 @@ def test_each_difference_is_reported_with_fixes(changes, message, option):
         recorded_settings.require_same_settings(replace(WAS, **changes), volumes(WAS))
     assert caught.value.kind == "differs"
     assert message in caught.value.what
-    assert f"up {option}" in caught.value.todo and "pghalab down -f" in caught.value.todo
+    assert f"up {option}" in caught.value.fix and "pghalab down -f" in caught.value.fix
 
 
 def test_old_volumes_are_checked_by_name():

@@ -33,7 +33,7 @@ def test_missing_certificates(name, monkeypatch):
     monkeypatch.setenv(name, "/nowhere")
     error = refused()
     assert error.kind == "engine-settings"
-    assert f"env -u {name} pghalab doctor" in error.todo and "cert.pem" in error.todo
+    assert f"env -u {name} pghalab doctor" in error.fix and "cert.pem" in error.fix
 
 
 @pytest.mark.parametrize(
@@ -43,7 +43,7 @@ def test_broken_settings_of_the_docker_client(content, tmp_path):
     (tmp_path / "config.json").write_text(content)
     error = refused()
     assert error.kind == "engine-settings"
-    assert str(tmp_path / "config.json") in error.what and "mv " in error.todo
+    assert str(tmp_path / "config.json") in error.what and "mv " in error.fix
 
 
 @pytest.mark.parametrize("host", ["foo://x", "ssh://far"])
@@ -51,14 +51,14 @@ def test_invalid_engine_address(host, monkeypatch):
     monkeypatch.setenv("DOCKER_HOST", host)
     error = refused()
     assert error.kind == "engine-settings" and host in error.what
-    assert error.todo == "To use this machine's engine: env -u DOCKER_HOST pghalab doctor"
+    assert error.fix == "To use this machine's engine: env -u DOCKER_HOST pghalab doctor"
 
 
 @pytest.mark.parametrize("host", ["unix:///nowhere/docker.sock", "tcp://127.0.0.1:1"])
 def test_missing_engine(host, monkeypatch):
     monkeypatch.setenv("DOCKER_HOST", host)
     error = refused()
-    assert error.kind == "no-engine" and host in error.what and "pghalab doctor" in error.todo
+    assert error.kind == "no-engine" and host in error.what and "pghalab doctor" in error.fix
 
 
 @pytest.fixture
@@ -81,13 +81,13 @@ def test_missing_permission_for_the_socket(monkeypatch):
     error.__cause__ = PermissionError(13, "Permission denied")
     told = explain_unreachable(error, EngineAddress())
     assert told.kind == "no-permission"
-    assert "start" not in told.todo.lower()
+    assert "start" not in told.fix.lower()
 
 
 def test_advice_for_a_root_only_socket_has_no_empty_command(tmp_path, monkeypatch):
     monkeypatch.setattr(grp, "getgrgid", lambda number: grp.struct_group(("root", "x", 0, [])))
     error = explain_unreachable(PermissionError(13, "Permission denied"), EngineAddress(f"unix://{tmp_path}"))
-    assert error.todo.endswith("use a rootless engine.")
+    assert error.fix.endswith("use a rootless engine.")
 
 
 def test_new_group_member_has_to_log_in_again(tmp_path, monkeypatch):

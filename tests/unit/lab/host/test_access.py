@@ -48,7 +48,7 @@ def add_step():
             progress.save()
             return [*progress.notices, *progress.done()]
     except LabError as error:
-        return error.todo
+        return error.fix
 
 
 @pytest.mark.skipif(IS_ROOT and not hasattr(os, "setresuid"), reason="root cannot become another user here")

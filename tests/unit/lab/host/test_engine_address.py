@@ -54,7 +54,7 @@ def test_missing_or_broken_context_is_not_the_default_one(config, broken):
     with pytest.raises(LabError) as caught:
         Engine.connect()
     assert caught.value.kind == "engine-settings"
-    assert "docker context use default" in caught.value.todo
+    assert "docker context use default" in caught.value.fix
 
 
 @pytest.mark.parametrize("context", [None, 3, "", "default"])

@@ -95,8 +95,8 @@ def test_program_raises_the_frame_rate_unless_it_is_set(monkeypatch, variables, 
 class Refusing(socketserver.BaseRequestHandler):
     def handle(self):
         (length,) = struct.unpack("!i", self.request.recv(4))
-        wanted = self.request.recv(length - 4)[4:].rstrip(b"\0").decode().split("\0")
-        fields = b"SFATAL\0VFATAL\0C57P03\0M" + " ".join(wanted).encode() + b"\0\0"
+        expected = self.request.recv(length - 4)[4:].rstrip(b"\0").decode().split("\0")
+        fields = b"SFATAL\0VFATAL\0C57P03\0M" + " ".join(expected).encode() + b"\0\0"
         self.request.sendall(b"E" + struct.pack("!i", len(fields) + 4) + fields)
 
 

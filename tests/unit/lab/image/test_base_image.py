@@ -144,7 +144,7 @@ def test_failed_pull_names_its_cause_and_the_fixes(monkeypatch, tmp_path, caplog
     monkeypatch.setattr(base_image, "KEYRING", tmp_path)
     with caplog.at_level("INFO", base_image.log.name), pytest.raises(LabError) as caught:
         base_image.ensure_base(lambda _: None, Cancellation())
-    lines = caught.value.todo.splitlines()
+    lines = caught.value.fix.splitlines()
     assert last_line in lines[-1]
     assert "proxy in the engine's own settings" in lines[0]
     assert lines[0].endswith("docker pull debian:trixie-slim")
@@ -159,8 +159,8 @@ def test_podman_user_gets_podman_commands(monkeypatch, tmp_path):
     monkeypatch.setattr(base_image, "KEYRING", tmp_path)
     with pytest.raises(LabError) as caught:
         base_image.ensure_base(lambda _: None, Cancellation())
-    assert caught.value.todo.count("podman ") == 2
-    assert "docker " not in caught.value.todo
+    assert caught.value.fix.count("podman ") == 2
+    assert "docker " not in caught.value.fix
 
 
 def test_debootstrap_runs_with_sbin_in_its_path(monkeypatch):

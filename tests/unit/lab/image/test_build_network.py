@@ -63,7 +63,7 @@ def test_advice_to_set_a_variable_asks_for_a_new_start():
     error = log.failure("non-zero code: 100")
     line_in_console = error.what.splitlines()[0]
     assert line_in_console.endswith("https_proxy, and start pghalab again.")
-    assert error.todo == line_in_console
+    assert error.fix == line_in_console
 
 
 def test_error_from_which_the_build_recovered_is_not_blamed():

@@ -102,7 +102,7 @@ async def test_lab_and_doctor_report_nodes_of_another_release(docker, monkeypatc
     (notice,) = lab.notices
     (finding,) = await doctor._check_releases(await lab.engine(), SETTINGS)
     await lab.close()
-    for text in (notice, f"{finding.found} {finding.todo}"):
+    for text in (notice, f"{finding.found} {finding.fix}"):
         assert text.startswith("pgha3: created by another") and "pghalab build, pghalab rm, pghalab up" in text
     assert not finding.ok
 

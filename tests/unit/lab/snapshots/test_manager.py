@@ -323,7 +323,7 @@ async def test_unknown_or_foreign_snapshot(lab, docker):
     await lab.snapshot("a")
     with pytest.raises(LabError, match="has no snapshot b") as error:
         await lab.restore("b")
-    assert "Available snapshots: a" in error.value.todo
+    assert "Available snapshots: a" in error.value.fix
     for name in list(volumes(docker)):
         labels = docker.vols.pop(name)
         about = labels.get(ABOUT_LABEL, "").replace('"lab": "pgha"', '"lab": "other"')

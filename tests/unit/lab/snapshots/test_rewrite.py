@@ -69,7 +69,7 @@ def test_archive_keeps_owners_and_binary_files(tmp_path):
 
 
 def test_data_of_postgresql_and_etcd_is_not_read(tmp_path):
-    wanted = ["config/etcd.yaml", "data/pg_hba.conf", "data/log/postgresql-Mon.log"]
+    expected = ["config/etcd.yaml", "data/pg_hba.conf", "data/log/postgresql-Mon.log"]
     others = [
         "data/PG_VERSION",
         "data/base/1/2",
@@ -78,11 +78,11 @@ def test_data_of_postgresql_and_etcd_is_not_read(tmp_path):
         "etcd/member/snap/db",
         "etcd/member/wal/5",
     ]
-    for name in (*wanted, *others):
+    for name in (*expected, *others):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).touch()
     found = {str(path.relative_to(tmp_path)) for path in rewrite.find_texts(tmp_path)}
-    assert found == {*wanted, "data/PG_VERSION"}
+    assert found == {*expected, "data/PG_VERSION"}
 
 
 def test_volumes_are_named_after_the_clone():

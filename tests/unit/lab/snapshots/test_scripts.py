@@ -102,9 +102,9 @@ CHANGES = (nothing, written, renamed, other_kinds)
 def test_copy_includes_later_changes(disk, change):
     disk.must(scripts.COPY_FIRST)
     change(disk)
-    wanted = tree(disk.lab)
+    expected = tree(disk.lab)
     disk.must(scripts.COPY, "8")
-    assert tree(disk.to) == wanted
+    assert tree(disk.to) == expected
     assert int(disk.must(scripts.KEEP)) > 0
 
 

@@ -26,7 +26,7 @@ async def test_command_typed_on_wrong_node_is_reported(bench, node, user):
         await tester.type(wrong, " etcdctl   member list", "refused\n", 1)
         (found,) = await tester.session.diagnose("prints")
         assert found.problem == f"Your command ran as {user} on {node}; this step needs postgres on pgha2."
-        assert found.todo == "Run it as postgres on pgha2."
+        assert found.fix == "Run it as postgres on pgha2."
         _, right = await tester.open("pgha2", "postgres")
         await tester.type(right, "etcdctl member list", "refused\n", 1)
         assert await tester.session.diagnose("prints") == (), "it was typed where it belongs"
@@ -39,7 +39,7 @@ async def test_patronictl_without_configuration_is_reported(bench):
         refused = "Error: Can not find suitable configuration of distributed configuration store\n"
         await tester.type(shell, "patronictl pause --wait", refused, 1)
         (found,) = await tester.session.diagnose("prints")
-        assert found.todo == "Run: patronictl -c /pgha/config/patroni.yaml pause --wait"
+        assert found.fix == "Run: patronictl -c /pgha/config/patroni.yaml pause --wait"
         await tester.type(shell, "patronictl -c /wrong.yaml list", refused, 1)
         assert await tester.session.diagnose("prints") == ()
 
@@ -53,7 +53,7 @@ async def test_systemctl_is_reported(bench):
         await tester.type(shell, "systemctl start patroni", "ERROR:systemctl:Unit patroni.service not found.\n", 5)
         (found,) = await tester.session.diagnose("prints")
         assert found.problem == "pgha2 has no service for Patroni."
-        assert NoticePosted(f"{found.problem} {found.todo}", "warning") in published
+        assert NoticePosted(f"{found.problem} {found.fix}", "warning") in published
 
 
 async def test_wrong_node_gets_no_advice_to_start_the_service_there(bench):
@@ -207,7 +207,7 @@ async def test_typed_refusal_is_the_reason_at_once(bench, typed):
         assert run.outcome == "failed" and NO_CANDIDATE in run.reason
         found, *_ = await tester.session.diagnose("switch")
         assert NO_CANDIDATE in found.problem
-        assert NoticePosted(f"{found.problem} {found.todo}", "warning") in published
+        assert NoticePosted(f"{found.problem} {found.fix}", "warning") in published
         bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         await tester.type(terminal, typed, "")
         assert tester.session.state.is_done("switch")

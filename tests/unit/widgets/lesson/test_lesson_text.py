@@ -9,7 +9,7 @@ from pghalab.widgets.lesson.lesson_text import WrappedFence, share_width, wrap_c
 
 
 @pytest.mark.parametrize(
-    ("wanted", "least", "available", "widths"),
+    ("expected", "least", "available", "widths"),
     [
         ([10, 20], [5, 5], 30, []),
         ([23, 16, 18, 18], [23, 6, 7, 9], 56, [23, 11, 11, 11]),
@@ -17,8 +17,8 @@ from pghalab.widgets.lesson.lesson_text import WrappedFence, share_width, wrap_c
         ([40, 40], [30, 30], 20, [30, 30]),
     ],
 )
-def test_only_wide_columns_are_reduced(wanted, least, available, widths):
-    assert share_width(wanted, least, available) == widths
+def test_only_wide_columns_are_reduced(expected, least, available, widths):
+    assert share_width(expected, least, available) == widths
 
 
 def test_code_is_wrapped_between_the_parts_of_an_address():
