@@ -218,7 +218,7 @@ async def test_new_cluster_is_not_compared_with_the_removed_one(monitored):
 
 
 async def test_silent_engine_is_reported(monitored, monkeypatch):
-    monkeypatch.setattr(monitor, "CONTAINERS_TIMEOUT_SECONDS", 0.05)
+    monkeypatch.setattr("pghalab.cluster.containers.TIMEOUT_SECONDS", 0.05)
     async with monitored.watched() as one:
         silence = asyncio.Event()
         real = monitored.lab.containers
