@@ -1,4 +1,12 @@
-"""The checks that lessons use to verify a step on the running lab."""
+"""The checks that lessons use to verify a step on the running lab.
+
+`evaluate` runs a check by its name in `CHECKS`. Start with `base.py`, which defines a check's parameters and context.
+Checks query the lab through the `ClusterProbe` in `probe.py`, which caches each response, so every poll needs a new
+probe.
+
+`evaluate` turns every error into a result. An error that leaves the state unknown, such as a timeout, makes that result
+inconclusive instead of failed.
+"""
 
 from __future__ import annotations
 

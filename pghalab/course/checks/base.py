@@ -1,4 +1,4 @@
-"""The parts that all checks share: their parameters, the context they run in, and errors in their definition."""
+"""The parts that all checks of the live cluster share: parameter definitions, their validation, and the context."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class Param:
 
 @dataclass(frozen=True, slots=True)
 class CheckContext:
-    """What a check needs: the probe, the lab's own names, and the last output of its step."""
+    """What a check needs: the probe that queries the lab, the lab's node names, and the last output of its step."""
 
     probe: ClusterProbe
     names: LabNames = field(default_factory=LabNames)
@@ -59,7 +59,10 @@ class CheckContext:
         return [nodes[name] for name in names]
 
     async def per_node(self, on: Any, check: str, expected: str, check_node: NodeCheck) -> list[CheckResult]:
-        """Check every node of `on` in parallel; an error of a node becomes a failed result."""
+        """Run `check_node` in parallel on every node of `on`; a node's error becomes a result that does not pass.
+
+        `check` and `expected` are the texts for the fields of that name in each `CheckResult`.
+        """
 
         async def run(node: Node) -> CheckResult:
             try:
@@ -85,7 +88,7 @@ class CheckType:
 
 
 async def or_error(answer: Awaitable[T]) -> T | LabError:
-    """Return an answer, or the error if the lab cannot give it."""
+    """Await a request, and return its LabError instead of raising it."""
     try:
         return await answer
     except LabError as error:

@@ -1,4 +1,4 @@
-"""The check that runs a command of the lesson."""
+"""The `command` check, which runs a shell command from the lesson on the nodes and tests its status and output."""
 
 from __future__ import annotations
 
@@ -18,16 +18,16 @@ from pghalab.lab.types import LabError, Node, User
 from pghalab.text import one_line, truncate
 
 MAX_TIMEOUT_SECONDS = 30.0
-"""The most seconds that the command may take. Other checks wait for it."""
+"""The largest `timeout` that a lesson may set, because the other checks wait for this one."""
 MAX_SHOWN_CHARACTERS = 100
-"""Characters of a command or an output that are shown."""
+"""The length at which a command or an output is truncated in a message."""
 _NO_ANSWERS = ("null", "false", "f", "None")
-"""Outputs that only repeat that the check fails."""
+"""Outputs that are left out of the message, because they add nothing to “the check fails”."""
 _ERROR = re.compile(r"error:|\b(?:fatal|panic|alert|failed)\b|^curl: \(", re.IGNORECASE)
 _OF_SCRIPT = re.compile(
     r"(?:\S*/|-)?(?:bash|sh|awk|cat|cmp|cut|find|grep|head|jq|ls|sed|tail|test|xargs): |LINE \d|[{+\s]"
 )
-"""Errors of the shell and its text tools, quoted source lines, and structured log lines."""
+"""Matches lines that are not worth quoting: errors of the shell and its text tools, source lines, and JSON logs."""
 _PSQL_PREFIX = re.compile(r"^psql: error: (?:connection to server .* failed: (?=FATAL|ERROR))?")
 
 

@@ -69,7 +69,7 @@ async def etcd(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
 
 
 def _select_members(answers: Iterable[EtcdEndpoint | LabError]) -> tuple[list[EtcdEndpoint], list[EtcdEndpoint]]:
-    """Return the members that answer, and which of them belong to the lab's cluster."""
+    """Return the etcd members that respond, and those among them that belong to the largest cluster."""
     answering = [answer for answer in answers if isinstance(answer, EtcdEndpoint) and answer.member_id]
     largest_cluster = find_largest_cluster(answering)
     return answering, [endpoint for endpoint in answering if largest_cluster in (None, endpoint.cluster_id)]
@@ -278,7 +278,10 @@ _SIZES = (
 
 
 async def etcd_space(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
-    """Check that etcd accepts writes and that each member uses at most half of its limit; or that it is full."""
+    """Check that etcd has no NOSPACE alarm, and that each member uses at most half of its backend quota.
+
+    With `full`, check that it has the alarm instead.
+    """
     view = await ctx.probe.etcd_view()
     full = "NOSPACE" in view.alarms
     if full:
@@ -309,7 +312,7 @@ _READ_VALUES = "etcdctl get '' --prefix --print-value-only --consistency=s --com
 
 
 async def etcd_read(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
-    """Check that the step's output has a value that etcd stores, under any key."""
+    """Check that the user has read a key: a line of the step's output equals any value that is stored in etcd."""
     printed = {line.strip() for line in CONTROL.sub("", ctx.output or "").splitlines()}
 
     async def check_node(node: Node) -> tuple[bool, str]:

@@ -43,7 +43,7 @@ def expand_rules(lines: Iterable[object]) -> list[str]:
 
 
 def describe_rule_differences(lines: Sequence[object], expected_lines: Sequence[object]) -> str:
-    """Return the expected rules that are missing, or two whose order is wrong and matters; otherwise nothing."""
+    """Describe the expected rules that are missing, or two conflicting ones in the wrong order; otherwise empty."""
     rules = expand_rules(lines)
     expected = expand_rules(expected_lines)
     if missing := [f"`{rule}`" for rule in expected if rule not in rules]:
@@ -64,7 +64,7 @@ def _may_conflict(first: str, second: str) -> bool:
 
 
 def admits_outsiders(rule: str, network: str, nodes: Iterable[str]) -> bool:
-    """Return whether a normalised rule admits more than a network, these nodes and the server itself."""
+    """Return whether a normalised rule admits clients other than `network`, `nodes` and the server itself."""
     fields = rule.split()
     if len(fields) < 5 or not fields[0].startswith("host") or fields[4] == "reject":
         return False

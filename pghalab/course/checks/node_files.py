@@ -1,4 +1,7 @@
-"""Read the configuration files on the nodes as their programs do, which accept more than a lesson may contain."""
+"""Parse the YAML configuration files from the nodes as etcd and Patroni do.
+
+Unlike the parser for lessons, this one accepts anchors, merge keys and duplicate keys.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ MAX_VALUES = 100_000
 UNDECODED = "\ufffd"
 """Stands for a byte of a node's file that is not UTF-8."""
 _QUOTED_TOKEN = re.compile(r"""(?<!\S)(?!'<[a-z ]+>'|'\\?.')(?:'\S+'|"\S+")""")
-"""A part of the file in a parser's error, which may be a password. Single characters and token types stay."""
+"""Matches file content that a parser's error quotes, which may be a password; not single characters or token types."""
 
 
 def parse_node_yaml(path: str, text: str) -> Any:

@@ -112,7 +112,10 @@ _CREATED = "/pgdata/.initialised"
 
 
 async def emptied(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
-    """Check that a data directory was deleted or emptied; Patroni may be filling a new one, or manage it by now."""
+    """Check that a node's original data directory was deleted or emptied.
+
+    The check also passes if Patroni is filling a new one, or manages it by now.
+    """
     file_path = str(params["path"])
     version = shlex.quote(f"{file_path.rstrip('/')}/PG_VERSION")
     # Patroni also takes over a database that it finds, so its presence does not prove a deletion.

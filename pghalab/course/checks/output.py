@@ -12,9 +12,9 @@ from pghalab.course.events import NOT_SHOWN, CheckResult
 from pghalab.course.patterns import PatternError, check_pattern, matches_text
 
 OUTPUT_CHECK = "the command's output"
-"""The name of the check in its results."""
+"""The name under which this check's results are shown."""
 CONTROL = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]|\r")
-"""Colours and other formatting in an output."""
+"""Matches ANSI escape sequences and carriage returns."""
 
 
 async def search_text(pattern: str, text: str) -> bool:

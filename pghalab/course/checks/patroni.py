@@ -60,7 +60,7 @@ def _describe_member(name: str, status: Mapping[str, Any]) -> str:
 async def _describe_copied_address(ctx: CheckContext, nodes: Sequence[Node]) -> str:
     """Return which member publishes another node's address in etcd; empty if none does, or etcd does not answer.
 
-    Such a member streams like any other, but cannot be followed when it leads.
+    Such a member streams like any other, but the replicas cannot follow it once it is the leader.
     """
     keys = await or_error(ctx.probe.dcs())
     if isinstance(keys, LabError):
@@ -125,9 +125,10 @@ def _describe_timelines(statuses: Mapping[str, Mapping[str, Any]]) -> str:
 
 
 def _name_fault(members: int, leaders: int, streaming: int, expected: int, idle: Sequence[str]) -> str:
-    """Return the fault in these numbers. It stands first, because a short message shows only the first finding.
+    """Summarise what is wrong with these counts of members; empty if nothing is.
 
-    `idle` are the servers that neither lead nor stream.
+    The summary starts the check's message, because a shortened message shows only its first part. `expected` is the
+    expected number of streaming replicas, and `idle` are the servers that are neither the leader nor streaming.
     """
     if leaders != 1:
         return f"{leaders} members are leaders" if leaders else "the cluster has no leader"
@@ -173,7 +174,7 @@ async def config(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Check
 
 
 async def failover(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
-    """Check that the former leader is down and another member leads."""
+    """Check that the former leader is down and another member is the leader."""
     situation = await read_situation(ctx.probe)
     down = [
         member.name

@@ -1,4 +1,4 @@
-"""Decide which Patroni may start first, so that no committed rows are lost."""
+"""Decide on which node of a stopped cluster Patroni may start first, so that no committed rows are lost."""
 
 from __future__ import annotations
 
@@ -104,7 +104,7 @@ def decide_start_order(situation: StartContext, node: str, without: Collection[s
 
 
 def _has_all_data(member: MemberData, last: MemberData) -> bool:
-    """Return whether a member has all data of the last leader."""
+    """Return whether a member has all WAL of `last`, the last leader or else the replica with the newest data."""
     if member.timeline != last.timeline or member.position < last.position:
         return False
     # If the leader crashed or is still running, the end of its WAL is unknown.

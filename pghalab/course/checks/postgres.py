@@ -28,7 +28,7 @@ create table if not exists pghalab.marker (only_row boolean primary key default 
 insert into pghalab.marker (value) values ('{value}')
 on conflict (only_row) do update set value = excluded.value returning value"""
 _ARRIVAL_TIMEOUT_SECONDS = 3.0
-"""Seconds for a test row to reach the replicas. The next run of the check tries again."""
+"""The timeout for a test row to reach the replicas. The next poll of the check retries."""
 
 
 async def setting(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
@@ -274,7 +274,7 @@ async def writes(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Check
             accepts = answer.strip() != "t"
         return accepts == is_writer, f"{node.name} {'accepts writes' if accepts else 'is read-only'}"
 
-    # The node that leads now need not be the one that leads when the check passes.
+    # The leader may be another node by the time the check passes, so the text does not name it.
     subject = "the leader" if params["on"] == "leader" else join_words(sorted(writers))
     if not writers:
         text = "no node accepts writes"
@@ -290,13 +290,13 @@ from pg_replication_slots where not active and restart_lsn is not null order by 
 
 
 async def find_unused_slot(probe: ClusterProbe, node: Node) -> tuple[str, int]:
-    """Return the unused replication slot of the leader that keeps the most WAL, and its size in MB."""
+    """Return the leader's inactive replication slot that retains the most WAL, and the size of that WAL in MB."""
     rows = await probe.query(node, _UNUSED_SLOTS_QUERY)
     return (str(rows[0][0]), int(rows[0][1])) if rows else ("", 0)
 
 
 async def wal_kept(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
-    """Check how much WAL the leader keeps for an unused replication slot, in MB."""
+    """Check that the WAL which the leader retains for an inactive replication slot is within `least` and `most` MB."""
     min_size = params.get("least", 0)
     max_size = params.get("most")
     leader = await ctx.probe.leader()

@@ -1,4 +1,4 @@
-"""Query the lab for the checks and diagnoses, and cache the answers."""
+"""Query the lab's nodes and services for checks and diagnoses, with timeouts and a cache of the responses."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ INCONCLUSIVE: frozenset[ErrorKind] = frozenset(
 
 
 def is_conclusive(*errors: object) -> bool:
-    """Return False if one of these errors leaves the state unknown, so that the check has not failed."""
+    """Return False if any argument is an error that leaves the state unknown, which makes a check inconclusive."""
     return not any(isinstance(error, LabError) and error.kind in INCONCLUSIVE for error in errors)
 
 
@@ -109,20 +109,20 @@ def parse_file(output: str) -> File | None:
 
 
 FIRST_TIMEOUT_SECONDS = 2.0
-"""Seconds for the first command on a node."""
+"""The timeout of the first command on a node, which lists its processes."""
 FIRST_FILES_TIMEOUT_SECONDS = 3.0
-"""Seconds for the first command on a node if it also reads files."""
+"""The timeout of the first command on a node if it also reads files."""
 TIMEOUT_SECONDS = 4.0
-"""Seconds for every other request to a node."""
+"""The timeout of every other request to a node."""
 SLOW_TIMEOUT_SECONDS = 10.0
-"""Seconds for each command on a node that did not answer the last probe in time."""
+"""The timeout of each command on a node that timed out in the previous probe."""
 MAX_COMMANDS = 4
-"""Parallel commands on a node. sshd allows ten sessions, and the user's shells need some of them."""
+"""The limit of parallel commands on a node. sshd allows ten sessions, and the user's shells need some of them."""
 ENGINE_TIMEOUT_SECONDS = 6.0
-"""Seconds for a request to the container engine."""
+"""The timeout of a request to the container engine."""
 
 LABELS = {"etcd": "etcd", "patroni": "Patroni", "postgres": "PostgreSQL"}
-"""The services, by the names of their programs."""
+"""The display names of the services, by their process names."""
 _PROCESSES = "ps -eo pid,etimes,user:32,args ww"
 
 _CONTAINERS: Mapping[str, tuple[str, ErrorKind]] = {
@@ -181,7 +181,7 @@ class ClusterProbe:
         self._sessions = {name: asyncio.Semaphore(MAX_COMMANDS) for name in lab.nodes}
         self._closed = False
         self.failures: dict[tuple[str, str], LabError] = {}
-        """The first request without a result, by node and by the program that runs there, or `shell` for commands."""
+        """The error of the first failed request, by node and service. For shell commands, the service is `shell`."""
 
     def data_nodes(self) -> list[Node]:
         """Return the nodes that run PostgreSQL."""
@@ -225,7 +225,7 @@ class ClusterProbe:
     async def inspect(self, node: Node, files: Sequence[str] = (), paths: Sequence[str] = ()) -> Sequence[Process]:
         """Return the processes on a node, and read `files` and the existence of `paths` with one command.
 
-        Later calls of `file` and `find_existing` use the result. It has no effect after the first request to the node.
+        This prefetches for `file` and `find_existing`, but only if it is the probe's first request to the node.
         """
         # The separator is random, so that no file can contain it.
         separator = f"--- {secrets.token_hex(8)}"
@@ -276,7 +276,7 @@ class ClusterProbe:
         return Deadline(seconds, self.lab.speed)
 
     def _extend_timeout(self, node: Node, seconds: float) -> float:
-        """Return the time limit for a command, which is longer on a slow node."""
+        """Return the timeout for a command, which is longer on a slow node."""
         return max(seconds, SLOW_TIMEOUT_SECONDS) if node.name in self._slow_nodes else seconds
 
     async def _describe_unreachable(self, node: Node, why: str, kind: ErrorKind) -> LabError:
@@ -331,7 +331,10 @@ class ClusterProbe:
             raise
 
     async def read(self, node: Node, command: str) -> str:
-        """Return the output of a read-only command; raises LabError if it fails, because no output proves nothing."""
+        """Return the output of a read-only command.
+
+        Raises LabError if the command fails, so that callers do not mistake its empty output for a result.
+        """
         status, output = await self.command(node, command)
         if status:
             with self._record_failure(node, "shell"):
@@ -377,7 +380,7 @@ class ClusterProbe:
         return await self._cached((service, node.name, *key), ask)
 
     async def endpoint(self, node: Node) -> EtcdEndpoint:
-        """Return the status of a node's etcd member; it `waits` until its cluster has had a majority."""
+        """Return the status of a node's etcd member. Its flag `waits` is set until the cluster has had a quorum."""
         return await self._ask_service("etcd", node, lambda: self._sources.endpoint(node), "endpoint")
 
     async def is_healthy(self, node: Node) -> bool:
@@ -427,7 +430,10 @@ class ClusterProbe:
         return await self._ask_service("etcd", node, lambda: self._sources.members(node), "members")
 
     async def etcd_view(self) -> EtcdView:
-        """Return the etcd cluster with its quorum; members that could not be asked make it `unsure`."""
+        """Return the etcd cluster's members and quorum.
+
+        If too many cannot be reached, the view is marked as `unsure`.
+        """
         nodes = self.lab.nodes.values()
         answers = await asyncio.gather(*(self.endpoint(node) for node in nodes), return_exceptions=True)
         rows: list[EtcdEndpoint] = []
@@ -446,7 +452,7 @@ class ClusterProbe:
         return build_etcd_view(rows, listed, cluster)
 
     async def own_keys(self, node: Node, prefix: str) -> Mapping[str, str]:
-        """Return the keys below a prefix as the member on a node has stored them, with or without a majority."""
+        """Return the keys below a prefix with a serializable read from this node's member, which needs no quorum."""
         return await self._ask_service("etcd", node, lambda: self._sources.own_keys(node, prefix), "own keys", prefix)
 
     async def dcs(self) -> Mapping[str, str]:
@@ -473,7 +479,7 @@ class ClusterProbe:
         return await self._ask_service("patroni", node, lambda: self._sources.patroni(node))
 
     async def streaming(self) -> list[Node]:
-        """Return the replicas that report that they stream."""
+        """Return the replicas whose Patroni reports that they are streaming."""
         nodes = self.data_nodes()
         answers = await asyncio.gather(*(self.patroni(node) for node in nodes), return_exceptions=True)
         return [
@@ -498,7 +504,10 @@ class ClusterProbe:
     async def login(
         self, via: Node, to: Node, user: str, database: str, password: str | None = None
     ) -> tuple[bool, str]:
-        """Return whether PostgreSQL accepts a login from another node (default: the lab's password), and its error."""
+        """Return whether PostgreSQL on `to` accepts a login from the node `via`, and the server's error if not.
+
+        The password defaults to the lab's.
+        """
         secret = self.lab.password if password is None else password
 
         def request() -> Awaitable[tuple[bool, str]]:

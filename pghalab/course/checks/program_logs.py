@@ -25,24 +25,24 @@ LOGS = {
     "patroni": ("/var/log/patroni/patroni.log", "/var/log/patroni/patroni.out", "/var/lib/postgresql/patroni.log"),
     "postgres": (),
 }
-"""The logs of each service, with the output of nohup; without a path, that is in the home of postgres."""
+"""The log files of each service, including nohup's output. Without a directory, that lands in postgres's home."""
 PATRONI_STARTED = "Patroni global thread_pool_size"
-"""The first line of each start."""
+"""The first line that Patroni logs after each start."""
 GAVE_UP = "Failed to bootstrap cluster"
-"""Patroni's last words after any error in creating a cluster."""
+"""Patroni's last log message after any error during the bootstrap."""
 MAX_LOG_BYTES = 50_000
 MAX_QUOTE_CHARACTERS = 240
 _SAME_MOMENT_SECONDS = 3
 """Seconds by which the last lines of two logs can differ when a program exits."""
 _RECENT_SECONDS = 25
-"""Seconds in which Patroni runs its loop twice."""
+"""The age up to which a log line is recent: long enough for two of Patroni's HA loops."""
 _MIN_REPEAT_SECONDS = 2
 _MIN_FLOOD_LINES = 10
-"""etcd can repeat an error so fast that the end of its log has less than a second."""
+"""So many lines also count as a repeated error: etcd can log so fast that the tail spans less than a second."""
 _MAX_START_SECONDS = 60
 _MARK = "==> pghalab "
 _SERVER_LOGS = f"{SERVER_LOGS} {SERVER_LOGS.replace(PGDATA, f'{PGDATA}.failed')}"
-"""Patroni renames the data directory if it fails to create the cluster."""
+"""PostgreSQL's log files, also in the `.failed` directory to which Patroni moves the data after a failed bootstrap."""
 _FIRST_LINE = re.compile(f"Running: $|{PATRONI_STARTED}")
 _PATRONI_LINE = re.compile(r"(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}) ([A-Z]+): (.*)")
 _OUTERMOST_FRAME = re.compile(r'File "[^"]*bin/patroni", line')
@@ -53,10 +53,10 @@ _TOOL_ERROR = re.compile(r"(?:\S*/)?(?:initdb|pg_\w+|psql): (?!hint|warning|deta
 _NOHUP_NOTICES = ("nohup: ignoring input", "nohup: appending output", "nohup: redirecting")
 """nohup prints these at every start from a terminal."""
 _PEER_IS_AWAY = re.compile(r"connection re|timed out|timeout|deadline|EOF|no route|no leader|canceled|not permitted")
-"""What an etcd member logs as long as others are stopped."""
+"""Matches the errors that an etcd member logs merely because other members are stopped."""
 _NO_LOGIN = "Error communicating with PostgreSQL"
 _FAILED_ATTEMPT = re.compile(r"- host: .*?(connection to server .* FATAL: .*)")
-"""psycopg begins its error with the last address that it tried. The server's answer is in a list below."""
+"""Matches the server's error in psycopg's list of connection attempts. psycopg's first line has only the last one."""
 _REFUSED_LOGIN = re.compile(r"host=(?:127\.0\.0\.1|::1) FATAL:  (?!the database system is )(.*)")
 
 
@@ -77,10 +77,10 @@ class Exit:
     error: str
     age: int
     seconds: int | None = None
-    """For how long it had been logging; None if that is unknown, or if it did not fail at its start."""
+    """The seconds from its first log line to its last; None if unknown, or if it did not fail during startup."""
 
     def describe(self) -> str:
-        """Return the rest of a sentence that begins with the program."""
+        """Return a text such as `exited after 3 s: ERROR`, before which the caller puts the program's name."""
         return f"exited: {self.error}" if self.seconds is None else f"exited after {self.seconds} s: {self.error}"
 
 
@@ -92,7 +92,7 @@ class _Entry:
 
 
 async def fetch_logs(probe: ClusterProbe, node: Node, paths: Sequence[str], patterns: str = "") -> list[LogTail]:
-    """Return the logs that exist, the newest first. The shell expands `patterns`."""
+    """Return the tail of each log that exists, the newest first. `patterns` are further paths, as shell globs."""
     if not paths and not patterns:
         return []
     output = await probe.read(
@@ -197,7 +197,10 @@ def _list_tool_errors(logs: Sequence[LogTail]) -> list[str]:
 
 
 def _list_repeated_errors(log: LogTail) -> list[str]:
-    """Return the errors that came again in the last seconds, with no quiet loop since. The most frequent is first."""
+    """Return the errors that were repeated recently, since Patroni last logged “no action”.
+
+    The most frequent is first.
+    """
     timed = [(entry.at, entry) for entry in _parse_last_start(log.text) if entry.at is not None]
     times_by_error: dict[str, list[float]] = {}
     for at, entry in timed:

@@ -16,7 +16,7 @@ _SUPPLEMENT = re.compile(r"\b(DETAIL|HINT|CONTEXT):  (.*)$")
 def find_fatal_error(log: str, *, ends_server: bool = False) -> str:
     """Return the server's last fatal error with its detail and its hint; empty if there is none.
 
-    With `ends_server`, skip the errors of the replication connection, after which the server tries again.
+    With `ends_server`, skip the errors of the replication connection, which the server survives and retries.
     """
     lines = log.splitlines()
     for number in reversed(range(len(lines))):

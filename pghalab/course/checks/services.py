@@ -198,7 +198,10 @@ async def job(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRes
 
 
 def _name_job(command: str) -> str:
-    """Return "the writer `shop`" for a writer, whose command line the learner never types; otherwise the command."""
+    """Return the name of a background job for messages, which is usually its command.
+
+    The test client `writer` is called “the writer” instead, because the learner never types its command line.
+    """
     if command in ("writer run", "writer run --name writer"):
         return "the writer"
     name = command.removeprefix("writer run --name ")

@@ -1,4 +1,4 @@
-"""The requests to etcd, Patroni and PostgreSQL that the probe makes."""
+"""The network requests to etcd, Patroni and PostgreSQL that `ClusterProbe` makes for the checks."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pghalab.lab.types import Lab, Node
 
 
 class ProbeSources:
-    """Requests through `pghalab.cluster`. Tests replace them."""
+    """Sends the requests with the clients in `pghalab.cluster`. Tests replace this class with a fake."""
 
     def __init__(self) -> None:
         self._connections = postgres.SharedConnections()
@@ -21,7 +21,7 @@ class ProbeSources:
         await self._connections.aclose()
 
     async def endpoint(self, node: Node) -> EtcdEndpoint:
-        """Return the status of a node's etcd member; it `waits` until its cluster has had a majority."""
+        """Return the status of a node's etcd member. Its flag `waits` is set until the cluster has had a quorum."""
         return (await etcd.fetch_member(node))[0]
 
     async def members(self, node: Node) -> Sequence[EtcdMember]:
@@ -33,11 +33,11 @@ class ProbeSources:
         return await etcd.check_health(node)
 
     async def keys(self, node: Node, prefix: str) -> Mapping[str, str]:
-        """Return the keys below a prefix through the etcd member on a node, which needs a majority."""
+        """Return the keys below a prefix with a linearizable read through this node's member, which needs a quorum."""
         return await etcd.get_prefix(node, prefix)
 
     async def own_keys(self, node: Node, prefix: str) -> Mapping[str, str]:
-        """Return the keys below a prefix as the member on a node has stored them, with or without a majority."""
+        """Return the keys below a prefix with a serializable read from this node's member, which needs no quorum."""
         return await etcd.get_prefix(node, prefix, serializable=True)
 
     async def patroni(self, node: Node) -> Mapping[str, Any]:

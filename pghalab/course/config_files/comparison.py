@@ -1,7 +1,8 @@
-"""Find the lines in which a YAML file differs from a reference.
+"""Find the lines in which a YAML file differs from its reference, a known-good copy.
 
-One wrong line can change many values, or make the whole file unreadable: a misspelt heading, a wrong indentation. So
-single lines are corrected on trial first. The values that still differ after that are reported one by one.
+One wrong line, such as a misspelt section key or a wrong indentation, can change many values or make the whole file
+invalid. So the comparison first tries out corrections of single lines (*trials*), and reports those that bring the file
+much closer to the reference. The values that still differ after that are reported one by one.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ MAX_FILE_CHARACTERS = 20_000
 """Larger files are not compared, because each trial parses the whole file. The lessons' files have a tenth of it."""
 MAX_CORRECTIONS = 5
 MAX_TRIALS = 30
-"""Trials for each correction."""
+"""The most candidates that are tried to find one correction."""
 _COMMENT = re.compile(r"(?:^|\s)#.*")
 _LINE_END = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
 """What the parser counts as the end of a line."""
@@ -29,32 +30,32 @@ _LINE_END = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
 
 @dataclass(frozen=True, slots=True)
 class ConfigDifference:
-    """Lines of a file, and those that the reference has instead."""
+    """The lines of a file that differ (`own`), and those that the reference has instead (`expected`)."""
 
     key: Key
-    """In the reference, unless only the file has it. Empty for a line that has none."""
+    """The key's path in the reference, or in the file if only the file has it. Empty for a line without a key."""
     line: int
-    """From 1. Missing lines belong after this one."""
+    """The line number in the file, from 1. If lines are missing, they belong after this line."""
     own: tuple[str, ...]
     expected: tuple[str, ...]
     is_invalid: bool = False
-    """The file is not valid YAML because of it."""
+    """The difference makes the file invalid YAML."""
 
     def concerns(self, sections: Sequence[Key]) -> bool:
-        """Return whether it is within one of these sections, or is a heading above one."""
+        """Return whether the difference is within one of these sections, or in the key of a parent section."""
         return bool(self.key) and any(self.key[: len(section)] == section[: len(self.key)] for section in sections)
 
 
 @dataclass(frozen=True, slots=True)
 class _Line:
     number: int
-    """In the file before any correction."""
+    """The line's number in the file before any correction."""
     text: str
 
 
 @dataclass(frozen=True, slots=True)
 class _Trial:
-    """Replaces the lines from `start` to before `stop`."""
+    """A candidate correction, which replaces the lines `[start:stop]` with `texts`."""
 
     start: int
     stop: int
@@ -74,11 +75,11 @@ class _Distance:
     """How far a file is from the reference."""
 
     unread_lines: int = 0
-    """The lines from the first syntax error on."""
+    """The number of lines from the first syntax error to the end of the file."""
     values: int = 0
 
     def is_far_below(self, other: _Distance) -> bool:
-        """Return whether a correction does more than to change one value."""
+        """Return whether this distance is smaller than `other` by more than a single value."""
         return _Distance(self.unread_lines, self.values + 1) < other
 
 
@@ -209,7 +210,7 @@ class _Comparison:
     def _place_missing(
         self, key: Key, expected: Sequence[str], values: Mapping[Key, YamlValue], lines: Sequence[_Line]
     ) -> ConfigDifference:
-        """Return a missing value, with its place after the one that precedes it in the reference."""
+        """Return the difference for a missing value, positioned after the value that precedes it in the reference."""
         parent = key[:-1]
         siblings = [other for other in self._values if other[:-1] == parent and other in values]
         earlier = [other for other in siblings if self._values[other].lines.start < self._values[key].lines.start]
@@ -224,7 +225,7 @@ class _Comparison:
 
 
 def _list_unmatched(texts: Sequence[str], others: Sequence[str]) -> list[int]:
-    """Return the indexes of the lines that the other file has less often, in whichever place."""
+    """Return the indexes of the lines that occur more often in `texts` than in `others`, regardless of position."""
     lines = [get_indentation(text) + _get_content(text) for text in texts]
     surplus = Counter(lines) - Counter(get_indentation(text) + _get_content(text) for text in others)
     return [index for index, line in enumerate(lines) if line.strip() and line in surplus]
@@ -240,5 +241,5 @@ def get_indentation(text: str) -> str:
 
 
 def _indent_like(model: str, texts: Sequence[str]) -> tuple[str, ...]:
-    """Return lines moved so that the first one begins where `model` does."""
+    """Return the lines re-indented, so that the first one has the indentation of `model`."""
     return tuple(get_indentation(model) + text.removeprefix(get_indentation(texts[0])) for text in texts)

@@ -1,4 +1,4 @@
-"""Rank the differences of a file, and show them as a compiler shows a line."""
+"""Rank the differences between a configuration file and its known-good copy, and format them as a short diff."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pghalab.text import clean, format_count, shorten
 
 MAX_DIFFERENCES = 5
 MAX_LINES = 8
-"""Lines of one version."""
+"""The most lines that are shown for each side of a difference."""
 MAX_LINE_CHARACTERS = 240
 _LONG_LINE_CHARACTERS = 60
 _PARTS = re.compile(r"(?P<head>[\s#-]*(?P<key>[\w-]*):?\s*)(?P<value>.*)", re.DOTALL)
@@ -25,7 +25,10 @@ _MIN_WORD_CHARACTERS = 4
 
 
 def is_named(difference: ConfigDifference, error: str) -> bool:
-    """Return whether a program's error points to a difference: it quotes the key, or has the wrong value."""
+    """Return whether a program's error points to a difference: it quotes the key, or contains the wrong value.
+
+    A difference that makes the file invalid YAML always counts.
+    """
     if difference.is_invalid:
         return True
     if difference.key and re.search(rf"(?:['\"]|--){re.escape(difference.key[-1])}(?![\w-])", error):
@@ -42,8 +45,9 @@ def _list_words(lines: Sequence[str]) -> set[str]:
 
 
 def rank(differences: Sequence[ConfigDifference], error: str, sections: Sequence[Key] = ()) -> list[ConfigDifference]:
-    """Return the likeliest difference first: one that the error names, then one in a section that can cause it.
+    """Sort the differences so that the likeliest cause of a program's `error` comes first.
 
+    First are those that the error names, followed by those in `sections`, the parts of the file that can cause it.
     Added keys, and sections that rarely stop a program, come last.
     """
 
@@ -55,7 +59,7 @@ def rank(differences: Sequence[ConfigDifference], error: str, sections: Sequence
 
 
 def format_differences(file: ConfigFile, differences: Sequence[ConfigDifference], password: str) -> list[str]:
-    """Return the lines that show each difference with its place and both versions, without passwords."""
+    """Return a diff with the line number and both versions of each difference. Passwords are redacted."""
     versions = (file.text or "", file.reference or "")
     parsed = [secret for text in versions for secret in list_file_secrets(file.path, text)]
     # An invalid file has no parsed values, and a key may be misspelt.
@@ -125,7 +129,7 @@ def _list_written_secrets(lines: Sequence[str]) -> list[str]:
 
 
 def _may_have_password(difference: ConfigDifference, differences: Sequence[ConfigDifference]) -> bool:
-    """Return whether the user's lines are in the place of a password, whatever they look like."""
+    """Return whether the user's lines stand where a password belongs, so that they must be redacted in any case."""
     if difference.expected:
         return _is_password(difference.expected[0])
     lacks_password = any(_is_password(line) for other in differences for line in other.expected)
@@ -146,7 +150,7 @@ def _hide(line: str, secrets: Secrets, written: Sequence[str], *, is_secret: boo
 
 
 def _shorten(own: str, expected: str) -> tuple[str, str]:
-    """Return two long lines without the entries between commas with which both begin or end."""
+    """Shorten two long lines by removing the comma-separated entries that they share at the start or the end."""
     if max(len(own), len(expected)) <= _LONG_LINE_CHARACTERS:
         return own, expected
     versions = (own.split(","), expected.split(","))

@@ -1,7 +1,8 @@
-"""Read a node's file together with its reference.
+"""Read a node's `etcd.yaml` and `patroni.yaml` together with their references, the last known-good copies.
 
-The reference is what the set-up scripts write, until another file has worked. That file is saved on the node's volume,
-so snapshots contain it, and a clone gets it with its own addresses.
+At first, the reference is what the lab's setup scripts write. Once a different file has worked, that file becomes the
+reference. It is saved on the node's volume, so snapshots contain it, and a cloned lab gets it with the clone's IP
+addresses.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ FILES: Final = (*PATHS.values(), *SAVED_PATHS.values(), PATRONI_VARS)
 
 @dataclass(frozen=True, slots=True)
 class ConfigFile:
-    """The file of a program on a node. A text is None if there is no such file."""
+    """The configuration file of etcd or Patroni on a node. Each version is None if it does not exist."""
 
     node: Node
     program: Program
@@ -42,7 +43,7 @@ class ConfigFile:
     scripted: str | None
     """What the set-up script writes, if the node was set up with it."""
     saved: str | None
-    """The last file that has worked, if that is another one."""
+    """The last version that has worked, if one that differs from `scripted` was saved."""
 
     @property
     def path(self) -> str:
@@ -51,12 +52,12 @@ class ConfigFile:
 
     @property
     def reference(self) -> str | None:
-        """The text with which it is compared."""
+        """The known-good version with which the file is compared."""
         return self.saved or self.scripted
 
 
 async def read_config_files(probe: ClusterProbe) -> list[ConfigFile]:
-    """Return both files of each node that answers."""
+    """Return the files of etcd and Patroni for each node. For an unreachable node, all their versions are None."""
     groups = await asyncio.gather(*(_read_node(probe, node) for node in probe.lab.nodes.values()))
     return [file for group in groups for file in group]
 

@@ -1,7 +1,8 @@
-"""The files that this release's set-up scripts would write on a node.
+"""Render the `etcd.yaml` and `patroni.yaml` that this release's setup scripts would write on a node.
 
-The text comes from the scripts, and their variables are set here. So no node is asked or changed, and nodes of an
-earlier release get the same reference. A live test compares the result with that of the scripts.
+The templates are taken from the scripts' here-documents, and their variables are set here. So no node is queried or
+changed, and nodes of an earlier release are compared with the same text. A live test checks that the result equals the
+output of the real scripts.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ _WRITTEN_TEXT = re.compile(r"write_file [^\n]*<<END\n(.*?)^END$", re.DOTALL | re
 
 @cache
 def _read_templates(script: str) -> list[str]:
-    """Return the text of each file that a script can write, with the names of its variables."""
+    """Return the template of each file that a script can write, with its shell variables unexpanded."""
     return _WRITTEN_TEXT.findall((IMAGE_FOLDER / ROOT / script).read_text(encoding="utf-8"))
 
 

@@ -1,4 +1,4 @@
-"""The values of a YAML file with their lines, in a form in which order, style and comments do not matter."""
+"""Flatten a YAML file into normalised values with line numbers, so that order, style and comments do not matter."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pghalab.course.checks.node_files import compose_node_yaml
 from pghalab.redact import is_secret_key
 
 Key = tuple[str, ...]
-"""The names from the top of a file down to a value. An entry of a list is named by its text: `- basebackup`."""
+"""The path of keys from the top of a file to a value. A list entry is named by its text: `- basebackup`."""
 
 _SYNONYMS = {
     **dict.fromkeys(("true", "True", "TRUE", "yes", "on"), "true"),
@@ -20,7 +20,7 @@ _SYNONYMS = {
     **dict.fromkeys(("null", "~"), ""),
 }
 _SWITCH_TAGS = ("nofailover", "noloadbalance", "clonefrom", "nosync")
-"""Patroni takes any text for true, also `'false'`."""
+"""Patroni's boolean tags. It takes any non-empty string for true, even `'false'`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,7 +28,7 @@ class YamlValue:
     """A value, or the heading of a section."""
 
     text: str
-    """Empty for a section."""
+    """The normalised value; empty for a section."""
     lines: range
     """The indexes of its key's line and of the lines below that key."""
 

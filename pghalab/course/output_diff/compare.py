@@ -2,6 +2,9 @@
 
 `difflib` aligns the lines. Rows of tables are compared by column, because a cell's column decides whether it may
 differ, and because a different width of one column changes every line.
+
+A *value* is a part of a line that may vary between labs, such as a timestamp or an LSN. A step's `match` rules can
+allow further differences.
 """
 
 from __future__ import annotations
@@ -40,7 +43,7 @@ _TABLES = {"ENDPOINT": "etcd", "ID": "members", "Member": "patroni"}
 _LEADER_COLUMNS = (("IS LEADER", "true", "false"), ("Role", "Leader", "Replica"))
 """Columns that show the leader, with the values of the leader and of the others."""
 _STANDBY_LEADER_COLUMN = ("Role", "Standby Leader", "Replica")
-"""Counts as one of them in a step that allows other nodes."""
+"""Counts as one of `_LEADER_COLUMNS` if the step's rules allow the names of the members to differ."""
 _WORD = re.compile(r"[\w./-]+|\0\w+\0")
 _PART = re.compile(r"\w+|\s+|[^\w\s]")
 
@@ -126,7 +129,7 @@ class _Comparer:
         self._rules = rules
         self._mask = cache(lambda text, types: mask_values(text, types, names))
         self._elections: list[tuple[str, set[str]]] = []
-        """Columns in which both outputs have the same number of leaders, with the two values that may swap."""
+        """The role columns in which both outputs have equally many leaders, each with the two values that may swap."""
 
     def compare(self, expected: Sequence[OutputLine], printed: Sequence[OutputLine]) -> Iterator[DiffRow]:
         """Yield the lines of both outputs side by side."""
@@ -149,7 +152,7 @@ class _Comparer:
     def _get_key(self, line: OutputLine) -> tuple[str, str]:
         """Return the kind of a line, and a text that is the same for lines that match."""
         if line.cells:
-            # If a step allows other nodes, Patroni's members are matched by their places.
+            # If a step's rules allow other node names, Patroni's members are matched by position.
             types = self._rules.types(line.text, line.columns[0]) if line.table == "patroni" else AUTOMATIC
             return "row", line.section + self._mask(line.name, types).shape
         if optional := self._rules.find_free_rule(line.text):
@@ -162,7 +165,7 @@ class _Comparer:
         return "text", line.section + self._mask(text, self._rules.types(text)).shape
 
     def _sort(self, expected: Sequence[OutputLine], printed: Sequence[OutputLine]) -> Sequence[OutputLine]:
-        """Move printed lines that may be in any order to the places of the expected ones."""
+        """Reorder the printed lines whose order is free, so that they follow the order of the expected ones."""
         free = [n for n, line in enumerate(printed) if self._rules.any_order or line.table in ("etcd", "members")]
         places: dict[tuple[str, str], list[int]] = {}
         for place, line in enumerate(expected):
@@ -220,7 +223,10 @@ class _Comparer:
         yield from ((None, other) for other in printed[start:])
 
     def _extract_words(self, line: OutputLine) -> tuple[str, frozenset[str]]:
-        """Return the kind of a line and its words without values. Of a row, only its name counts."""
+        """Return the kind of a line and its words, with values masked.
+
+        For a table row, only the identifying cell counts.
+        """
         kind, key = self._get_key(line)
         if kind == "row":
             types = self._rules.types(line.text, line.columns[0])
@@ -269,7 +275,10 @@ class _Comparer:
     def _compare_values(
         self, expected: str, printed: str, lines: tuple[str, str], column: str = ""
     ) -> list[OutputDifference]:
-        """Return the values that differ, or an empty list if two texts from these lines differ in more than values."""
+        """Return the values that differ between two texts; an empty list if anything else differs too.
+
+        `lines` are the whole lines that contain the texts, which decide which rules apply.
+        """
         expected_line, printed_line = lines
         expected_mask = self._mask(expected, self._rules.types(expected_line, column))
         printed_mask = self._mask(printed, self._rules.types(printed_line, column))
@@ -282,7 +291,10 @@ class _Comparer:
         ]
 
     def _find_difference(self, expected: str, printed: str) -> list[OutputDifference]:
-        """Return the parts of two lines that must not differ, including allowed differences between them."""
+        """Return the disallowed difference between two lines, as one span from the first mismatch to the last.
+
+        The span also includes any values in between that are allowed to differ.
+        """
         expected_mask = self._mask(expected, self._rules.types(expected))
         printed_mask = self._mask(printed, self._rules.types(printed))
         expected_part, printed_part = _find_different_parts(expected_mask.shape, printed_mask.shape)
@@ -369,7 +381,7 @@ def compare(
     names: LabNames,
     nodes: Sequence[NodeHealth] = (),
 ) -> OutputComparison:
-    """Compare an output with the expected one. The state of the nodes explains some differences.
+    """Compare an output with the expected one. `nodes`, the health of the nodes, is used to explain differences.
 
     Only the first `MAX_LINES` lines are compared, which takes at most half a second.
     """
@@ -416,7 +428,7 @@ def compare_step(
         lines = printed.split("\n") if isinstance(printed, str) else printed
         printed = [line for line in lines if not _JOB_MESSAGE.fullmatch(line.rstrip())]
     comparison = compare(step.expect, printed, step.match, names, nodes)
-    # Each free line may be missing, but not all of them if the step depends on its output.
+    # A `free` rule lets a line be missing, but a step with an `output` check must print at least one line.
     if all(row.printed is None for row in comparison.rows) and any(check.name == "output" for check in step.checks):
         comparison = compare(step.expect, "", MatchRules(), names, nodes)
     return comparison if step.expect or comparison.rows else None

@@ -1,4 +1,4 @@
-"""Explain why a line differs from the expected one."""
+"""Explain why a line of a step's output differs from the expected one, for example because a node is down."""
 
 from __future__ import annotations
 

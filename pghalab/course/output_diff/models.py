@@ -7,16 +7,20 @@ from dataclasses import dataclass
 from typing import Literal
 
 RowVerdict = Literal["same", "allowed", "differs", "missing", "extra"]
-"""`allowed`: only values differ that may; `missing`: expected, but not printed; `extra`: printed, but not expected."""
+"""`allowed`: differs only as permitted; `missing`: expected, but not printed; `extra`: printed, but not expected."""
 FITTING: tuple[RowVerdict, ...] = ("same", "allowed")
 
 
 @dataclass(frozen=True, slots=True)
 class OutputDifference:
-    """Two different values in the same place."""
+    """An expected value, and the different one that was printed in its position."""
 
     type: str
-    """Why the values may differ: their common type, `free` or `elected`. Empty if they must not."""
+    """Why the values may differ; empty if they must not.
+
+    It is their common type, such as `time`; `free` if a rule of the lesson allows anything there; or `elected` if
+    another node is the leader.
+    """
     expected: str
     printed: str
     column: str = ""
@@ -59,7 +63,7 @@ class OutputComparison:
 
     @property
     def allowed_differences(self) -> int:
-        """The number of values that differ, as allowed. An optional line counts as one."""
+        """The number of differences that are allowed. An optional line counts as one."""
         return sum(max(1, len(row.differences)) for row in self.rows if row.verdict == "allowed")
 
 

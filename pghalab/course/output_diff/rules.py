@@ -42,7 +42,7 @@ _SHAPES = {
 }
 """All patterns take linear time: lines have a limited length, and no two adjacent parts match the same text."""
 TYPES = ("node", "address", *_SHAPES)
-"""All types. If two match the same text, the first one counts."""
+"""All types of values. If two match the same text, the first one counts."""
 AUTOMATIC = frozenset({"time", "duration", "pid", "pointer", "lsn", "system", "id", "size", "version"})
 """Types that may always differ, unless a lesson has an `equal` rule: their values are different in each lab."""
 
@@ -66,7 +66,7 @@ class MaskedLine:
 
     shape: str
     values: tuple[tuple[str, str], ...]
-    """Type and text of each."""
+    """The type and the original text of each masked value."""
 
 
 def mask_values(text: str, types: Iterable[str], names: LabNames) -> MaskedLine:
@@ -122,9 +122,9 @@ class MatchRule:
     kind: Literal["equal", "typed", "free"]
     types: frozenset[str] = frozenset()
     text: str = ""
-    """The lines with this text."""
+    """The rule applies to the lines that contain this text."""
     column: str = ""
-    """The column with this heading."""
+    """The rule applies to the column with this heading."""
 
     def applies_to(self, line: str, column: str) -> bool:
         """Return whether the rule is for this line or column."""
