@@ -1,4 +1,7 @@
-"""Take a command from a step, with names such as `LEADER` in place of the lab's values."""
+"""Resolve a reference to a step's command, so that an answer page or the cheat sheet can quote it.
+
+Values that exist only in the lab are replaced by generic names, such as `LEADER`.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from pghalab.course.yaml_lines import parse_yaml
 
 FORMER_COMMANDS: Final = Path(__file__).with_name("former_commands.yaml")
 GAP: Final = "…"
-"""Stands for any text, in a reference and in a message."""
+"""The wildcard for any text, in a reference to a command and in a log message that an answer explains."""
 _NODE: Final = re.compile(rf"\b{LabNames().prefix}(\d+)\b")
 
 
@@ -47,7 +50,7 @@ def find_command(course: Course, reference: str) -> tuple[Step, str]:
 
 @cache
 def read_former_commands() -> Mapping[str, str]:
-    """Return the released commands that built-in steps no longer have, by the id that each step had then."""
+    """Return the commands that built-in steps had in earlier releases, by the id that each step had then."""
     commands: Mapping[str, str] = parse_yaml(FORMER_COMMANDS.read_text(encoding="utf-8"), 1).data
     return commands
 
@@ -73,7 +76,11 @@ def _select_command(name: str, text: str, words: str) -> str:
 
 
 def replace_lab_values(command: str, names: Mapping[str, str]) -> str:
-    """Return a command for any cluster. `names` has texts of the lab, or the names of placeholders."""
+    """Return a command with generic names in place of the lab's values, so that it fits any cluster.
+
+    `names` maps a literal text, or the name of a `{{placeholder}}`, to its replacement. Other placeholders are put in
+    capitals, and a node name such as `pgha1` becomes `SERVER1`.
+    """
     command = PLACEHOLDER.sub(lambda match: names.get(match[1], match[1].upper()), command)
     if names:
         texts = "|".join(map(_to_word_pattern, sorted(names, key=len, reverse=True)))

@@ -1,4 +1,7 @@
-"""The page of an answer, as the console, `pghalab ask`, the lessons and the manual show it."""
+"""Format and split the Markdown of an answer, the help article for one question.
+
+The console, `pghalab ask`, the lessons and the manual all show it.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +17,13 @@ from pghalab.markdown import create_block_parser
 WARNING: Final = "**Danger:**"
 """A paragraph that begins with this is shown in colour."""
 TESTED_ON: Final = "Tested on three Debian 13 servers: PostgreSQL 17, Patroni 4.1, etcd 3.5."
-"""The cluster on which each built-in procedure is proven."""
+"""The note that names the cluster on which each built-in procedure is tested."""
 _NAME: Final = re.compile(r"(?<![\w$-])[A-Z][A-Z_]{3,}\d?(?![\w=])")
 _FIRST_HEADING: Final = re.compile(r"^(?=## )", re.MULTILINE)
 
 
 class Part(NamedTuple):
-    """A piece of a page that is shown in a way of its own."""
+    """A piece of an answer that has its own style: a heading, a warning, a code block or prose."""
 
     kind: Literal["heading", "warning", "code", "prose"]
     text: str
@@ -30,7 +33,7 @@ class Part(NamedTuple):
 
 
 def list_commands(answer: Answer) -> list[str]:
-    """Return the blocks of commands on a page."""
+    """Return the `sh` code blocks of an answer."""
     return [part.text for part in split_page(answer.text) if part.language == "sh"]
 
 

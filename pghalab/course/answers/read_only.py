@@ -1,4 +1,7 @@
-"""Decide whether a command of a built-in answer only reads. An unknown command counts as a change."""
+"""Decide with an allowlist whether a shell command in a built-in help article is read-only.
+
+An unknown command counts as a change.
+"""
 
 from __future__ import annotations
 
@@ -46,21 +49,21 @@ _SQL_FUNCTIONS: Final = frozenset(
         "using",
     }
 )
-"""The words that may stand before a bracket."""
+"""The read-only functions, and the SQL keywords, that may stand before an opening parenthesis."""
 _QUERY: Final = re.compile(r"(?:select|show) (?!.*(?:;|\binto\b)).*|IDENTIFY_SYSTEM", re.DOTALL)
 _HARMLESS_REDIRECTION: Final = re.compile(r"2>&1|2?[<>] /dev/null")
 _SEPARATORS: Final = ("|", "&&", ";")
 
 
 def is_read_only(commands: str) -> bool:
-    """Return whether each of some commands is known to change nothing."""
+    """Return whether every command in a shell script is known to be read-only."""
     if re.search(r"\$\(|`", commands):
         return False
     return all(map(_only_reads, list_program_calls(commands)))
 
 
 def list_program_calls(commands: str) -> Iterator[list[str]]:
-    """Yield the words of each program that some commands start, without the variables in front of it."""
+    """Yield the argument list of each program that a shell script starts, without leading variable assignments."""
     text = _HARMLESS_REDIRECTION.sub("", commands.replace("\\\n", " "))
     # A process substitution starts a program of its own.
     text = text.replace("<(", "; ")

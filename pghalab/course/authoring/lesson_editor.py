@@ -13,7 +13,7 @@ from pghalab.lab.types import LabError
 _KEYS_AFTER_EXPECT = ("match", "guard", "checks", "no_check", "hints")
 """The keys before which a new `expect` is inserted."""
 _ENCODINGS = {BOM_UTF8: "utf-8", BOM_UTF16_LE: "utf-16-le", BOM_UTF16_BE: "utf-16-be"}
-"""The encodings by the mark at the beginning of a file, which stays."""
+"""The encoding for each byte order mark (BOM). A file keeps its BOM when it is rewritten."""
 
 
 def write_expected_output(path: Path, step_id: str, output: str) -> None:
@@ -49,7 +49,7 @@ def _find_block(path: Path, step_id: str) -> tuple[LocatedMapping, int]:
 
 
 def _find_place(block: LocatedMapping, end: int) -> tuple[int, int]:
-    """Return the lines from which and before which the expected output stands, or where it is inserted."""
+    """Return the first line of `expect` and the line after it. Without that key, both are the line to insert it at."""
     if "expect" in block.data:
         return block.line("expect"), block.ends["expect"]
     following = [block.line(key) for key in _KEYS_AFTER_EXPECT if key in block.data]

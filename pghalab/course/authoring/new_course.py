@@ -12,11 +12,11 @@ from pghalab.lab.host.junk_files import is_junk_file
 TEMPLATE: Final = Path(__file__).resolve().parents[2] / "template"
 
 _NO_IDS: Final = (BUILTIN, "true", "false", "null")
-"""The id of the built-in course, and words that are no text in YAML. Numbers are none either."""
+"""Invalid course ids: that of the built-in course, and words that YAML does not parse as strings (like numbers)."""
 
 
 def write_course(folder: Path) -> list[Path]:
-    """Write a small course that works into a folder, named after it, and return its files; raises OSError."""
+    """Write a small working course into a directory, whose name it takes, and return its files; raises OSError."""
     name = folder.absolute().name
     course_id = re.sub(r"[^a-z0-9]+", "-", name.lower()).strip("-") or "my-course"
     if course_id in _NO_IDS or not course_id[0].isalpha():

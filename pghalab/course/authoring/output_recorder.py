@@ -23,7 +23,7 @@ from pghalab.redact import MARK
 
 _SYSTEM_ID = re.compile(r"\b\d{19}\b")
 _MAX_OUTPUT_BYTES = 262_144
-"""Bytes of an output that is compared."""
+"""The size limit of an output. Larger ones are ignored."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -144,7 +144,7 @@ def _is_outdated(recording: RecordedOutput) -> bool:
 
 
 def describe_changes(recording: RecordedOutput) -> list[str]:
-    """Describe how an output differs from the expected one, with rules that would allow the differences.
+    """Describe how an output differs from the expected one, and suggest `match` rules that would allow that.
 
     A first recording has nothing to differ from, so it is quoted.
     """
@@ -161,7 +161,7 @@ def describe_changes(recording: RecordedOutput) -> list[str]:
 
 
 def suggest_rules(comparison: OutputComparison) -> list[str]:
-    """Return rules that would allow the differences of an output."""
+    """Return `match` rules for the lesson that would allow the differences of an output."""
     suggestions: dict[str, None] = {}
     differences = [difference for row in comparison.rows for difference in row.differences if not difference.type]
     for difference in differences:

@@ -1,4 +1,7 @@
-"""Print the proofs of steps and nights as TAP version 14; see https://testanything.org."""
+"""Print test results as TAP version 14; see https://testanything.org.
+
+A *proof* is the result of testing one step of a lesson or of a night (on-call exercise) on a lab.
+"""
 
 from __future__ import annotations
 
@@ -13,10 +16,10 @@ from pghalab.out import say
 
 
 class ProofPrinter:
-    """Prints the plan at once, then a line for each proof, and a summary."""
+    """Prints TAP's plan line (`1..N`) when it is created, then a line for each proof, and a summary."""
 
     def __init__(self, total: int, reports: list[StepReport] | None = None) -> None:
-        """The result of each proof is added to `reports`, for a JUnit report."""
+        """`total` is the number of planned proofs. Each result is also appended to `reports`, for a JUnit report."""
         self._total = total
         self._reports = [] if reports is None else reports
         self._proofs: list[Proof] = []

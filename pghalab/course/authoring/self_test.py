@@ -1,6 +1,7 @@
-"""Test the steps of a course: their checks fail before the run and pass after it, and a second run changes nothing.
+"""Test the steps of a course on a lab: their checks fail before the run and pass after it, and they are idempotent.
 
-A successful step must not report a mistake either. `tests/live/test_diagnoses.py` tests that real mistakes are found.
+A successful step must not trigger the diagnosis of a common mistake either. `tests/live/test_diagnoses.py` tests that
+real mistakes are found.
 """
 
 from __future__ import annotations
@@ -23,8 +24,10 @@ from pghalab.course.steps import ActionStep, WaitStep
 from pghalab.text import one_line
 
 REPAIR_TIMEOUT_SECONDS = 20.0
-"""Seconds until a repaired mistake must no longer be reported, and a finished step's checks must pass: a service that
-has just started may be too busy to answer each time."""
+"""The retry timeout after a step, for its checks to pass and its diagnoses to clear.
+
+A service that has just started may be too busy to answer every request.
+"""
 RETRY_EVERY = 1.0
 
 
@@ -40,9 +43,9 @@ class Proof:
     skipped: str = ""
     """Why the step could not be tested; empty if it was."""
     title: str = ""
-    """The claim that was tested, if it is about more than the step."""
+    """The test's description in the TAP output, if it tests more than the step."""
     remarks: tuple[str, ...] = ()
-    """For the author to read: each goal with its state before and after the step."""
+    """Comments for the author, such as each goal (a labelled group of checks) before and after the step."""
 
     @property
     def ok(self) -> bool:
@@ -157,7 +160,7 @@ async def _test_step(runner: Runner, step: Step, reporter: Reporter, early: tupl
             faults.append(false_diagnoses)
         else:
             confirmed.append("no mistake")
-    # The repair of a fault may leave any file that works.
+    # Configuration drift is not reported after the repair of a fault, which may leave any file that works.
     if not (step.disrupts and step.kind.exercise):
         for lead in await runner.diagnostician.find_differences(step):
             remarks += (f"difference: {lead.problem}", *lead.evidence)
@@ -170,7 +173,7 @@ async def _test_step(runner: Runner, step: Step, reporter: Reporter, early: tupl
 
 
 def _describe_early_pass(step: Step) -> str:
-    """Return the fault of a step whose checks pass before it runs, with the ways to correct it."""
+    """Return the test failure for a step whose checks pass before it runs, with the ways to correct the step."""
     fault = "already passes before the run"
     if not step.kind.target.command:
         return fault
@@ -197,7 +200,7 @@ def _describe_goals(
 
 
 async def _find_false_diagnoses(runner: Runner, step: Step) -> str:
-    """Return the mistakes that are still reported some time after the step was done."""
+    """Describe the false positives: diagnoses that persist after the step has succeeded. Empty if there are none."""
     until = time.monotonic() + REPAIR_TIMEOUT_SECONDS
     while diagnoses := await runner.diagnostician.find_listed(step):
         if time.monotonic() > until:
@@ -209,7 +212,7 @@ async def _find_false_diagnoses(runner: Runner, step: Step) -> str:
 
 
 async def _run_again(runner: Runner, step: Step) -> str:
-    """Run the step again and describe what it did; empty if it did nothing."""
+    """Test idempotence: run the finished step again, and describe what it did; empty if it did nothing."""
     change = ""
     outcome = ""
     async for event in runner.run(step.id):

@@ -1,4 +1,7 @@
-"""Read the files in a course's folder `answers`, and add them to the steps that show them."""
+"""Parse the answers of a course, and append them to the steps that show them.
+
+An answer is a Markdown help article about one question, in the course's directory `answers`.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ FOLDER: Final = "answers"
 MAX_ANSWERS: Final = 500
 KINDS: Final = ("explanation", "procedure")
 REFERENCE: Final = re.compile(r"( *)\{\{ *command +(.+)\}\} *")
-"""A line that stands for the command of a step."""
+"""Matches a line `{{command STEP}}`, which is replaced by the command of that step."""
 _KEYS: Final = {
     "question": TEXT,
     "kind": TEXT,
@@ -43,9 +46,10 @@ def list_answer_files(course_folder: Path) -> list[Path]:
 
 
 def load_answer(path: Path, course: Course, report: ReportError = raise_error) -> Answer | None:
-    """Return the answer in a file; None if it has no front matter, as an author's own solutions may.
+    """Parse an answer file; return None if it has no front matter, like an author's notes on the solutions.
 
-    If `report` returns, the answer lacks the wrong value. Raises LessonError, OSError or UnusableFile.
+    The callback `report` gets each recoverable error. If it does not raise, parsing continues without the invalid
+    value. Raises LessonError, OSError or UnusableFile.
     """
     lines = read_lines(path)
     if not lines or lines[0].strip() != "---":
@@ -119,7 +123,10 @@ def _insert_command(course: Course, line: str, number: int, names: dict[str, str
 
 
 def add_answers_to_steps(course: Course) -> Course:
-    """Return the course in which the text of each of its own steps ends with the answers that the step names."""
+    """Return the course with the answers that a step names appended to that step's text.
+
+    Inherited lessons are not changed.
+    """
 
     def add(step: Step) -> Step:
         if not step.answers:

@@ -1,4 +1,7 @@
-"""Check that answers advise only what is proven, and that they fit any cluster."""
+"""Lint a course's answers, its help articles: their commands must be tested, and must fit any cluster.
+
+A command counts as tested if a step of the course runs it, or if `tested_by` names its test.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,10 @@ _PROGRAM: Final = re.compile(r"^(?:sudo )?([a-z][\w.-]*) ", re.MULTILINE)
 
 
 def check_answers(course: Course) -> Iterator[Problem]:
-    """Yield the problems of a course's own answers, of the steps that show them, and of its sheet."""
+    """Yield the problems of a course's answers, of the steps that show them, and of its cheat sheet.
+
+    Inherited answers are not checked.
+    """
     answers = [answer for answer in course.answers if get_course_id(answer.id) == course.definition.id]
     for answer in answers:
         yield from _to_problems(course, answer, [*_check_lesson(course, answer), *_check_names(answer)])
@@ -95,7 +101,10 @@ def _check_commands(answer: Answer, proven: Sequence[list[str]], programs: set[s
 
 
 def _list_written_commands(answer: Answer, programs: set[str]) -> Iterator[str]:
-    """Yield the commands that do not come from a step. Code in a sentence is one if it begins with a known program."""
+    """Yield the commands that an answer spells out instead of quoting a step.
+
+    Inline code counts as a command if it begins with one of `programs`, or with a key of `tested_by`.
+    """
     text = "\n".join(line for line in answer.source.splitlines() if not REFERENCE.fullmatch(line))
     for token in create_parser().parse(text):
         if token.type in ("fence", "code_block") and token.info.strip().lower() in _SHELLS:
@@ -107,7 +116,7 @@ def _list_written_commands(answer: Answer, programs: set[str]) -> Iterator[str]:
 
 
 def _has_words(run: Sequence[str], words: Sequence[str]) -> bool:
-    """Return whether a command has these words in this order. A name in capitals stands for any word."""
+    """Return whether the command `run` contains `words` in this order. A name in capitals matches any word."""
     left = iter(run)
     return all(any(word in (other, other.rstrip(";")) or word.isupper() for other in left) for word in words)
 

@@ -1,4 +1,8 @@
-"""Check that a built-in answer either only reads, or is a procedure that confirms its case first."""
+"""Lint pghalab's built-in answers, the help articles whose commands readers run on their real clusters.
+
+An answer must either be read-only, or be a procedure with fixed sections, the first of which verifies that the
+procedure applies to the reader's cluster.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ MAX_PROCEDURES: Final = 20
 MAX_CODE_COLUMNS: Final = 74
 """A longer line would be wrapped in a console of 80 columns."""
 RESUME: Final = "patronictl resume"
-"""The only change that a sentence may name: it ends an outage, and is refused if the cluster is not paused."""
+"""The only command with an effect that prose may name: it ends an outage, and fails if the cluster is not paused."""
 _PROGRAM: Final = re.compile(
     r"(?:apt|apt-mark|cp|curl|etcdctl|journalctl|kill|killall|mv|patronictl|pg_ctl|pg_dump|pgbackrest|psql|rm|sed|sudo"
     r"|systemctl) "
@@ -35,11 +39,11 @@ _SKIPS_CONFIRMATION: Final = ("--force", "--yes", "-y")
 _DESTROYS_FILES: Final = re.compile(r"(?:rm|tee|install|truncate|dd)\b|sed .*(?:-i|--in-place)\b")
 
 Finding = tuple[str, str]
-"""The text at which a page has a problem, and the message."""
+"""A lint problem: the text in the answer by which its line is found, and the message."""
 
 
 def check_builtin_answer(course: Course, answer: Answer) -> Iterator[Finding]:
-    """Yield the problems of a page."""
+    """Yield the problems of a built-in answer."""
     parts = split_page(answer.text)
     if reference := REFERENCE.search(answer.source):
         yield reference[0].strip(), "a lesson's command is not proven on the reader's cluster: write the page's own"
@@ -54,7 +58,7 @@ def check_builtin_answer(course: Course, answer: Answer) -> Iterator[Finding]:
 
 
 def split_sections(parts: Sequence[Part]) -> dict[str, list[Part]]:
-    """Return the parts of a page by heading. Those before the first one have an empty heading."""
+    """Return the parts of an answer by heading. Those before the first heading have an empty key."""
     sections: dict[str, list[Part]] = {"": []}
     heading = ""
     for part in parts:
@@ -67,7 +71,7 @@ def split_sections(parts: Sequence[Part]) -> dict[str, list[Part]]:
 
 
 def list_inline_commands(parts: Sequence[Part]) -> list[str]:
-    """Return the commands that stand in the sentences and tables of a page."""
+    """Return the commands that an answer has as inline code, in sentences and tables."""
     return [span for span in _list_code_spans(parts) if _PROGRAM.match(span)]
 
 

@@ -1,4 +1,7 @@
-"""Check `by_heart` of a course, and the steps that can ask for its commands."""
+"""Lint `by_heart` in `course.yaml`, the list of commands that users are to memorise.
+
+Once a user has typed such a command, a later step hides it, and asks the user to recall it.
+"""
 
 from __future__ import annotations
 
@@ -15,9 +18,9 @@ _CODE = re.compile(r"`([^`]+)`")
 
 
 def check_by_heart(course: Course) -> Iterator[Problem]:
-    """Report listed commands for which no step can ask, and steps whose text gives their command away.
+    """Yield the `by_heart` commands that no step can ask the user to recall, and steps whose text reveals one.
 
-    An author need not care about the commands that a course inherits.
+    Commands that a course inherits from the built-in one are not checked.
     """
     definition = course.definition
     inherited = read_definition(LESSONS_FOLDER / FILE_NAME).by_heart if definition.extends else {}

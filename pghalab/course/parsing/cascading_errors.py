@@ -1,4 +1,4 @@
-"""Tell which findings of the linter may only follow from an error that was reported while a file was read."""
+"""Recognise cascading errors: linter messages that may be mere consequences of a parse error that was reported."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ _NAMED_KEY = re.compile(r"(?<!check )`([a-z_]+)[`:]")
 
 
 def is_follow_up(lesson: Lesson, line: int, message: str) -> bool:
-    """Return whether a finding names a key that has an error, in the step of its line or in the front matter."""
+    """Return whether a linter message is about a key that could not be parsed, and so should be suppressed.
+
+    The key is looked up in the step that contains `line`, or in the front matter if `line` precedes all steps.
+    """
     if "keeps" in lesson.unread_step_keys and "{{" in message:
         return True
     step = next((step for step in reversed(lesson.steps) if step.line <= line), None)
@@ -29,7 +32,7 @@ def names_key(message: str, keys: Set[str]) -> bool:
 
 
 def are_lesson_ids_known(course: Course) -> bool:
-    """Return whether the id of each lesson was read. Otherwise, an unknown id may belong to one of the others."""
+    """Return whether every lesson's id could be parsed. If not, a reference to an unknown id may be correct."""
     loaded = {lesson.path for lesson in course.lessons if "id" not in lesson.unread_keys}
     return not any(is_lesson_file(problem.path) and problem.path not in loaded for problem in course.problems)
 

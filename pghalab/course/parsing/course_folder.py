@@ -1,4 +1,7 @@
-"""Parse the folder of a course: `course.yaml`, the lessons and the answers."""
+"""Parse the directory of a course: `course.yaml`, the lessons, and the answers (help articles).
+
+A course that extends the built-in one is merged with it here.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +43,7 @@ MAX_ERRORS_PER_FILE = 50
 _KEYS_FOR_LESSONS = frozenset(
     ("id", "extends", "hide", "parts", "widgets", "diagnoses", "nodes", "node_prefix", "answer_names", "placeholders")
 )
-"""The keys of `course.yaml` without which correct lessons and answers would look wrong."""
+"""If one of these keys of `course.yaml` is invalid, no lesson is parsed, because correct ones would show errors."""
 
 
 def parse_course(folder: Path | None = None, *, validate: Validator | None = None) -> Course:
@@ -78,7 +81,7 @@ def _parse_folder(folder: Path, validate: Validator | None) -> Course:
 
 def _read_folder(folder: Path, validate: Validator | None, *, is_draft: bool) -> Course:
     problems: list[Problem] = []
-    # Lessons alone have the parts of the built-in course.
+    # A directory without a `course.yaml` uses the built-in definition, and so has its parts.
     own_path = find_definition(folder)
     path = own_path or LESSONS_FOLDER / FILE_NAME
     try:
@@ -111,7 +114,10 @@ def _read_folder(folder: Path, validate: Validator | None, *, is_draft: bool) ->
 def _load_lessons(
     folder: Path, definition: CourseDefinition, problems: list[Problem], validate: Validator | None, *, is_draft: bool
 ) -> list[Lesson]:
-    """Return the valid lessons of a folder, in a draft all readable ones, and add the errors to `problems`."""
+    """Return the valid lessons of a directory, and add the errors to `problems`.
+
+    With `is_draft`, lessons with recoverable errors are returned too.
+    """
     lessons: list[Lesson] = []
     try:
         paths = list_lesson_files(folder)
@@ -144,7 +150,7 @@ def _load_lessons(
 
 
 def _load_answers(folder: Path, course: Course, *, is_draft: bool) -> Course:
-    """Return a course with the valid answers of its folder, and the errors of the others."""
+    """Return the course with the valid answers of its directory, and with the errors of invalid ones in `problems`."""
     answers = list(course.answers)
     problems = list(course.problems)
     paths = list_answer_files(folder)
@@ -172,7 +178,7 @@ def _to_problem(path: Path, error: LessonError | OSError | UnusableFile) -> Prob
 
 
 def _apply_definition(lesson: Lesson, definition: CourseDefinition, report: ReportError) -> Lesson:
-    """Return a lesson with its part and credit, and report a part or widget that the course lacks."""
+    """Return a lesson with the course's default part and credit, and report a part or widget that is not declared."""
     part = lesson.part or next(iter(definition.parts), "")
     if part and part not in definition.parts:
         names = ", ".join(definition.parts)
@@ -190,7 +196,7 @@ def _apply_definition(lesson: Lesson, definition: CourseDefinition, report: Repo
 
 
 def _add_to_base(base: Course, lessons: list[Lesson], problems: list[Problem], definition: CourseDefinition) -> Course:
-    """Return a course whose own lessons follow those that it extends. Their ids get the course's id in front."""
+    """Return the course `base` followed by `lessons`, whose ids get the extending course's id as a prefix."""
     kept = _arrange(base.lessons, definition, problems)
     number = max((lesson.number for lesson in base.lessons), default=0)
     base_ids = {lesson.id for lesson in kept} | {step.id for lesson in kept for step in lesson.steps}
@@ -234,7 +240,7 @@ def _add_to_base(base: Course, lessons: list[Lesson], problems: list[Problem], d
 
 
 def _merge_sheets(base: Sheet, own: Sheet, steps: Container[str]) -> Sheet:
-    """Return the built-in commands of the steps that a course keeps, with its own below the same headings."""
+    """Merge two cheat sheets by heading. Of the built-in one, only the commands of the step ids in `steps` remain."""
     kept = {
         heading: {purpose: command for purpose, command in commands.items() if command.partition(":")[0] in steps}
         for heading, commands in base.items()
@@ -243,9 +249,10 @@ def _merge_sheets(base: Sheet, own: Sheet, steps: Container[str]) -> Sheet:
 
 
 def _keep_routes(routes: Mapping[str, Route], lessons: Container[str]) -> dict[str, Route]:
-    """Return the built-in routes that lose no lesson in a course that hides some.
+    """Return the built-in routes (named selections of lessons) whose lessons are all in `lessons`.
 
-    They lose their night, because such a course has only its own nights.
+    Their link to a night (on-call exercise) is removed, because an extending course does not inherit the built-in
+    nights.
     """
     complete = {name: route for name, route in routes.items() if all(lesson in lessons for lesson in route.lessons)}
     return {name: replace(route, night="") for name, route in complete.items()}
@@ -276,7 +283,7 @@ def _arrange(lessons: Sequence[Lesson], definition: CourseDefinition, problems: 
 
 
 def _qualify_lesson(lesson: Lesson, definition: CourseDefinition, qualify: Callable[[str], str], offset: int) -> Lesson:
-    """Return a lesson with the full ids of itself, its steps and all that they refer to."""
+    """Return a lesson with fully qualified ids for itself, its steps and their references, renumbered by `offset`."""
 
     def qualify_all(names: Iterable[str]) -> tuple[str, ...]:
         return tuple(map(qualify, names))
@@ -308,7 +315,7 @@ def _qualify_lesson(lesson: Lesson, definition: CourseDefinition, qualify: Calla
 
 
 def _find_misnamed(folder: Path) -> Iterator[Path]:
-    """Yield the files that begin like a lesson, but are not named like one."""
+    """Yield the files that start with front matter, but are not named `NN-name.md`."""
     for path in sorted(folder.iterdir()):
         if path.suffix.lower() in (".md", ".markdown", ".txt") and not is_lesson_file(path):
             with suppress(OSError, UnusableFile):
@@ -317,7 +324,10 @@ def _find_misnamed(folder: Path) -> Iterator[Path]:
 
 
 def _reject_duplicate_ids(lesson: Lesson, lessons: dict[str, Path], steps: dict[str, str], report: ReportError) -> None:
-    """Report each id that is used already. `steps` has the place of each earlier step, and is updated."""
+    """Report each id that is already in use, and add the lesson's ids to `lessons` and `steps`.
+
+    `lessons` has the path of each earlier lesson, and `steps` the file and line of each earlier step.
+    """
     if lesson.id in lessons:
         report(LessonError(1, f"the lesson id `{lesson.id}` is already used in {lessons[lesson.id].name}"))
     places: dict[str, str] = {}

@@ -1,4 +1,7 @@
-"""Find the course to open: by option, variable or setting, from a folder or an installed package."""
+"""Find the course to open, which is a directory or an installed package.
+
+The user chooses it with `--course`, with the environment variable `PGHALAB_COURSE`, or in the settings file.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ VARIABLE: Final = "PGHALAB_COURSE"
 LESSONS_FOLDER: Final = Path(__file__).resolve().parents[2] / "lessons"
 """The folder of the built-in course."""
 NIGHTS_FOLDER: Final = LESSONS_FOLDER.with_name("nights")
-"""The folder of the built-in nights."""
+"""The folder of the built-in nights (on-call exercises)."""
 GROUP: Final = "pghalab.courses"
 """The entry point group in which packages offer courses."""
 
@@ -105,7 +108,7 @@ def find_chosen_course() -> Path | None:
 def find_authored_course() -> str | None:
     """Return the current folder if it is a course and no other one is chosen; None otherwise.
 
-    Commands for authors use it, so that they need no folder there.
+    Commands for authors use it, so that they need no directory argument inside a course.
     """
     return os.curdir if find_chosen_course() is None and find_definition(Path()) is not None else None
 

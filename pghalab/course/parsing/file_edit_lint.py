@@ -1,4 +1,4 @@
-"""A step that changes a file with `sed` shows the change as a diff, so that the learner can use an editor."""
+"""Check that a step which edits a file with `sed` also shows a diff, so that the learner can use an editor instead."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def edits_file(step: Step) -> bool:
 
 
 def read_diff(step: Step) -> list[str]:
-    """Return the lines of the step's `diff` blocks. An exercise has them after its block, with the solution."""
+    """Return the lines of the step's `diff` blocks. An exercise has them in the text that explains its solution."""
     return "".join(_DIFF.findall(step.after if step.kind.exercise else step.prose)).splitlines()
 
 

@@ -1,4 +1,4 @@
-"""Notice saved files of a course."""
+"""Poll the files of a course for changes."""
 
 from __future__ import annotations
 
@@ -11,20 +11,20 @@ from pghalab.course.parsing.answer_file import list_answer_files
 from pghalab.lab.host.junk_files import is_junk_file
 
 INTERVAL: Final = 0.5
-"""Seconds between two checks."""
+"""Seconds between two polls."""
 _SUFFIXES = (".md", ".markdown", ".yaml", ".yml")
 _State = Mapping[Path, tuple[int, int]]
 
 
 class FileWatch:
-    """Reports changes of a course's files once they are complete: editors save in several steps."""
+    """Reports changes of a course's files with a debounce, because editors save in several steps."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._reported = self._last = self._read()
 
     def _read(self) -> _State:
-        """Return the time and size of each file."""
+        """Return the modification time and size of each file."""
         state = {}
         for path in (*self._folder.glob("*"), *list_answer_files(self._folder), *(self._folder / FOLDER).rglob("*")):
             if is_junk_file(path):
@@ -38,7 +38,7 @@ class FileWatch:
         return state
 
     def has_changed(self) -> bool:
-        """Return whether files have changed since the last report, and not since the last call."""
+        """Poll the files. Return True once for each change, as soon as two consecutive polls see the same state."""
         before = self._last
         self._last = self._read()
         if self._last != before or self._last == self._reported:

@@ -1,4 +1,7 @@
-"""Parse a lesson file: its front matter, and a step for each `##` section."""
+"""Parse a lesson file: its front matter, and a step for each `##` section.
+
+A *night* is a lesson that is played as an on-call incident exercise, and ends with a debrief.
+"""
 
 from __future__ import annotations
 
@@ -104,7 +107,7 @@ _LESSON_KEYS = (
     "still_broken",
 )
 _EARLIER_KEYS: Mapping[str, Types] = {"by_hand": LIST, "until": TEXTS, "undone_by": TEXTS, "needless_if": LIST}
-"""The keys of earlier releases. Only `until` still has an effect, see `_find_old_end`."""
+"""Obsolete step keys, which are still accepted. Only `until` has an effect, see `_find_old_end`."""
 _STEP_KEYS: Mapping[str, Types] = {
     "id": TEXT,
     "aliases": TEXTS,
@@ -146,9 +149,10 @@ def find_key_line(path: Path, key: str) -> int:
 
 
 def load_lesson(path: Path, node_prefix: str = "", report: ReportError = raise_error) -> Lesson:
-    """Load a lesson file, in which the nodes may have a prefix of their own.
+    """Parse a lesson file. `node_prefix` is the prefix of the node names in it, if that is not the standard one.
 
-    If `report` returns, the lesson lacks the wrong value and must not run. Raises LessonError, OSError or UnusableFile.
+    The callback `report` gets each recoverable error, and raises it by default. If it does not raise, parsing continues
+    without the invalid value, and the result is fit only for linting. Raises LessonError, OSError or UnusableFile.
     """
     lines = read_lines(path)
     if node_prefix:
@@ -184,7 +188,7 @@ def read_front_matter(
 
 
 def _parse_block(text: str, first_line: int, keys: Collection[str], report: ReportError) -> LocatedMapping:
-    """Return a mapping that reports its errors. It is empty if the text is not valid YAML."""
+    """Parse YAML into a mapping that passes its errors to `report`. It is empty if the text is not valid YAML."""
     try:
         block = parse_yaml(text, first_line).with_known_keys(keys)
     except YamlError as error:
@@ -194,7 +198,7 @@ def _parse_block(text: str, first_line: int, keys: Collection[str], report: Repo
 
 
 def _build_lesson(path: Path, front: LocatedMapping) -> Lesson:
-    """Return the lesson of some front matter, without its steps and the keys that refer to them."""
+    """Build a lesson from its front matter, without its steps and the keys that refer to them."""
     front.reject_unknown_keys(_LESSON_KEYS, " in the front matter")
     for key in ("id", "title"):
         if not isinstance(front.data.get(key), str) or not front.data[key].strip():
@@ -259,7 +263,7 @@ def _add_steps(lesson: Lesson, front: LocatedMapping, sections: list[Section]) -
 
 
 def _read_end(front: LocatedMapping, lesson: Lesson, sections: Sequence[Section]) -> str:
-    """Return the id of the step that puts everything back; empty if the lesson has none."""
+    """Return the id of the cleanup step that reverts the lesson's changes; empty if the lesson has none."""
     if "id" in lesson.unread_step_keys or "until" in lesson.unread_step_keys:
         front.unread_keys.add("end")
         return ""
@@ -271,7 +275,10 @@ def _read_end(front: LocatedMapping, lesson: Lesson, sections: Sequence[Section]
 
 
 def _read_moments(front: LocatedMapping, lesson: Lesson) -> Mapping[str, str]:
-    """Return the patterns that make a lesson a night."""
+    """Return `moments`: regular expressions for the player's commands, each with the debrief's comment on a match.
+
+    A lesson with this key is a night, and must have exactly five steps.
+    """
     moments = front.data.get("moments") or {}
     if not isinstance(moments, dict) or not all(isinstance(text, str) for text in (*moments, *moments.values())):
         front.reject("moments", "`moments` must have lines `pattern: what the debrief says`")
@@ -287,7 +294,7 @@ def _read_moments(front: LocatedMapping, lesson: Lesson) -> Mapping[str, str]:
 
 
 def _read_findings(front: LocatedMapping, key: str) -> tuple[DebriefRemark, ...]:
-    """Return the sentences of a night that depend on a check."""
+    """Return the debrief's sentences under `key`, each with the check that must pass for it to be shown."""
     entries = front.data.get(key) or []
     if not isinstance(entries, list):
         front.reject(key, f"`{key}` must be a list of checks, each with its `text`")
@@ -309,7 +316,11 @@ def read_step_block(section: Section) -> LocatedMapping:
 
 
 def _find_old_end(sections: Sequence[Section], steps: Sequence[Step]) -> str:
-    """Return the last command of a lesson if it ended others, which earlier releases wrote as their `until`."""
+    """Return the id of the cleanup step of a lesson in the old format, which has no key `end`; empty if there is none.
+
+    In that format, a step named under `until` the later step that undid its effect. The lesson's last step that acts on
+    the lab counts as the cleanup step if any step names it there.
+    """
     blocks = [
         read_step_block(section)
         for section in sections
@@ -327,7 +338,7 @@ def _build_step(lesson_id: str, section: Section, report: ReportError) -> Step:
         return Step(default_id, section.title, ReadStep(), section.prose, line=section.line)
     block = _parse_block(section.block, section.block_line, _STEP_KEYS, report)
     if "keeps" not in section.block.lower():
-        # Also if the block is not valid YAML, it keeps no value that the placeholders of other steps could name.
+        # Even if its YAML is invalid, this block captures no value, so other steps' placeholders can be checked.
         block.unread_keys.discard("keeps")
     block.reject_unknown_keys(_STEP_KEYS, " in a step")
     for key in block.data:
@@ -457,7 +468,7 @@ def _read_conditions(block: LocatedMapping) -> Iterator[CommandCondition]:
 def _read_entries(
     block: LocatedMapping, key: str, optional_keys: Sequence[str]
 ) -> Iterator[tuple[Mapping[str, Any], CheckSpec]]:
-    """Yield each entry of a list of checks with its check, and reject those that are not one."""
+    """Yield each entry of a list of checks with its parsed `CheckSpec`, and report malformed entries."""
     for index, entry in enumerate(block.data.get(key) or []):
         line = block.entry(key, index)
         if error := _find_shape_error(entry, optional_keys):
@@ -467,7 +478,7 @@ def _read_entries(
 
 
 def _find_shape_error(entry: object, optional_keys: Sequence[str]) -> str:
-    """Return why an entry is not a name with its parameters; empty if it is."""
+    """Return why an entry does not have the form `name: {parameters}`; empty if it does."""
     if not isinstance(entry, dict):
         return "write a check as `- name: {parameters}`"
     names = [name for name in entry if name not in optional_keys]

@@ -1,4 +1,4 @@
-"""Split the Markdown of a lesson into its sections, each with the block that defines its step."""
+"""Split the Markdown of a lesson into its `##` sections, each with the `yaml step` block that defines its step."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class Section:
 
 @dataclass(frozen=True, slots=True)
 class _CodeBlock:
-    """The lines of a block's two fences, and the words after the first one."""
+    """A fenced code block: the line indexes of its two fences, and the words of its info string."""
 
     first: int
     last: int
@@ -93,7 +93,8 @@ def _remove_comments(line: str, *, is_open: bool) -> tuple[str, bool]:
 def split_sections(lines: list[str], start: int, report: ReportError = raise_error) -> tuple[str, list[Section]]:
     """Split the body at `##` headings outside of code blocks, and return the introduction and the sections.
 
-    Raises LessonError if a block or a comment is not closed. After an error that it reports, a step may be missing.
+    Raises LessonError if a block or a comment is not closed. Other errors go to the callback `report`; if that does not
+    raise, the result may lack a step.
     """
     blocks = _find_code_blocks(lines, start)
     code = {index for block in blocks for index in range(block.first, block.last)}
@@ -133,7 +134,7 @@ def _read_heading(line: str) -> tuple[int, str]:
 def _reject_lost_steps(
     lines: list[str], start: int, heads: list[int], steps: list[_CodeBlock], report: ReportError
 ) -> None:
-    """Report the block of a step that no section would read."""
+    """Report step blocks that would be ignored: without a heading, second in their section, or not fenced as a step."""
     sections = [bisect(heads, step.first) for step in steps]
     for step, section, previous in zip(steps, sections, [0, *sections], strict=False):
         if section == previous:

@@ -1,4 +1,4 @@
-"""Check lessons for problems that the loader does not detect."""
+"""Lint a course: find the errors that parsing alone does not detect, such as unknown checks and broken references."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ from pghalab.lab.host.junk_files import is_junk_file
 from pghalab.lab.types import LabError
 
 MAX_COMMAND_SECONDS = 1800.0
-"""Seconds."""
+"""The largest `timeout` that a step may set."""
 MAX_CHECK_SECONDS = 600.0
 LONG_LESSON = 6
 NOTED_STEPS = 3
@@ -46,7 +46,7 @@ ASKED = "Asked: "
 """The start of a paragraph in the notes with a question that audiences often ask, and its answer."""
 LAST_BUILDING_LESSON = 13
 SSH_LESSONS = (*range(1, LAST_BUILDING_LESSON + 1), 17)
-"""These lessons build, stop or start the whole cluster. So a command may reach other nodes with `ssh` and a loop."""
+"""The lessons whose commands may use `ssh` and a loop, because they build, stop or start the whole cluster."""
 _ETCD_MEMBERS = 5
 _WAITS_FOR_ALL = re.compile(r"(?:^|[;&|])[ \t]*wait[ \t]*(?:$|[;&|])", re.MULTILINE)
 _IN_CHECKS = ("node", "address")
@@ -113,7 +113,7 @@ def lint(course: Course) -> list[Problem]:
 
 
 def _check_condition(lesson: Lesson, definition: CourseDefinition) -> Iterator[tuple[int, str]]:
-    """Check that a lab of the course can meet the condition with which the lesson begins."""
+    """Check that the course has enough nodes for the lesson's precondition, `begins_with`."""
     if lesson.begins_with not in (None, "image", "nodes", "etcd-config") and definition.nodes < _ETCD_MEMBERS:
         problem = f"needs {_ETCD_MEMBERS} etcd members, but the course has `nodes: {definition.nodes}`"
         yield 1, f"`begins_with: {lesson.begins_with}` {problem}: use `begins_with: nodes`, or more nodes"
@@ -147,7 +147,7 @@ def _check_places(course: Course) -> Iterator[Problem]:
 
 
 def _check_route_nights(course: Course) -> Iterator[Problem]:
-    """Report routes that end with an unknown night."""
+    """Report routes (named selections of lessons) that end with an unknown night (on-call exercise)."""
     definition = course.definition
     named = {name: route.night for name, route in definition.routes.items() if route.night}
     nights = load_nights(course) if named else {}
@@ -196,7 +196,7 @@ def _check_plain_commands(lesson: Lesson) -> Iterator[tuple[int, str]]:
 
 
 def _check_kept_values(lesson: Lesson, course: Course) -> Iterator[tuple[int, str]]:
-    """Check that each kept value has a name of its own, and can be found in the output."""
+    """Check that each value which a step captures (`keeps`) has a unique name, and is found in the expected output."""
     for step in lesson.steps:
         line = step.line_of("keeps")
         if step.keeps and not _may_read_output(step):
@@ -356,14 +356,14 @@ def _check_notes(lesson: Lesson) -> Iterator[tuple[int, str]]:
 
 
 def _find_missing_goals(lesson: Lesson) -> Iterator[tuple[int, str]]:
-    """Report steps that would show words that are generated from their checks."""
+    """Report steps without a `goal`, the author's label for their checks. The learner would see generated labels."""
     for step in lesson.steps:
         if step.checks and not step.has_goals and "checks" not in step.unread_keys:
             yield step.line_of("checks"), f"step `{step.id}` needs a `goal`: a sentence that is true when it is done"
 
 
 def _check_output(step: Step) -> Iterator[str]:
-    """Check the expected output. The lesson is usable even if it is wrong."""
+    """Check `expect` and the keys that depend on it. These problems do not keep the lesson from running."""
     if "expect" in step.unread_keys:
         return
     if step.kind.target.command and not step.expect and not step.silent:
@@ -380,7 +380,7 @@ def _check_output(step: Step) -> Iterator[str]:
 
 
 def find_unused_rules(expected: str, rules: MatchRules) -> list[str]:
-    """Return a message for each rule that matches no line, column or value."""
+    """Return a message for each `match` rule that applies to no line, column or value of the expected output."""
     lines = expected.split("\n")
     columns = {column for line in parse_lines(lines) for column in line.columns}
     return [words for rule in rules.all if (words := _explain_unused(rule, lines, columns))]
@@ -414,7 +414,7 @@ def _check_definition(definition: CourseDefinition) -> Iterator[tuple[int, str]]
 def _check_step(
     step: Step, nodes: Sequence[str], mistakes: Collection[str], values: Sequence[str]
 ) -> Iterator[tuple[int, str]]:
-    """`values` are the names that this step and the earlier ones of its lesson keep."""
+    """Yield a step's problems. `values` are the names that it and the earlier steps of its lesson capture (`keeps`)."""
     for message in step.kind.find_problems(step):
         yield step.line, message
     for node in step.kind.starts_patroni_on:

@@ -12,11 +12,11 @@ from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.templating import PLACEHOLDERS
 
 _LIKE_PLACEHOLDER = re.compile(r"\{\{\s*([A-Za-z_][\w-]*)\s*\}\}")
-"""Also a name that no placeholder can have, such as `Leader` or `replica-2`."""
+"""Matches `{{name}}`, also with a name that no placeholder can have, such as `Leader` or `replica-2`."""
 
 
 def find_warnings(course: Course) -> list[Problem]:
-    """Return the warnings about a course's own lessons."""
+    """Return the warnings about a course's lessons, except those that it inherits."""
     warnings = []
     for lesson in course.own_lessons:
         for line, message in (*_check_placeholders(lesson, course), *_check_recordings(lesson)):
@@ -33,7 +33,10 @@ def _check_recordings(lesson: Lesson) -> Iterator[tuple[int, str]]:
 
 
 def _check_placeholders(lesson: Lesson, course: Course) -> Iterator[tuple[int, str]]:
-    """Yield the placeholders that stay as they are. They may belong to another program, such as Ansible."""
+    """Yield a warning for each placeholder that would not be replaced.
+
+    It may be meant for a program such as Ansible.
+    """
     if "keeps" in lesson.unread_step_keys:
         return
     # A text can name a value before it is known, but a command cannot.

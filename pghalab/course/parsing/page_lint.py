@@ -1,4 +1,4 @@
-"""Check that the pages of a built-in lesson fit every screen, and show what they mention."""
+"""Check that a built-in lesson's diagrams fit every screen, and that each step shows the live panes it mentions."""
 
 from __future__ import annotations
 

@@ -24,9 +24,10 @@ _SINGLE_QUOTED: Final = re.compile(r"""("(?:[^"\\]|\\.)*")|'[^']*'""")
 
 
 def find_script_parts(command: str, *, is_solution: bool = False, allows_ssh: bool = False) -> Iterator[str]:
-    """Yield what makes a command a script. A solution may have any number of commands, and may start its test.
+    """Yield a description of each construct that makes a command a script.
 
-    With `allows_ssh`, a plain command may run on another node, or in a loop over some nodes.
+    With `is_solution`, the command solves an exercise: it may have any number of parts, and may run `orders test`. With
+    `allows_ssh`, a plain command may run on another node, or in a loop over some nodes.
     """
     if allows_ssh and (loop := NODE_LOOP.fullmatch(command)):
         command = loop["body"]

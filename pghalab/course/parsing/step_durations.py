@@ -32,9 +32,9 @@ def reading_time(*texts: str) -> float:
 
 
 def talk_time(step: Step) -> int:
-    """Return the seconds before a step runs or a question is answered, to read its text.
+    """Return the seconds that an audience needs to read a step's text before the step runs or is answered.
 
-    It is 0 for a page to read: its reading time belongs to its pause.
+    It is 0 for a step that has only text, whose reading time is part of `pause_time`.
     """
     text = split_text(step)
     if isinstance(step.kind, QuestionStep):
@@ -54,7 +54,7 @@ def pause_time(step: Step) -> int:
     text = split_text(step)
     seconds = reading_time(text.after, step.correction)
     if isinstance(step.kind, QuestionStep):
-        # The explanation of a prediction waits for its experiment.
+        # A prediction is explained only after the later step that tests it.
         seconds += 0 if step.kind.is_prediction else reading_time(*step.kind.explain)
     elif step.kind.acts:
         seconds += min(reading_time(step.expect), MAX_OUTPUT_WORDS / WORDS_PER_SECOND)

@@ -1,4 +1,4 @@
-"""Read a course's lessons without their steps, for the first screen."""
+"""Read only the front matter of a course's lessons, so that the first screen appears quickly."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from pghalab.lab.types import LabError
 def read_titles(folder: Path | None = None) -> Course:
     """Return the lessons with only their front matter, which takes a fraction of the time of `load_course`.
 
-    Files with mistakes are left out, because the loader reports them. A course with its own definition has no titles,
-    because it may arrange and renumber the built-in lessons.
+    Invalid files are left out, because the loader reports them. For a third-party course with a `course.yaml`, the
+    result has no lessons, because that file may reorder and renumber the built-in ones.
     """
     try:
         folder = folder or find_chosen_course() or LESSONS_FOLDER
