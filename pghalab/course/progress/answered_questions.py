@@ -1,4 +1,7 @@
-"""The questions of a course that the user can answer after their own work."""
+"""List which of the course's `questions` the user can answer by now, having worked through the lessons on them.
+
+`course.yaml` maps each of these questions to the lesson or step that teaches its answer.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from pghalab.course.step_lookup import find_question_places
 def list_answered_questions(
     course: Course, progress: Progress, states: States, skipped: Container[str] = ()
 ) -> list[str]:
-    """Return the questions whose lesson or step is done, and not just by pghalab.
+    """Return the questions whose lesson or step is done, with the user's participation and not only by pghalab.
 
     A step answers its question together with the steps after it, up to the step of the next question.
     """
@@ -33,7 +36,10 @@ def list_answered_questions(
 
 
 def _is_own_work(progress: Progress, steps: Sequence[Step]) -> bool:
-    """Return whether the user has solved the exercises among some steps, or without any, typed or answered one."""
+    """Return whether the user has solved all exercises among these steps without seeing the solution.
+
+    If there is no exercise, it is enough that the user typed a command or gave an answer in one of the steps.
+    """
     if exercises := [step for step in steps if step.kind.exercise]:
         return all(get_solved(progress, step) in ("alone", "hints") for step in exercises)
     return any(_has_input(progress.record(step.id)) for step in steps)

@@ -1,7 +1,8 @@
-"""Decide what an exercise conceals from the learner. Screens, checks and diagnoses all ask here.
+"""Decide what an exercise hides from the learner, so that screens, checks and diagnoses all hide the same.
 
-An exercise conceals its solution until its last hint. If pghalab has caused a fault for it, the cause is part of that
-solution. Directly after a disruption, the views of the cluster also leave the fault out until it is repaired.
+An exercise is a step that the learner must solve. It hides its solution until its last hint is shown. If pghalab has
+injected a fault for it, the cause is part of that solution. If the exercise directly follows a disruption (a step that
+breaks something on purpose), the views of the cluster also hide the fault until it is repaired.
 """
 
 from __future__ import annotations
@@ -21,22 +22,25 @@ class Concealment:
     """What is concealed now."""
 
     solution: bool = False
-    """The command, the fixes, the expected values, and the differences in the file that the learner is to write."""
+    """Hide the command, the fixes, the expected values, and the diff of the file that the learner is to write."""
     cause: bool = False
-    """The findings of the checks, and the differences in all files and settings."""
+    """Hide what the checks observed, and the configuration drift in all files and settings."""
     fault: bool = False
-    """The reasons in the map, the panes, the story and the doctor, and the checks of the disruption."""
+    """Hide the disruption's checks, and the fault's reasons in the map, the panes, the narrated log and the doctor."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Exercise:
     step: Step
     previous: Step
-    """The command before it, or else the exercise itself."""
+    """The last step before the exercise that acts on the lab; the exercise itself if there is none."""
 
     @property
     def has_hidden_cause(self) -> bool:
-        """Whether the previous command causes a fault. Only the built-in course is known to mark each as a `drill`."""
+        """Whether the previous step injects a fault.
+
+        Only the built-in course is known to mark all such steps with `drill`. In other courses, any setup step counts.
+        """
         may_be_unmarked = self.previous.kind.is_setup and get_course_id(self.step.id) != BUILTIN
         return self.previous.disrupts or may_be_unmarked
 
@@ -56,7 +60,7 @@ def get_concealment(lesson: Lesson, step: Step, get_record: GetRecord) -> Concea
 
 
 def get_setup_concealment(lesson: Lesson, step: Step, get_record: GetRecord) -> Concealment:
-    """Return what the exercise conceals whose fault a step causes; nothing for any other step."""
+    """For a step that injects the fault of an exercise, return what that exercise hides; for other steps, nothing."""
     for exercise in _list_exercises(lesson):
         if exercise.previous.id == step.id != exercise.step.id and exercise.has_hidden_cause:
             return get_concealment(lesson, exercise.step, get_record)
@@ -75,7 +79,8 @@ def has_concealed_fault(lesson: Lesson, get_record: GetRecord, running: Collecti
 def list_concealing_exercises(lesson: Lesson, current: str, get_record: GetRecord) -> list[tuple[Step, Concealment]]:
     """Return the exercises whose solution a diagnosis must not show; `current` is the id of the learner's step.
 
-    Once the solution of the current exercise is open, an abandoned one no longer holds back the evidence.
+    The list is empty once the current exercise has revealed its solution, so that an earlier exercise which the learner
+    has abandoned does not keep the evidence hidden.
     """
     concealing = []
     for exercise in _list_exercises(lesson):
@@ -83,7 +88,7 @@ def list_concealing_exercises(lesson: Lesson, current: str, get_record: GetRecor
         record = get_record(exercise.step.id)
         previous = get_record(exercise.previous.id)
         is_current = exercise.step.id == current
-        # A preparation runs the solution without showing it, and must be able to explain its failure.
+        # When pghalab prepares the lab, it runs the solution unseen, and must be able to explain a failure.
         is_concealed = concealment.solution and not record.ran
         if is_current and not record.done and not is_concealed:
             return []

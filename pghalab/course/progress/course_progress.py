@@ -1,4 +1,7 @@
-"""The state of each lesson, the next step, and a summary of the course."""
+"""The state of each lesson, the next step, and a summary of the course.
+
+A *route* is a named selection of lessons, and a *page* is a step that the learner sees.
+"""
 
 from __future__ import annotations
 
@@ -15,9 +18,10 @@ States = Mapping[str, StepState]
 
 
 def find_own_states(course: Course, states: States, prepared: Collection[str]) -> States:
-    """Return the states in which only the user's work is done, given the steps that a preparation has done.
+    """Return the step states in which only the user's work counts as done.
 
-    pghalab always runs stage work and commands on the lab itself, so these count in a lesson that the user has begun.
+    `prepared` are the steps that pghalab ran to prepare the lab; they become `todo`. Setup steps and lab commands are
+    the exception in a lesson that the user has begun, because pghalab always runs those.
     """
     own = dict(states)
     if not prepared:
@@ -43,7 +47,7 @@ def lesson_state(lesson: Lesson, states: States, skipped: Container[str] = ()) -
     if skipped_steps and not required and not any(states.get(step.id) == "done" for step in lesson.steps):
         return "skipped", "skipped"
     word = "new" if all(step.added for step in skipped_steps) else "skipped"
-    # As in the head of a step, only pages count.
+    # Only pages count, as in the heading above a step.
     skipped_pages = sum(step in lesson.pages for step in skipped_steps)
     suffix = f", {skipped_pages} {word}" if skipped_pages else ""
     if (required or skipped_steps) and done == len(required):
@@ -55,7 +59,10 @@ def lesson_state(lesson: Lesson, states: States, skipped: Container[str] = ()) -
 
 
 def describe_place(course: Course, route: str, lesson: Lesson) -> str:
-    """Return `2nd of 17 lessons`: on the route, or without one in the lesson's part; empty for a lesson beside it."""
+    """Return a lesson's position, such as `2nd of 17 lessons`, on the route or else in its part of the course.
+
+    The result is empty if the lesson is not on the route, or is the only one.
+    """
     lessons = course.find_route(route)
     if route not in course.definition.routes:
         lessons = tuple(other for other in lessons if other.part == lesson.part)
@@ -75,7 +82,7 @@ def has_begun(states: States) -> bool:
 
 
 def list_lessons(course: Course, states: States, route: str) -> tuple[Lesson, ...]:
-    """Return the lessons to show. The first failure is left out for users who have begun without it."""
+    """Return the lessons to show. The introductory `first_failure` is left out for users who began without it."""
     first = course.first_failure
     done = {step for step, state in states.items() if state == "done"}
     if first is None or not done or first in course.find_route(route) or done & {step.id for step in first.steps}:
@@ -86,10 +93,10 @@ def list_lessons(course: Course, states: States, route: str) -> tuple[Lesson, ..
 def next_step(
     course: Course, states: States, last: str, skipped: Container[str], route: str = ""
 ) -> tuple[Lesson, Step] | None:
-    """Return where to continue: the last step, unless it is finished and others are open; None if all is done.
+    """Return the lesson and step at which the user continues; None if all is done.
 
-    A finished step remains the place to continue while no later step is done: its result may be unread. On a route, no
-    lesson is optional.
+    That is `last`, the step that they last opened, unless it is finished and other steps are open. Even a finished
+    `last` is returned while no later step is done, because its result may be unread. On a route, no lesson is optional.
     """
     on_route = route in course.definition.routes
     places = [(lesson, step) for lesson in course.find_route(route) for step in lesson.steps]
@@ -100,7 +107,7 @@ def next_step(
     next_open = next((place for place in places if (on_route or not place[0].optional) and is_open(place[1])), None)
     position = next((index for index, (_, step) in enumerate(places) if step.id == last), None)
     if position is None:
-        # A lesson beside the route is finished first.
+        # If the user is in a lesson that is not on the route, they finish that lesson first.
         beside = next((lesson for lesson in course.lessons if last in [step.id for step in lesson.steps]), None)
         if beside is not None:
             for step in dropwhile(lambda step: step.id != last, beside.steps):
@@ -125,12 +132,12 @@ def next_step(
 
 @dataclass(frozen=True, slots=True)
 class Summary:
-    """The course's progress, and figures from its cluster."""
+    """The progress in the course, with the outages and leader changes that its cluster went through."""
 
     lessons: tuple[tuple[Lesson, str, str], ...]
     """Each lesson with its state and label."""
     left: int
-    """Required pages that are not done."""
+    """The number of required pages that are not done."""
     gaps: tuple[float, ...]
     """Seconds of each write outage, as the monitor saw it."""
     leaders: int

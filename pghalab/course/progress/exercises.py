@@ -34,7 +34,7 @@ def count_solved(progress: Progress, lessons: Iterable[Lesson]) -> dict[Solved, 
 
 
 def note_solution(progress: Progress, step: Step) -> None:
-    """Note that the user got the solution of an exercise. Once it is done, that changes nothing."""
+    """Record that the user has seen the solution of an exercise, unless the exercise is already done."""
     record = progress.record(step.id)
     if step.kind.exercise and not record.done:
         record.solved = "solution"
@@ -42,16 +42,16 @@ def note_solution(progress: Progress, step: Step) -> None:
 
 @dataclass(frozen=True, slots=True)
 class Effort:
-    """What an exercise took."""
+    """The help and the time that the user needed for an exercise."""
 
     solved: Solved
     hints: int
     seconds: float | None
-    """Since the step before it was done; None if that is unknown."""
+    """The seconds since the step before the exercise was done; None if that is unknown."""
 
 
 def find_effort(progress: Progress, course: Course, step: Step) -> Effort | None:
-    """Return what an exercise took; None if it is not done, or if the progress does not say how."""
+    """Return the help and time that an exercise took; None if it is not done, or if that was not recorded."""
     if (solved := get_solved(progress, step)) is None:
         return None
     record = progress.record(step.id)
@@ -61,7 +61,7 @@ def find_effort(progress: Progress, course: Course, step: Step) -> Effort | None
 
 
 def describe_effort(effort: Effort) -> str:
-    """Return what an exercise took: `done with 1 hint in 4 min 10 s`. The time of a solution says nothing."""
+    """Return a text such as `done with 1 hint in 4 min 10 s`. The time is left out if the solution was shown."""
     how = f"with {format_count(effort.hints, 'hint')}" if effort.solved == "hints" else LABELS[effort.solved]
     if effort.seconds is None or effort.solved == "solution":
         return f"done {how}"

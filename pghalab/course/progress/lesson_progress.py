@@ -1,4 +1,9 @@
-"""The saved progress of whole lessons: whether one has begun or ended, and which one is unfinished."""
+"""The progress of whole lessons: which have begun or ended, and what stays done when the lab's data is replaced.
+
+A lesson can name a cleanup step (`Lesson.end`) that reverts its changes. From its first command until that step, the
+lesson is *unfinished*. A *setup step* is a script that pghalab runs for the learner, and a *preparation* is pghalab
+running earlier steps to bring the lab into the state that a lesson needs.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +20,7 @@ LAST_BUILT = "replication"
 
 
 def list_required_commands(lesson: Lesson) -> list[Step]:
-    """Return the steps with a command without which a lesson is not done."""
+    """Return the steps that a lesson requires and that act on the lab, except those that only wait."""
     return [
         step for step in lesson.steps if step.kind.acts and not step.optional and not isinstance(step.kind, WaitStep)
     ]
@@ -30,7 +35,10 @@ def has_begun(progress: Progress, lesson: Lesson) -> bool:
 
 
 def has_ended(progress: Progress, lesson: Lesson) -> bool:
-    """Return whether a lesson has put everything back. Its steps are done, but their effects are gone."""
+    """Return whether a lesson's cleanup step has reverted its changes.
+
+    Its steps stay done, but their effects are gone.
+    """
     if not lesson.end:
         return False
     end = progress.record(lesson.end)
@@ -38,17 +46,20 @@ def has_ended(progress: Progress, lesson: Lesson) -> bool:
 
 
 def is_unfinished(progress: Progress, lesson: Lesson) -> bool:
-    """Return whether a lesson was begun, and its last step has not put everything back yet."""
+    """Return whether a lesson has begun, and has a cleanup step that has not reverted its changes yet."""
     return bool(lesson.end) and has_begun(progress, lesson) and not has_ended(progress, lesson)
 
 
 def find_unfinished_lesson(progress: Progress, course: Course) -> Lesson | None:
-    """Return the first unfinished lesson. There can be a second one after a lesson has gained an `end`."""
+    """Return the first unfinished lesson, or None.
+
+    There can be several if an update has added a cleanup step to one.
+    """
     return next((lesson for lesson in course.lessons if is_unfinished(progress, lesson)), None)
 
 
 def can_continue(progress: Progress, course: Course, lesson: Lesson) -> bool:
-    """Return whether the lab can still be as the steps of a lesson left it: it has not ended, and no other began."""
+    """Return whether a lesson's effects may still be in the lab: it has not ended, and no other one is unfinished."""
     return not has_ended(progress, lesson) and find_unfinished_lesson(progress, course) in (None, lesson)
 
 
@@ -58,21 +69,24 @@ def describe_unfinished_lesson(lesson: Lesson, course: Course, text: Callable[[s
 
 
 def find_exercise(course: Course, step: Step) -> Step | None:
-    """Return the exercise to repair what a step has broken, which is the step after it."""
+    """Return the next step if it is an exercise, in which the user repairs what `step` has broken; otherwise None."""
     steps = course.lesson_of(step.id).steps
     index = steps.index(step) + 1
     return steps[index] if index < len(steps) and steps[index].kind.exercise else None
 
 
 def find_cause(course: Course, step: Step) -> Step | None:
-    """Return the last disruption or stage work before a step. Until then, the step may have nothing to do."""
+    """Return the last required step before `step` that injects a fault or is a setup step; None if there is none.
+
+    Until that step has run, `step` may have nothing to do.
+    """
     steps = course.lesson_of(step.id).steps
     earlier = reversed(steps[: steps.index(step)])
     return next((other for other in earlier if (other.disrupts or other.kind.is_setup) and not other.optional), None)
 
 
 def find_building_lessons(course: Course) -> tuple[Lesson, ...]:
-    """Return the lessons in which users build the cluster; none if the course leaves out the first or the last."""
+    """Return the lessons in which users build the cluster; none if the course lacks `FIRST_BUILT` or `LAST_BUILT`."""
     ids = [lesson.id for lesson in course.lessons]
     if not {FIRST_BUILT, LAST_BUILT} <= set(ids):
         return ()
@@ -80,9 +94,10 @@ def find_building_lessons(course: Course) -> tuple[Lesson, ...]:
 
 
 def list_lasting_steps(progress: Progress, course: Course, before: str = "") -> set[str]:
-    """Return the steps that can stay done on other data, which is built up to the lesson `before`, or is empty.
+    """Return the ids of the steps that can stay done when the lab's data is replaced.
 
-    No lesson relies on their effect, or the data has it.
+    The new data is a cluster that is built up to the lesson with the id `before`, or is empty by default. A step can
+    stay done if no lesson relies on its effect, or if the new data has that effect.
     """
     building = find_building_lessons(course)
     built = _list_lessons_before(course, before)
@@ -98,9 +113,9 @@ def list_lasting_steps(progress: Progress, course: Course, before: str = "") -> 
 
 
 def credit_own_steps(progress: Progress, course: Course, before: str) -> None:
-    """Mark the user's reopened steps as done, now that the cluster is built up to the lesson `before` again.
+    """Mark the steps that the user had done as done again, once the cluster is rebuilt up to the lesson `before`.
 
-    A preparation does not repeat all of them: it leaves out disruptions, and steps that only print.
+    The rebuild alone does not complete all of them, because it skips steps that inject a fault or only print.
     """
     steps = (step for lesson in _list_lessons_before(course, before) if not lesson.end for step in lesson.steps)
     for step in steps:
@@ -114,7 +129,7 @@ def _list_lessons_before(course: Course, lesson_id: str) -> tuple[Lesson, ...]:
 
 
 def forget_cluster(progress: Progress, course: Course) -> None:
-    """Reset the progress of a lab whose data was deleted. The image is not a part of that data."""
+    """Reset the progress of a lab whose data was deleted. The step that builds the image stays done."""
     builds = [step.id for step in course.steps if isinstance(step.kind, ActionStep) and step.kind.action == "build"]
     restore_progress(progress, course, [step for step in builds if progress.record(step).done], "", {})
 
@@ -129,13 +144,15 @@ def restore_progress(
     *,
     lasting: Collection[str] | None = None,
 ) -> list[str]:
-    """Reset the progress of a lab that gets other data, and return the steps that were done and are forgotten.
+    """Reset the progress of a lab whose data is replaced, and return the steps that are no longer done.
 
-    Every change of the data ends here. Afterwards, a command is done only if it is in `done`, the steps that made the
-    new data. Their ids may be those of an earlier release. Pages read and questions answered are kept.
+    Every replacement of the data goes through this function. Afterwards, a step that acts on the lab is done only if it
+    is in `done`, the steps that produced the new data. Their ids may be those of an earlier release. Pages read and
+    questions answered are kept. `last` is the user's new position, `values` are the values that steps captured from
+    their output, and `prepared` are the steps in `done` that pghalab ran.
 
-    If the user continues the course on the new data, `lasting` has the result of `list_lasting_steps`. These steps stay
-    as they are. The others are opened, but remain the user's work.
+    If the user continues the course on the new data, pass the result of `list_lasting_steps` as `lasting`. Those steps
+    stay as they are. The others are reopened, but are remembered as the user's work.
     """
     saved = course.update_saved_ids(done)
     read = {step.id for step in course.steps if not step.kind.acts}
@@ -150,7 +167,10 @@ def restore_progress(
 
 
 def _offer_new_setup_steps(progress: Progress, lesson: Lesson) -> None:
-    """Keep a lesson finished that has gained stage work again, after the user did its earlier additions."""
+    """Mark new setup steps of a finished lesson as skipped, so that the lesson stays finished.
+
+    This covers a lesson that has gained steps twice, of which the user has done the first additions.
+    """
     if not lesson.end or not progress.record(lesson.end).done or progress.record(lesson.end).prepared:
         return
     required = [step for step in lesson.steps if step.kind.acts and not step.optional]
@@ -162,7 +182,10 @@ def _offer_new_setup_steps(progress: Progress, lesson: Lesson) -> None:
 
 
 def keep_finished_lessons(progress: Progress, course: Course) -> None:
-    """Keep each lesson finished that was finished before it gained steps. Its new exercises are only offered."""
+    """Keep finished lessons finished after an update has added steps to them.
+
+    New exercises are marked as skipped, so the user can still take them. Other new steps are marked as done.
+    """
     for lesson in course.lessons:
         _offer_new_setup_steps(progress, lesson)
         added = [step for step in lesson.steps if step.added]

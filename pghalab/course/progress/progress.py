@@ -1,4 +1,8 @@
-"""Load and save the user's progress in the course."""
+"""Load and save the user's progress in the course.
+
+The file has a `Record` for each step. It tells the user's work from that of a *preparation*, in which pghalab runs
+earlier steps to bring the lab into the state that a lesson needs.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,7 @@ if TYPE_CHECKING:
 
 VERSION = 1
 KeptValues = Mapping[str, Mapping[str, str]]
-"""The values that steps have kept, by step and name."""
+"""The values that steps have captured from their output, by step id and name."""
 _log = logging.getLogger(__name__)
 
 
@@ -33,11 +37,11 @@ class Record:
     at: float = 0.0
     """When it was first seen done, as `time.time`."""
     prepared: bool = False
-    """pghalab has done it to prepare the lab, so it is not the user's work. Earlier releases did not save this."""
+    """pghalab ran the step to prepare the lab, so it is not the user's work. Earlier releases did not save this."""
     was_own: bool = False
-    """The user had done it before its effect was lost, so it stays theirs if a preparation repeats it."""
+    """The user had done the step before it was reopened, so it stays their work if a preparation repeats it."""
     is_due_again: bool = False
-    """The last step of a lesson is done, but an earlier one has changed the lab since."""
+    """This is a lesson's cleanup step, and must run again, because an earlier step has changed the lab since."""
     read: bool = False
     choice: int | None = None
     """The last answer to its question."""
@@ -59,7 +63,7 @@ class Record:
     hints: int = 0
     """The number of hints that the user saw before an exercise was done."""
     solved: str = ""
-    """How an exercise was solved, see `exercises.py`; empty if unknown. `solution` is set as soon as that is shown."""
+    """How an exercise was solved: `alone`, `hints`, or `solution` as soon as that is shown; empty if unknown."""
     commands: list[str] = field(default_factory=list)
     """The last commands that were typed for an exercise, each after its shell: `postgres@pgha1 patronictl list`."""
     offered_on: str = ""
@@ -67,15 +71,15 @@ class Record:
     ran_by: str = ""
     """User and node of its last command, `postgres@pgha1`; empty if it has none, or if it never ran."""
     ran: str = ""
-    """That command, with the leader and the other names of that moment."""
+    """That last command as it ran, with placeholders such as `{{leader}}` filled in."""
     values: dict[str, str] = field(default_factory=dict)
-    """The values that the step has kept from its output, by name."""
+    """The values that the step has captured from its output, by name."""
     by_heart: list[str] = field(default_factory=list)
-    """The commands of the course's `by_heart` that the user has typed at this step, in each of their forms."""
+    """The commands to memorise (`by_heart`) that the user has typed at this step, with the options that they used."""
     outage: float | None = None
     """The seconds of the outage that the step has measured. Earlier releases saved only the output."""
     lost: int | None = None
-    """The lost rows that it has counted."""
+    """The lost rows that the step has counted."""
 
     @property
     def first_answer(self) -> int | None:
@@ -92,13 +96,13 @@ class Progress:
         self.notices: list[str] = []
         """Messages for the user about problems with the file."""
         self.course = BUILTIN
-        """The id of the open course, for `last`."""
+        """The id of the open course, which selects the position that `last` returns."""
         self._last_by_course: dict[str, str] = {}
-        """The user's place in each course."""
+        """The user's position in each course: a step id by course id."""
         self.shown = ""
-        """The step that was opened since the place was last set; empty if none was. Not saved."""
+        """The step that the user has viewed since `last` was set; empty if there is none. Not saved."""
         self.nodes = ""
-        """The containers that were last recognised as the containers of `cluster`."""
+        """Identifies the containers in which `cluster` was last found."""
         self.cluster = ""
         """The cluster to which the records belong, see `cluster_identity.py`; empty if unknown."""
         self.cluster_removed = False
@@ -110,7 +114,7 @@ class Progress:
 
     @property
     def last(self) -> str:
-        """The user's place in the open course: the step last opened in the lesson that they work on."""
+        """The user's position in the open course: the id of the step last opened in the lesson that they work on."""
         return self._last_by_course.get(self.course, "")
 
     @last.setter
@@ -158,7 +162,7 @@ class Progress:
         return progress
 
     def reload(self) -> None:
-        """Read the file again, which another console may have written, if this one is read-only."""
+        """If this instance is read-only, read the file again, because another console may have written it."""
         if self.read_only and self.path.exists():
             saved = Progress.load(self.path, read_only=True)
             self._records = saved._records
@@ -188,17 +192,17 @@ class Progress:
         return self._records[step]
 
     def put_back(self, step: str, record: Record) -> None:
-        """Undo the reset of a step, given the state that it had before."""
+        """Replace a step's record with an earlier one, to undo a reset."""
         self._records[step] = record
 
     def set_output(self, step: Step, output: str) -> None:
-        """Save the output of a step, and the values that the step keeps from it."""
+        """Store the output of a step, and the values that the step captures from it."""
         record = self.record(step.id)
         record.values = find_values(step, output)
         record.output = output
 
     def values(self) -> KeptValues:
-        """Return the values that each step has kept."""
+        """Return the values that each step has captured from its output."""
         return {step: record.values for step, record in self._records.items() if record.values}
 
     def migrate_aliases(self, step: Step) -> None:
@@ -228,7 +232,10 @@ class Progress:
         self._records[step.id] = record
 
     def mark_done(self, step: str, *, prepared: bool = False) -> None:
-        """Mark a step as done by the user, or by a preparation. A step of the user stays theirs."""
+        """Mark a step as done by the user or, with `prepared`, by a preparation.
+
+        A step that the user did stays theirs.
+        """
         record = self.record(step)
         record.is_due_again = False
         record.prepared = prepared and not _is_own(record)
@@ -262,7 +269,7 @@ class Progress:
     ) -> list[str]:
         """Mark exactly the steps in `done` as done, with their `values`, and return those that no longer are.
 
-        Pages read and questions answered are kept. `last` becomes the user's place. The steps in `prepared` were not
+        Pages read and questions answered are kept. `last` becomes the user's position. The steps in `prepared` were not
         the user's work. The steps in `keep` are not reset.
         """
         kept = {*done, *keep}
@@ -276,7 +283,10 @@ class Progress:
         return [step for step, was_done in later.items() if was_done]
 
     def adopt(self, done: Iterable[str], other: Progress, adapt: Callable[[str], str]) -> None:
-        """Mark steps as done that were done in another lab, with their outputs there, which `adapt` changes."""
+        """Copy the results of the steps in `done` from another lab's progress, and mark these steps as prepared.
+
+        `adapt` translates the other lab's names in the commands and outputs. Steps that are done here stay unchanged.
+        """
         for step in done:
             record = self.record(step)
             theirs = other.record(step)
@@ -289,7 +299,7 @@ class Progress:
             self.mark_done(step, prepared=True)
 
     def reopen(self, steps: Iterable[str]) -> None:
-        """Open steps whose effect is lost, but keep who has done them and how."""
+        """Mark steps as not done because their effect is lost, but remember whether and how the user had done them."""
         self.resets += 1
         for record in map(self.record, steps):
             record.was_own = _is_own(record)
@@ -301,7 +311,7 @@ class Progress:
             record.ran_by = record.ran = ""
 
     def forget_runs(self, steps: Iterable[str]) -> None:
-        """Forget that some steps were run, but not the user's choices, nor the help for an unfinished exercise."""
+        """Reset some steps, but keep the user's answers and skips, and the help for an unsolved exercise."""
         self.resets += 1
         for step in steps:
             before = self.record(step)
@@ -401,4 +411,4 @@ _TYPES: dict[str, tuple[type, ...]] = {
     "float | None": (int, float, type(None)),
     "str | None": (str, type(None)),
 }
-"""The types of a value in the file, by the annotation of its field. `codec` would refuse a very large estimate."""
+"""The allowed JSON types, by a field's annotation. `codec` is not used, as it would refuse a very large estimate."""

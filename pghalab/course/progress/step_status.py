@@ -1,4 +1,4 @@
-"""The status of each step. The console, presentations, the audience's page and every command read it here."""
+"""The in-memory status of each step, shared by the console, presentations, the audience's web page and all commands."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class StepStatus:
     at: float = 0.0
     """When it was done, as `time.time`; 0 if it is not."""
     prepared: bool = False
-    """It was done to prepare the lab, and not by the user."""
+    """pghalab ran the step to prepare the lab, so it is not the user's work."""
 
     @property
     def done(self) -> bool:
@@ -48,7 +48,7 @@ class StepStatuses:
 
     @property
     def prepared(self) -> set[str]:
-        """The ids of the steps that only a preparation has done."""
+        """The ids of the steps that pghalab ran to prepare the lab, and that the user has not done."""
         return {step for step, status in self._statuses.items() if status.prepared}
 
     def update(self, statuses: Mapping[str, StepStatus]) -> None:

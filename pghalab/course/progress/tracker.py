@@ -20,14 +20,14 @@ from pghalab.lab.types import User
 
 
 class ProgressTracker:
-    """Marks steps as done and opens them again. It never touches the lab."""
+    """Marks steps as done, resets them and reopens them. It never touches the lab."""
 
     def __init__(self, course: Course, progress: Progress) -> None:
         self.course = course
         self.progress = progress
         self.statuses = StepStatuses(course)
         self.preparing: set[str] = set()
-        """The running steps that prepare the lab for another one."""
+        """The ids of the steps that pghalab is running now to prepare the lab for another step."""
         self.completed_by_checks: set[str] = set()
         """The steps that became done because their checks passed outside a run. It is not saved."""
         for step in course.steps:
@@ -46,7 +46,7 @@ class ProgressTracker:
         )
 
     def save(self) -> None:
-        """Save the progress after steps were opened again, and update the statuses."""
+        """Write the progress to disk, and update the statuses. Call this after steps were reset or reopened."""
         self.progress.save()
         self.update_statuses()
 
@@ -59,7 +59,7 @@ class ProgressTracker:
         self.statuses.update({step_id: StepStatus("done", results, time.time(), record.prepared)})
 
     def complete(self, step_id: str) -> None:
-        """Mark a step as done that the user reads or answers."""
+        """Mark a step as done that is only read or answered, and so has no checks."""
         self.course.step(step_id).kind.mark_completed(self.progress.record(step_id))
         self.mark_done(step_id)
 
@@ -74,7 +74,10 @@ class ProgressTracker:
         self.save()
 
     def reopen(self, steps: Iterable[Step]) -> None:
-        """Open steps whose effect is lost. Those of the user stay theirs when a preparation runs them again."""
+        """Mark steps as not done because their effect is lost.
+
+        If pghalab repeats the user's steps, they remain theirs.
+        """
         self.progress.reopen(step.id for step in steps if step.kind.acts)
         self.save()
 
@@ -87,14 +90,14 @@ class ProgressTracker:
         return steps
 
     def resume_lesson(self, step: Step, at: float) -> None:
-        """If a step's command ran after the end of its lesson, the last step has to put everything back again."""
+        """Mark the lesson's cleanup step as due again if `step` ran after it, at the time `at`."""
         lesson = self.course.lesson_of(step.id)
         if step.id != lesson.end and has_ended(self.progress, lesson) and at > self.progress.record(lesson.end).at:
             self.progress.record(lesson.end).is_due_again = True
             self.progress.save()
 
     def save_command(self, started: CommandStarted, redacted: str) -> None:
-        """Save the command as it runs, because the leader in the lesson's text may be another one soon.
+        """Save a step's command as it runs, because `{{leader}}` in the lesson may soon stand for another node.
 
         `redacted` is the command without its secrets.
         """
@@ -110,7 +113,7 @@ class ProgressTracker:
     def save_outcome(self, run: Run) -> None:
         """Mark the step of a finished run as done, or store the results of its failed checks."""
         if run.outcome == "already" and self.statuses[run.step].prepared:
-            # `run` may reach a step that it has needed earlier, and then it is the user's as all its other steps.
+            # `pghalab run` may reach a step that it ran earlier as a prerequisite, which then counts as the user's.
             self.mark_done(run.step, self.statuses[run.step].results)
         elif run.outcome == "done":
             self.mark_done(run.step, run.results)
