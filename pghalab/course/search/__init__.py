@@ -1,4 +1,11 @@
-"""Find the answers and the steps for a question in a user's words, or for a log."""
+"""Search a course's answers (help articles) and steps for a question in the user's words, or for a pasted log.
+
+Start with `CourseSearch` in this file. `messages.py` recognises known log messages, `query.py` turns a text into search
+terms, and `answers.py` and `steps.py` rank the matches with an in-memory SQLite full-text index.
+
+Exact matches of an answer's name, title or log message always come before *guesses*, which only share words with the
+query. A log is reported as normal only if every line of it is known to be normal.
+"""
 
 from __future__ import annotations
 
@@ -35,15 +42,15 @@ class Results:
     unknown_words: tuple[str, ...] = ()
     """The significant words of the question that are nowhere in the course."""
     guesses: tuple[Answer, ...] = ()
-    """The answers that only share words with the text. It has the name, the title or a message of the others."""
+    """The entries of `answers` that only share words with the query. The others match by name, title or log message."""
     messages: tuple[KnownMessage, ...] = ()
-    """The known messages of the text, which belong to the first answers."""
+    """The known log messages in the query. Their answers come first in `answers`."""
     notes: tuple[str, ...] = ()
     """Sentences about the parts of the text that no answer covers."""
     has_unknown_error: bool = False
     """The text has an error that no answer explains, and one of the notes quotes it."""
     lesson: Lesson | None = None
-    """The lesson that the text names by its number, its title, or a clear beginning of that."""
+    """The lesson that the query names by its number, its title, or an unambiguous prefix of its title."""
 
     @property
     def is_exact(self) -> bool:
@@ -61,9 +68,10 @@ class CourseSearch:
     """Searches the answers and the lessons of a course."""
 
     def __init__(self, course: Course, *, with_lessons: bool = True, fill: Callable[[str], str] | None = None) -> None:
-        """Without the lessons it is faster, but finds no steps, and words that only a lesson has count as unknown.
+        """Build the indexes.
 
-        `fill` returns the text for a placeholder, such as `{{leader}}`.
+        Without `with_lessons`, that is faster, but no steps are found, and words that occur only in lessons count as
+        unknown. `fill` returns the text for a placeholder, such as `{{leader}}`.
         """
         self._course = course
         self._answers = AnswerIndex(course.answers)
@@ -80,14 +88,14 @@ class CourseSearch:
         is_cut = len(query) > len(text)
         lines = recognize(self._course.answers, text)
         messages = lines.faults
-        # One line that is not known to be normal is enough to withhold that verdict.
+        # A log is reported as normal only if all of it was read, and every line is known to be normal.
         if not messages and not lines.unknown and not is_cut:
             messages = lines.normal[-1:]
         named = self._find_named(text)
         exact = [named] if named else [message.answer for message in messages]
         terms = list_terms("\n".join(lines.unknown) or text, self._course.definition.synonyms)
         is_pasted = is_cut or lines.has_unknown_alarm or bool(_LOG_SYNTAX.search(text.strip()))
-        # "This is normal" is a verdict, so it is a guess only for a question about that page.
+        # An answer that says "this is normal" could hide a fault, so it is offered only for a question about it.
         closest = [
             answer
             for answer in self._answers.rank(terms)
@@ -117,7 +125,7 @@ class CourseSearch:
         )
 
     def _find_named(self, text: str) -> Answer | None:
-        """Return the answer with this name or title. A course's own one wins."""
+        """Return the answer with this name or title. This course's answer wins over a built-in one."""
         words = to_words(text)
         titled = (answer for answer in reversed(self._course.answers) if to_words(answer.question) == words)
         # Pages name each other with the whole command, which a user may type in the console too.
@@ -126,7 +134,7 @@ class CourseSearch:
 
 
 def quote_line(line: str) -> str:
-    """Return a line of the user's text for a message."""
+    """Return a line of the query, truncated so that a message can quote it."""
     return truncate(one_line(line), MAX_QUOTED_CHARACTERS)
 
 

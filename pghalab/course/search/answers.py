@@ -1,4 +1,7 @@
-"""Rank the answers of a course for a question."""
+"""Rank a course's answers (help articles) by their relevance to a query.
+
+An answer's *phrases* are its title, the other wordings of its question, and the log messages that it explains.
+"""
 
 from __future__ import annotations
 
@@ -13,11 +16,11 @@ from pghalab.course.search.table import TextTable
 
 _IN_QUESTION = 0.2
 _IN_TEXT = 0.3
-"""What a word adds in an answer's title and in its text. In one of its ways of asking, it counts 1."""
+"""The weights of a word in an answer's title and in its text. A word in one of its phrases has the weight 1."""
 _SATURATION: Final = 2.5
-"""Each further way of asking with the same word adds less, as with `k1` of BM25."""
+"""Each further phrase with the same word adds less, as with `k1` of BM25."""
 _MENTIONS_PER_ANSWER: Final = 8
-"""This many answers that only mention a word make it as common as one that asks for it."""
+"""For a word's rarity, so many answers with it only in their text count like one answer with it in a phrase."""
 _SMOOTHING: Final = 0.2
 """Limits the weight of a word that hardly any answer has."""
 _PAIR_SHARE: Final = 0.25
@@ -25,7 +28,7 @@ _PAIR_SHARE: Final = 0.25
 
 
 class AnswerIndex:
-    """Finds answers by their messages, their ways of asking, and their text."""
+    """A full-text index of the answers' phrases, titles and texts."""
 
     def __init__(self, answers: Sequence[Answer]) -> None:
         self._answers = answers
@@ -46,11 +49,14 @@ class AnswerIndex:
             table.close()
 
     def mentions(self, term: Term) -> bool:
-        """Return whether an answer has a word."""
+        """Return whether any answer contains a search term."""
         return bool(self._phrases.find(term.patterns) or self._texts.find(term.patterns))
 
     def is_asked_for(self, answer: Answer, terms: Sequence[Term]) -> bool:
-        """Return whether most significant words of a query are in an answer's ways of asking, not in its messages."""
+        """Return whether most significant words of a query are in the wordings of an answer's question.
+
+        The log messages that the answer explains do not count.
+        """
         questions = (answer.question, *answer.also)
         rows = {row for row, phrase in enumerate(self._phrase_texts) if phrase in questions}
         significant = [term for term in terms if term.is_significant]
@@ -60,7 +66,8 @@ class AnswerIndex:
     def rank(self, terms: Sequence[Term]) -> list[Answer]:
         """Return the answers that have a significant word of a query, the best one first.
 
-        A score has two parts: the whole page, and its best way of asking, in which the words occur together.
+        A score is the sum of two parts: one for the whole answer, and one for its best single phrase, which rewards
+        words that occur together.
         """
         scores: defaultdict[int, float] = defaultdict(float)
         phrase_scores: defaultdict[int, float] = defaultdict(float)
@@ -93,9 +100,10 @@ class AnswerIndex:
         return [self._answers[number] for number in ranked]
 
     def _weigh(self, term: Term, asking: int, mentioning: int) -> float:
-        """Return the weight of a term, which is high if few answers have it.
+        """Return a term's inverse document frequency, which is high if few answers contain it.
 
-        SQLite's BM25 weighs each pattern alone, so it would overrate a rare synonym of a common word.
+        `asking` answers have the term in a phrase, and `mentioning` ones only in their text. SQLite's BM25 is not used,
+        because it weighs each pattern alone, and so would overrate a rare synonym of a common word.
         """
         weight = math.log(1 + len(self._answers) / (asking + mentioning / _MENTIONS_PER_ANSWER + _SMOOTHING))
         return weight * _PAIR_SHARE if term.is_phrase and not term.is_significant else weight

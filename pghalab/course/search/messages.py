@@ -1,4 +1,4 @@
-"""Find the messages that answers explain in a text, such as a log."""
+"""Recognise known log messages in a pasted text. Each answer (help article) lists the messages that it explains."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _FAILURE: Final = re.compile(
     re.IGNORECASE,
 )
 _MESSAGE_SYNTAX: Final = re.compile(r'\S[:=] ?\S|["\[{]')
-"""Many errors have no severity. Their punctuation tells them from a question with the same words."""
+"""Matches the punctuation that tells a pasted error without a severity from a question with the same words."""
 
 
 class KnownMessage(NamedTuple):
@@ -40,11 +40,11 @@ class Recognition:
     """The lines of a text, divided into faults, normal lines and unknown ones."""
 
     faults: tuple[KnownMessage, ...]
-    """The last line for each answer about a fault, the most severe first."""
+    """For each answer that explains a fault, the last line that matches it. The most severe comes first."""
     normal: tuple[KnownMessage, ...]
     """The lines that a healthy cluster writes."""
     unknown: tuple[str, ...]
-    """The other lines: first the ends of tracebacks, the latest first, then errors and warnings."""
+    """The other lines, in this order: the exceptions of tracebacks (latest first), errors and warnings, the rest."""
     has_unknown_alarm: bool
     """An unknown line is an error or a warning."""
 
@@ -94,7 +94,7 @@ def to_words(text: str) -> str:
 
 
 def has_message(words: str, message: str) -> bool:
-    """Return whether the result of `to_words` contains a message, with any other words in its gaps."""
+    """Return whether `words`, a result of `to_words`, contains a message. `…` in the message matches any words."""
     parts = _split_message(message)
     position = 0
     for part in parts:

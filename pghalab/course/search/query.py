@@ -36,7 +36,7 @@ _COMMON_WORDS: Final = frozenset(
 )
 """Words that count in the ranking, but do not show what a question is about."""
 _VALUE: Final = re.compile(r"""(?<!\w)(?:"[^"]*"|'[^']*'|\([^)]*\))|\S*(?:\d|\w[./@]\w)\S*""")
-"""A name, a number, a path or an address, as messages have them."""
+"""Matches the variable parts of a log message: quoted names, numbers, paths and addresses."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +61,7 @@ def split_words(text: str) -> list[str]:
 
 
 def count_words(phrase: str) -> int:
-    """Return how many words of a phrase a query can match."""
+    """Return the number of distinct words in a phrase, without stop words."""
     return len(set(split_words(phrase)) - _SMALL_WORDS)
 
 

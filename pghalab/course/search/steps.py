@@ -16,7 +16,7 @@ from pghalab.course.templating import PLACEHOLDER
 
 MAX_HITS: Final = 30
 MAX_LESSONS: Final = 8
-"""The most lessons whose best hit comes before all other hits."""
+"""The results start with the best hit of each lesson, for at most this many lessons."""
 WORD_BONUS: Final = 1000
 """The score for each word that is found, in thousandths. BM25 gives almost none for a common one, such as `leader`."""
 _WEIGHTS: Final = (2, 1, 0.5)
@@ -25,17 +25,17 @@ _WEIGHTS: Final = (2, 1, 0.5)
 
 @dataclass(frozen=True, slots=True)
 class StepHit:
-    """A question, a lesson or a step."""
+    """A search result: a lesson, a step, or a question that the course maps to one of them."""
 
     title: str
     step: Step
     """The step to open."""
     description: str
-    """The lesson of a question, the minutes of a lesson, or the matching text."""
+    """The text beside the title: the lesson that answers a question, a lesson's duration, or the matching excerpt."""
 
 
 def list_questions(course: Course) -> Iterator[StepHit]:
-    """Yield the questions of the course that only a lesson answers, and no page."""
+    """Yield the course's questions that a lesson or step answers, unless a help article has the same question."""
     answered = {answer.question for answer in course.answers}
     for question, place in find_question_places(course).items():
         step = get_first_step(place)
@@ -67,7 +67,7 @@ class StepIndex:
         self._table.close()
 
     def mentions(self, term: Term) -> bool:
-        """Return whether a lesson has a word."""
+        """Return whether any lesson contains a search term."""
         return bool(self._table.find(term.patterns))
 
     def rank(self, terms: Sequence[Term]) -> list[StepHit]:
@@ -106,7 +106,7 @@ def _format_title(lesson: Lesson) -> str:
 
 
 def _list_entries(course: Course) -> Iterator[tuple[StepHit, tuple[str, str, str]]]:
-    """Yield each hit with its title, the text that it may show, and the details that it must not show."""
+    """Yield each possible hit with its texts to index: the title, text for excerpts, and text that is never shown."""
     for hit in list_questions(course):
         yield hit, (hit.title, "", "")
     for phrase, place in find_index_entries(course).items():

@@ -1,4 +1,4 @@
-"""A table of texts in SQLite's full-text search."""
+"""A small wrapper around an in-memory SQLite FTS5 table for full-text search."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pghalab.text import clean
 
 
 class TextTable:
-    """Finds the rows of texts with a word or a phrase, whatever their endings. Rows are numbered from 0."""
+    """Finds the rows that contain a word or a phrase, with Porter stemming. Rows are numbered from 0."""
 
     def __init__(self, rows: Iterable[Sequence[str]], weights: Sequence[float] = (1,)) -> None:
         """`weights` has a number for each column: how much a word counts there."""
@@ -28,11 +28,11 @@ class TextTable:
         self._database.close()
 
     def find(self, patterns: Iterable[str]) -> set[int]:
-        """Return the rows that have one of some patterns."""
+        """Return the numbers of the rows that match any of these FTS5 patterns."""
         return {row for (row,) in self._database.execute("select rowid from texts(?)", (" OR ".join(patterns),))}
 
     def score(self, patterns: Iterable[str]) -> dict[int, float]:
-        """Return the BM25 score of each row that has one of some patterns with the same meaning."""
+        """Return the BM25 score of each matching row. The patterns are synonyms, so only a row's best one counts."""
         scores: dict[int, float] = {}
         query = f"select rowid, -bm25(texts, {self._weights}) from texts(?)"
         for pattern in patterns:
@@ -41,7 +41,7 @@ class TextTable:
         return scores
 
     def find_excerpts(self, rows: Collection[int], patterns: Iterable[str], column: int) -> dict[int, str]:
-        """Return a few words of one column around the patterns, for each of some rows that has one of them."""
+        """Return a snippet of `column` around the matches, for each of `rows` that matches any of the patterns."""
         places = ", ".join("?" * len(rows))
         # Without the plus sign, SQLite would repeat the search for each row.
         query = f"select rowid, snippet(texts, ?, '', '', '…', 16) from texts(?) where +rowid in ({places})"
