@@ -1,4 +1,8 @@
-"""Side remarks: paragraphs that a learner reads, and that a presenter gets as notes."""
+"""Separate a step's side remarks from its main text.
+
+A learner reads these paragraphs in place. A presentation moves them from the projector to the presenter's notes. The
+lesson key `asides` lists the first words of each one.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,7 @@ class SplitText:
 
 
 def split_text(step: Step) -> SplitText:
-    """Return the texts of a step for the projector, and the paragraphs that its `asides` name."""
+    """Return a step's texts without the side remarks, for the projector, and the side remarks themselves."""
     prose, before = _split(step.prose, step.asides)
     after, later = _split(step.after, step.asides)
     return SplitText(prose, after, (*before, *later))

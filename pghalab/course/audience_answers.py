@@ -1,4 +1,7 @@
-"""The answers of an audience or a class: votes, and estimates beside the measured value."""
+"""The answers of an audience or a class: votes, and estimates beside the measured value.
+
+An estimate is a viewer's guess of a number that a later step measures, such as the seconds of an outage.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,7 @@ from dataclasses import dataclass
 from pghalab.course.estimates import format_value
 
 MAX_VALUES = 12
-"""Different estimates that are listed on each side of the measured value: the closest ones."""
+"""The most distinct estimates that are listed on each side of the measured value. The closest ones are chosen."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -17,9 +20,9 @@ class ValueCount:
     """A value, and how many viewers estimated it."""
 
     text: str
-    """`30 s`; `less` and `more` stand for the estimates that are not listed."""
+    """The value with its unit, such as `30 s`. `less` and `more` stand for all estimates that are not listed."""
     count: int
-    """0 for the measured value."""
+    """The number of viewers; 0 marks the entry of the measured value."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,9 +31,9 @@ class AudienceAnswers:
 
     step: str
     votes: tuple[int, ...] = ()
-    """For each option; empty for an estimate."""
+    """The number of votes for each choice; empty if the question asks for an estimate."""
     estimates: tuple[float, ...] = ()
-    """In ascending order."""
+    """The viewers' estimates in ascending order."""
     measured: float | None = None
     """The measured value; the median if several labs measured it."""
 

@@ -1,4 +1,9 @@
-"""Recognise the commands that a course wants its users to know by heart, in steps and in typed text."""
+"""Recognise the commands that a course wants its users to know by heart, in steps and in typed text.
+
+`by_heart` in `course.yaml` lists such commands; they are the *listed* commands here. Once a user has typed one, a later
+step shows only its purpose, and asks the user to recall the command. A *form* is a listed command alone, or with one
+further option or positional argument. A user is asked to recall only forms that they have typed.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +17,7 @@ from pghalab.course.steps import EVERY_NODE
 
 _SEPARATOR = re.compile(r"[;&|\n]")
 _DOES_MORE = re.compile(r"[;&\n]|\|\||<<|\s>")
-"""A second line, a second command or a redirection, none of which the purpose of a listed command describes."""
+"""Matches a second line, a second command or a redirection, which a listed command's purpose would not describe."""
 _OPTION = re.compile(r"(?<![\w-])--?\w[\w-]*")
 _REDIRECTION = re.compile(r"\s\d?>.*")
 
@@ -24,7 +29,7 @@ def list_named(by_heart: Collection[str], text: str) -> list[str]:
 
 
 def list_practised(by_heart: Collection[str], text: str) -> set[str]:
-    """Return the forms of the listed commands in a text."""
+    """Return the forms of the listed commands that a user has practised by typing this text."""
     practised: set[str] = set()
     for command in _SEPARATOR.split(text.replace("\\\n", "")):
         for listed in list_named(by_heart, command):
@@ -33,12 +38,15 @@ def list_practised(by_heart: Collection[str], text: str) -> set[str]:
 
 
 def can_recall(listed: str, command: str, practised: Collection[str]) -> bool:
-    """Return whether the user has typed every form of a command. No purpose describes a filter after a pipe."""
+    """Return whether a step can ask the user to recall `command`, which is a use of the command `listed`.
+
+    All its forms must be in `practised`. A pipeline never qualifies, because the purpose does not describe its filter.
+    """
     return "|" not in command and _list_forms(listed, command).issubset(practised)
 
 
 def _list_forms(listed: str, command: str) -> set[str]:
-    """Return a listed command alone, with each further option, and with the place of each further argument.
+    """Return the forms in `command`: `listed` alone, with each further option, and with each argument's position.
 
     `patronictl restart shop pgha2 --force` has `patronictl restart --force`, `… <1>` and `… <2>`. Values are left out,
     because one may be a password. The word after an option counts as its value.
@@ -59,9 +67,10 @@ def _takes_value(word: str) -> bool:
 
 
 def find_listed(by_heart: Collection[str], step: Step, command: str) -> str:
-    """Return the listed command for which a step can ask in place of one of its commands; empty if there is none.
+    """Return the listed command that `command` uses, if the step may hide it for recall; otherwise an empty string.
 
-    An exercise hides its whole solution, and a command for every node cannot be typed in one shell.
+    Exercises do not qualify, because they hide their whole solution anyway. Nor do setup steps, or a command for every
+    node, which cannot be typed in one shell.
     """
     kind = step.kind
     if kind.exercise or kind.is_setup or kind.target.node == EVERY_NODE or _DOES_MORE.search(command):

@@ -1,4 +1,8 @@
-"""Values that a step keeps from its output, such as the old leader. Later texts, commands and checks show them."""
+"""Capture values from a step's output, such as the name of the old leader, and fill them into later steps.
+
+The lesson key `keeps` gives each value a name and a regular expression. Later texts, commands and checks refer to the
+value with a placeholder, such as `{{old_leader}}`.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +22,9 @@ if TYPE_CHECKING:
     from pghalab.course.models import Course, Step
 
 TIMEOUT_SECONDS: Final = 0.2
-"""The most seconds to search an output, because anyone can write a lesson."""
+"""The timeout of a regular expression, which comes from a lesson and so is not trusted."""
 VALUE: Final = re.compile(r"[A-Za-z0-9/][A-Za-z0-9_ .:/+@-]{0,79}")
-"""A value comes from a node, so it must mean nothing to Markdown, and must not look like an option."""
+"""The allowed values. They come from a node, so they must not contain Markdown or look like a command's option."""
 _log = logging.getLogger(__name__)
 
 
@@ -35,13 +39,13 @@ def search_output(pattern: str, output: str) -> str | None:
 
 
 def find_values(step: Step, output: str) -> dict[str, str]:
-    """Return the values that a step keeps from this output."""
+    """Return the values that a step captures from this output, by name."""
     texts = {name: search_output(pattern, output) for name, pattern in step.keeps.items()}
     return {name: text for name, text in texts.items() if text is not None and VALUE.fullmatch(text)}
 
 
 def collect_values(course: Course, get_values: Callable[[Step], Mapping[str, str]]) -> dict[str, str]:
-    """Return the known values of a course by name. `get_values` returns those of a step."""
+    """Return all values that were captured so far, by name. `get_values` returns the saved values of one step."""
     values = {name: get_values(step).get(name, "") for name, step in course.keeping_steps.items()}
     return {name: value for name, value in values.items() if VALUE.fullmatch(value)}
 
@@ -52,29 +56,29 @@ def name_value(name: str) -> str:
 
 
 def name_unknown_values(course: Course, values: Mapping[str, str]) -> dict[str, str]:
-    """Return the values for a text to be read, in which an unknown `old_leader` is “the old leader”."""
+    """Return `values` with a description for each one that is not captured yet: “the old leader” for `old_leader`."""
     return {name: name_value(name) for name in course.keeping_steps} | dict(values)
 
 
 def fill_without_lab(course: Course, text: str) -> str:
-    """Return a text to be read, with general words such as “the leader” for its placeholders."""
+    """Return prose for display without a lab, with general words such as “the leader” for its placeholders."""
     if "{{" in text or find_diagrams(text):
         return LabNames().adapt_prose(text, name_unknown_values(course, {}))
     return text
 
 
 def describe_unknown_value(course: Course, name: str) -> str:
-    """Return which step provides a value."""
+    """Return the message that a value is not captured yet, which names the step that captures it."""
     return f"{name_value(name)} is not known yet: the step “{course.keeping_steps[name].title}” provides it"
 
 
 def quote_values(values: Mapping[str, str]) -> dict[str, str]:
-    """Return the values as words of a shell."""
+    """Return the values quoted for a shell."""
     return {name: shlex.quote(value) for name, value in values.items()}
 
 
 def fill_params(params: Mapping[str, Any], values: Mapping[str, str]) -> dict[str, Any]:
-    """Return the parameters of a check with the values in them."""
+    """Return the parameters of a check with the captured values in place of their placeholders."""
 
     def fill(key: str, value: Any) -> Any:
         if isinstance(value, list):

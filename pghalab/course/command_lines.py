@@ -1,4 +1,4 @@
-"""Divide a step's command into those that are entered at a prompt, and into the rows of a terminal."""
+"""Split a step's shell script into single commands, and wrap long commands to the width of a terminal."""
 
 from __future__ import annotations
 
@@ -16,11 +16,14 @@ _WORD = re.compile(r"""(?:"[^"]*"|'[^']*'|\S)+\s*|\s+""")
 _QUOTED_WORD = re.compile(r"""(?:'[^']*'|\S)+\s*""")
 _BREAK = "\\\n"
 NODE_LOOP = re.compile(r"for \w+ in (?P<nodes>[\w -]+); do\s+(?P<body>[^\n]+?)\s*[;\n]\s*done")
-"""A loop that runs one line for each of some nodes."""
+"""Matches a `for` loop over node names whose body is one line."""
 
 
 def split_commands(text: str) -> list[str]:
-    """Return the commands that can each be entered at a prompt. From the first block on, the lines stay together."""
+    """Return the commands of a script, so that each can be entered at a prompt.
+
+    Everything from the first here-document, loop or group on is returned as one command.
+    """
     commands: list[str] = []
     lines = text.split("\n")
     start = 0

@@ -1,4 +1,8 @@
-"""The end of a lesson: its rule, the figures that the learner has measured, and the link to the manual."""
+"""Build the summary at the end of a lesson.
+
+It has the lesson's rule to remember (its one-sentence takeaway), the results that were measured in the learner's lab,
+such as an outage and lost rows, and a link to the official manual.
+"""
 
 from __future__ import annotations
 
@@ -15,14 +19,14 @@ class LearnerFigure:
     """A result that was measured in the learner's lab."""
 
     label: str
-    """The failure, or the question of the estimate, with its punctuation."""
+    """The name of the failure, or the question that asked for an estimate, with its final punctuation."""
     value: str
-    """`27.2 s outage, 0 rows lost`"""
+    """The result as text: `27.2 s outage, 0 rows lost`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Conclusion:
-    """The last block of a lesson. Each of its parts can be empty."""
+    """The summary of a lesson: its rule to remember, the measured results, and the manual's URL. Each can be empty."""
 
     rule: str
     figures: tuple[LearnerFigure, ...]
@@ -34,7 +38,7 @@ class Conclusion:
         return "Remember" if self.rule else "Conclusion"
 
     def map_text(self, convert: Callable[[str], str]) -> Conclusion:
-        """Return the conclusion with its rule and labels converted, for example to the lab's names."""
+        """Return a copy with `convert` applied to the rule and the labels, such as to insert the lab's node names."""
         figures = tuple(LearnerFigure(convert(figure.label), figure.value) for figure in self.figures)
         return Conclusion(convert(self.rule), figures, self.manual)
 
@@ -48,7 +52,8 @@ def build_conclusion(
 ) -> Conclusion | None:
     """Return the conclusion of a lesson; None if it would be empty.
 
-    `predictions` are those of the lesson. `is_own` returns whether the learner has done a step on a real lab.
+    `predictions` are the lesson's estimates with their measured values. `is_own` returns whether the learner has done
+    the step with a given id on a real lab; only the results of such steps are listed.
     """
     figures = []
     listed: set[tuple[str, str]] = set()

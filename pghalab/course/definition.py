@@ -1,4 +1,4 @@
-"""Read `course.yaml`, which makes a folder of lessons a course."""
+"""Read `course.yaml`, the file that defines a course: its id, parts, routes, lab requirements and search index."""
 
 from __future__ import annotations
 
@@ -27,14 +27,14 @@ _FILE_NAMES: Final = (FILE_NAME, "course.yml")
 BUILTIN: Final = "builtin"
 """The id of the course that comes with pghalab."""
 SEPARATOR: Final = "/"
-"""Separates a course's id from the id of its lesson or step. Ids of the built-in course have no course in front."""
+"""Separates a course's id from the id of its lesson or step. Ids of the built-in course have no such prefix."""
 MAX_FILE_BYTES: Final = 1_000_000
-"""The most bytes of a definition."""
+"""The size limit of `course.yaml`."""
 WIDGETS: Final = ("quorum-table", "failover")
 """The widgets that a course can declare."""
 ID = re.compile(r"[a-z0-9]+(-[a-z0-9]+)*")
 Sheet = Mapping[str, Mapping[str, str]]
-"""For each heading, the purposes with the references of their commands."""
+"""A cheat sheet: for each heading, it maps a purpose to a reference to a step's command."""
 _PACKAGE = re.compile(r"[a-z0-9][a-z0-9+.-]+")
 
 
@@ -51,15 +51,15 @@ class DiagnosisSpec:
 
 @dataclass(frozen=True, slots=True)
 class Route:
-    """A way through a part of the lessons."""
+    """A named selection of lessons."""
 
     title: str
     lessons: tuple[str, ...]
-    """Their ids or numbers, in order."""
+    """The ids or numbers of its lessons, in order."""
     summary: str = ""
     """What it teaches, in a few words."""
     night: str = ""
-    """The name of the night for which its lessons prepare; empty for none."""
+    """The name of the night (on-call exercise) for which its lessons prepare; empty for none."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,19 +68,19 @@ class Failure:
 
     name: str
     measured_by: str
-    """The step that prints `writer report` for it."""
+    """The id of the step that prints the failure's outage and lost rows, with the lab's program `writer report`."""
     setting: str
-    """The setting or habit that changes its outage or its loss."""
+    """The setting or practice that changes the length of the outage or the number of lost rows."""
 
 
 @dataclass(frozen=True, slots=True)
 class CourseDefinition:
-    """What `course.yaml` says about a course."""
+    """The content of a `course.yaml`."""
 
     id: str = BUILTIN
     title: str = ""
     credit: str = ""
-    """The source of lessons that name none."""
+    """The attribution for lessons that have no `credit` themselves."""
     extends: bool = False
     """Whether the built-in lessons belong to the course too."""
     parts: Mapping[str, str] = field(default_factory=dict)
@@ -91,24 +91,24 @@ class CourseDefinition:
     """Built-in lessons in another order; the others follow."""
     widgets: tuple[str, ...] = ()
     links: Mapping[str, str] = field(default_factory=dict)
-    """Where to read on after the course, with the reason."""
+    """Further reading after the course: each link with the reason to read it."""
     at_work: Mapping[str, str] = field(default_factory=dict)
-    """What to do on one's own cluster after the course, with the reason."""
+    """Tasks for the user's own cluster after the course, each with its reason."""
     by_heart: Mapping[str, str] = field(default_factory=dict)
-    """The commands that steps ask for once the user has typed them, each with its purpose."""
+    """Commands to memorise, each with its purpose. Once the user has typed one, later steps show only its purpose."""
     routes: Mapping[str, Route] = field(default_factory=dict)
-    """Ways through a part of the lessons, by id."""
+    """Named selections of lessons, by id."""
     questions: Mapping[str, str] = field(default_factory=dict)
     """The lesson or step that answers each question."""
     answer_names: Mapping[str, str] = field(default_factory=dict)
-    """Values of the lab, with the names that they have in answers and on the sheet."""
+    """Maps values of the lab to the generic names that replace them in answer pages and on the cheat sheet."""
     placeholders: Mapping[str, str] = field(default_factory=dict)
-    """The names that the reader of an answer replaces, with their meanings."""
+    """The placeholders in answer pages, which readers replace with their own values, each with its meaning."""
     sheet: Sheet = field(default_factory=dict)
-    """The commands to keep after the course."""
+    """The cheat sheet of commands that a user can export after the course."""
     failures: tuple[Failure, ...] = ()
     recipes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The steps that hold each recipe, in order, by the recipe's name."""
+    """The ids of each recipe's steps, by its name. A recipe is a procedure that users repeat on their own cluster."""
     index: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """For a lesson or step, the tasks, symptoms and messages under which the search finds it."""
     synonyms: tuple[tuple[str, ...], ...] = ()
@@ -119,7 +119,7 @@ class CourseDefinition:
     data_nodes: int = DATA_NODES
     """The number of nodes with PostgreSQL, which come first."""
     node_prefix: str = ""
-    """The names of the nodes in its lessons are this and a number; empty for the built-in names."""
+    """The prefix of the node names in its lessons, such as `db` for `db1`; empty for the built-in names."""
     packages: tuple[str, ...] = ()
     """Debian packages that are added to the image."""
     path: Path = Path(FILE_NAME)
@@ -127,11 +127,11 @@ class CourseDefinition:
     lines: Mapping[str, int] = field(default_factory=dict)
     """The lines of the keys, for messages."""
     unread_keys: frozenset[str] = frozenset()
-    """The keys that have an error. Only the linter gets a definition that has some."""
+    """The keys whose values were rejected as invalid. Always empty, except when the linter reads the file."""
 
     @property
     def has_builtin_lessons(self) -> bool:
-        """Whether the built-in lessons belong to the course, which create etcd and Patroni."""
+        """Whether the course includes the built-in lessons, which set up etcd and Patroni."""
         return self.id == BUILTIN or self.extends
 
     def qualify(self, name: str) -> str:
@@ -139,7 +139,7 @@ class CourseDefinition:
         return name if self.id == BUILTIN else f"{self.id}{SEPARATOR}{name}"
 
     def to_author_names(self, message: str) -> str:
-        """Return a message with the ids and nodes as the files of this course name them."""
+        """Return a message with the ids and node names that the course's author wrote, instead of the internal ones."""
         text = message if self.id == BUILTIN else message.replace(self.qualify(""), "")
         return replace_node_names(text, LabNames().prefix, self.node_prefix) if self.node_prefix else text
 
@@ -150,7 +150,7 @@ def to_local_id(name: str) -> str:
 
 
 def get_course_id(name: str) -> str:
-    """Return the course of a lesson's or step's id."""
+    """Return the id of the course to which a lesson id or step id belongs."""
     return name.rpartition(SEPARATOR)[0] or BUILTIN
 
 
@@ -164,12 +164,15 @@ def find_definition(folder: Path) -> Path | None:
 
 
 def find_packaged_course(folder: Path) -> Path | None:
-    """Return the folder of the course in a Python project, whose root is not a course itself; None without one."""
+    """Return the course directory `src/PACKAGE` of the Python project in `folder`; None if it has none."""
     return next((path.parent for path in sorted(folder.glob("src/*/[Cc]ourse.y*ml"))), None)
 
 
 def read_definition(path: Path, report: ReportError = raise_error) -> CourseDefinition:
-    """Read a `course.yaml`, and report each wrong key; raises LessonError, OSError or UnusableFile."""
+    """Read a `course.yaml`; raises LessonError, OSError or UnusableFile.
+
+    The callback `report` gets the error of each invalid key. By default, it raises the first one.
+    """
     text = normalize_spaces(read_text(path, MAX_FILE_BYTES))
     try:
         block = parse_yaml(text, 1).with_known_keys(_READERS)

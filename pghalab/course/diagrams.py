@@ -1,4 +1,4 @@
-"""Find the `diagram` blocks in a lesson's Markdown, and replace words in them without moving their lines."""
+"""Find the text diagrams (`diagram` code blocks) in a lesson, and replace words without misaligning the drawing."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class Diagram:
     """The index of the line with its opening fence."""
     rows: tuple[str, ...]
     prefix: str
-    """The prefix of the node names in it, if its course has a `node_prefix`."""
+    """The prefix of the node names in the diagram if its course has a `node_prefix`; otherwise empty."""
 
     @property
     def columns(self) -> int:
@@ -56,7 +56,7 @@ def _parse_diagrams(markdown: str) -> tuple[Diagram, ...]:
 
 
 def rewrite(markdown: str, change_prose: Callable[[str], str], change_diagram: Callable[[Diagram], Diagram]) -> str:
-    """Return a text in which the diagrams and the parts between them were changed separately."""
+    """Return the Markdown with `change_diagram` applied to each diagram, and `change_prose` to the text around them."""
     diagrams = find_diagrams(markdown)
     if not diagrams:
         return change_prose(markdown)
@@ -87,7 +87,7 @@ def remove_diagrams(markdown: str) -> str:
 
 
 def replace_words(diagram: Diagram, words: re.Pattern[str], get_new: Callable[[str], str]) -> Diagram:
-    """Return a diagram with other words, in which every corner, vertical line and arrowhead is in its old column.
+    """Return a diagram in which `get_new` has replaced each match of `words`, and no line or arrowhead has moved.
 
     A label takes the columns that it needs from the spaces or `─` on its right, and then from those on its left. A
     word that still does not fit is shortened. A label that gets shorter gives its columns to the right.
@@ -121,12 +121,12 @@ def _get_gap_before(beginning: str) -> str:
 
 
 def _count_spare(gap: str) -> int:
-    """Return the columns that a gap can lose. One of each run of equal characters stays."""
+    """Return by how many columns the filler beside a label can shrink. Each run of equal characters keeps one."""
     return len(gap) - len(_RUN.findall(gap))
 
 
 def _resize_gap(gap: str, by: int) -> str:
-    """Return a gap with more or fewer columns. Its longest run changes, and a line rather than spaces."""
+    """Return the filler beside a label, `by` columns wider. Its longest run changes; in a tie, a line before spaces."""
     if not gap:
         return " " * by
     runs = [run[0] for run in _RUN.finditer(gap)]
@@ -137,7 +137,7 @@ def _resize_gap(gap: str, by: int) -> str:
 
 
 def _fit_label(label: str, columns: int, words: re.Pattern[str], get_new: Callable[[str], str]) -> str:
-    """Return a label with its new words in at most `columns`, which they share equally."""
+    """Return a label with its words replaced. If it exceeds `columns`, the new words are shortened by equal shares."""
     old_words = [match[0] for match in words.finditer(label)]
     if not old_words:
         return label

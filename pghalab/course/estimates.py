@@ -1,4 +1,8 @@
-"""Learners' estimates, and the values that later steps measure."""
+"""Pair a learner's estimates with the measured values.
+
+An estimate step asks the learner to guess a number, such as the seconds of an outage. A later step prints the real
+value, and a regular expression finds it in that step's output.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +53,10 @@ def list_predictions(lesson: Lesson, progress: Progress, get_output: Callable[[s
 
 
 def find_repeated_estimate(course: Course, step: Step) -> Step | None:
-    """Return the estimate that a question repeats; None if it repeats none, or if the course hides that lesson."""
+    """Return the estimate step that asks the same as this question, which names it under `repeats`.
+
+    Return None if the question names none, or if the course leaves out the lesson of that estimate.
+    """
     if not isinstance(step.kind, QuestionStep) or not step.kind.repeats:
         return None
     ids = (step.kind.repeats, course.get_full_id(step.kind.repeats))
@@ -59,7 +66,8 @@ def find_repeated_estimate(course: Course, step: Step) -> Step | None:
 def find_measurement(lesson: Lesson, question: EstimateStep, get_output: Callable[[str], str | None]) -> float | None:
     """Return the measured value of an estimate; None if there is none.
 
-    If the measuring step was added to a released lesson, the value of that release is in the output of an earlier step.
+    If the measuring step is marked as `added` and has no output, the user may have done the lesson in an earlier
+    release. The value is then searched in the output of the step before it, which measured it in that release.
     """
     ids = [step.id for step in lesson.steps]
     end = ids.index(question.measured_by) + 1 if question.measured_by in ids else 0
@@ -71,7 +79,7 @@ def find_measurement(lesson: Lesson, question: EstimateStep, get_output: Callabl
 
 
 def read_estimate(text: str, unit: str) -> float | None:
-    """Return a typed number; None if it is none. Seconds may have decimals after a point or a comma."""
+    """Parse the number that a user typed; None if it is invalid. Seconds may have decimals after a point or a comma."""
     text = text.strip()
     if not _NUMBER.fullmatch(text) or (unit == "rows" and not text.isdecimal()):
         return None

@@ -17,7 +17,7 @@ have superseded it."""
 SUCCESSFUL: tuple[Outcome, ...] = ("done", "already", "past")
 """The outcomes after which the next step can follow."""
 Code = Literal["", "busy", "guard", "unseen", "order", "checks", "command", "lab", "fault", "stopped", "declined"]
-"""Why a step is not done, for programs; `StepEnded.reason` explains it to users.
+"""A machine-readable code for why a step is not done; `StepEnded.reason` explains it to users.
 
 - `busy`: another step is running.
 - `guard`: a precondition failed; `unseen`: a precondition could not be checked.
@@ -31,7 +31,7 @@ Code = Literal["", "busy", "guard", "unseen", "order", "checks", "command", "lab
 
 CheckVerdict = Literal["holds", "fails", "unknown"]
 NOT_SHOWN = "the output does not show"
-"""The beginning of a finding that continues with the missing parts of an output."""
+"""The start of `CheckResult.actual` if an output lacks expected text. The missing text follows."""
 NO_EXPECTATION = "a check that passes"
 """Stands for the expected state if an error ended the check before it could describe one."""
 
@@ -41,7 +41,7 @@ class CheckResult:
     """The result of a check on one node, or on the whole cluster if `node` is None."""
 
     check: str
-    """The condition: `etcd runs as postgres`."""
+    """The statement that was checked: `etcd runs as postgres`."""
     ok: bool
     actual: str = field(metadata={STORED_NAME: "saw"})
     expected: str = field(metadata={STORED_NAME: "wanted"})
@@ -53,9 +53,9 @@ class CheckResult:
     number: int = 0
     """The position of the check in its step, from 1; 0 outside a step, and in the files of earlier releases."""
     observed: str = ""
-    """The error or the value to show below the lesson's own words in `actual`."""
+    """The observed error or value, shown as a detail when the lesson author's message has replaced `actual`."""
     error: str = field(default="", metadata={TRANSIENT: True})
-    """The error of a program or a parser. `FailureMessages` decides whether the learner gets it."""
+    """The raw error of a program or a parser. `FailureMessages` decides whether the learner sees it."""
 
     @property
     def verdict(self) -> CheckVerdict:
@@ -66,12 +66,12 @@ class CheckResult:
 
     @property
     def is_reworded(self) -> bool:
-        """Whether it fails, and `actual` is a whole sentence for the learner instead of a finding."""
+        """Whether the check failed, and `actual` is a whole sentence for the learner instead of the observed state."""
         return self.verdict == "fails" and not self.expected
 
     @property
     def names_expectation(self) -> bool:
-        """Whether `actual` is complete without `expected`."""
+        """Whether a message can leave out `expected`, because `actual` contains it or nothing specific is expected."""
         return self.actual.startswith(NOT_SHOWN) or self.expected == NO_EXPECTATION
 
 
@@ -93,7 +93,7 @@ def explain(result: CheckResult) -> str:
 
 
 def cut_expectation(text: str) -> str:
-    """Return a text up to the first expectation that `explain` has added."""
+    """Return a message from `explain` without its suffix “(expected …)”."""
     return text.partition(" (expected")[0]
 
 
@@ -122,7 +122,7 @@ class CommandStarted:
     typed: bool = False
     """The user typed it in a shell while the step was open. Only a `CommandEnded` follows."""
     prepares: bool = False
-    """It ran to prepare the lab for another step."""
+    """pghalab ran the command to prepare the lab for another step."""
 
 
 @wire_name("Printed")
@@ -146,7 +146,7 @@ class CommandEnded:
 @wire_name("Measured")
 @dataclass(frozen=True, slots=True)
 class FiguresMeasured:
-    """The step's command has measured an outage or a loss."""
+    """The step's command has measured an outage or lost rows."""
 
     step: str
     figures: Figures
@@ -155,7 +155,7 @@ class FiguresMeasured:
 @wire_name("ConfirmNeeded")
 @dataclass(frozen=True, slots=True)
 class ConfirmNeeded:
-    """The step waits until the user confirms a change; `diff` is what the tool printed."""
+    """The step waits until the user confirms a change; `diff` is the preview that `patronictl` printed."""
 
     step: str
     diff: str
@@ -164,7 +164,7 @@ class ConfirmNeeded:
 @wire_name("ChecksSeen")
 @dataclass(frozen=True, slots=True)
 class ChecksEvaluated:
-    """The results of a round of checks; `final` for the last one."""
+    """The results of one poll of a step's checks; `final` is true for the last poll."""
 
     step: str
     results: tuple[CheckResult, ...]
@@ -184,7 +184,7 @@ class StepEnded:
     first: str = ""
     """For the code `order`: the step that must run first."""
     without: tuple[str, ...] = ()
-    """For the code `unseen`: the nodes that can be ignored, at the risk of losing rows that exist only there."""
+    """For the code `unseen`: unreachable nodes that can be ignored, at the risk of losing rows that only they have."""
 
 
 @wire_name("Compared")

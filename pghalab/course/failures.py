@@ -1,4 +1,7 @@
-"""The failures of a course, with the outage and the loss that the learner has measured."""
+"""List the failures that a course lets the learner cause, with the outage and lost rows measured in their lab.
+
+The lab's test client `writer` inserts numbered rows, and `writer report` prints both numbers, the *figures*.
+"""
 
 from __future__ import annotations
 
@@ -25,29 +28,29 @@ _LOST: Final = re.compile(r"lost rows +(\d{1,9})\b")
 
 @dataclass(frozen=True, slots=True)
 class MeasuredFailure:
-    """A failure with its figures; None stands for one that was not measured."""
+    """A failure with its measured outage and lost rows; None stands for a number that was not measured."""
 
     failure: Failure
     lesson: Lesson
     outage: float | None
-    """Seconds without a confirmed row."""
+    """Seconds in which no insert was confirmed to the client."""
     lost: float | None
-    """Confirmed rows that are gone."""
+    """The number of rows that were confirmed to the client, but are gone."""
 
     @property
     def is_measured(self) -> bool:
-        """Whether it has a figure."""
+        """Whether the outage or the lost rows were measured."""
         return self.outage is not None or self.lost is not None
 
     def format_cells(self) -> tuple[str, ...]:
-        """Return the texts below `HEADINGS`."""
+        """Return the failure's row in the table, with one cell for each of `HEADINGS`."""
         figures = ((self.outage, "seconds"), (self.lost, "rows"))
         texts = ("not measured" if value is None else format_value(value, unit) for value, unit in figures)
         return (self.failure.name, str(self.lesson.number), *texts, self.failure.setting)
 
 
 def list_failures(course: Course, get_result: Callable[[str], tuple[Figures, str]]) -> list[MeasuredFailure]:
-    """Return the failures of a course with their figures. `get_result` returns the figures and output of a step."""
+    """Return a course's failures with their measurements. `get_result` returns a step's saved figures and output."""
     failures = []
     for failure, step in find_measuring_steps(course).items():
         figures = read_figures(*get_result(step.id))
@@ -56,7 +59,7 @@ def list_failures(course: Course, get_result: Callable[[str], tuple[Figures, str
 
 
 def read_figures(saved: Figures, output: str) -> Figures:
-    """Return the saved figures of a step, and in place of a missing one the figure in its output."""
+    """Return a step's outage and lost rows from `saved`. As a fallback, a missing number is parsed from `output`."""
     outage = _take_last(_OUTAGE.findall(output)) if saved.outage is None else saved.outage
     lost = _take_last(_LOST.findall(output)) if saved.lost is None else saved.lost
     return Figures(outage, None if lost is None else int(lost))

@@ -1,7 +1,8 @@
-"""The figures that `writer report` and `shop count` have measured.
+"""Read the measured outage and lost rows (the *figures*) from a node.
 
-Both save them as JSON in the home of their user, under the line that shows them. Only the lines in a step's output
-count, because a step can filter the report, and the file can be from another run.
+The lab's programs `writer report` and `shop count` measure them for the sample workload, the shop, which inserts
+numbered rows. Both save them as JSON in their user's home directory, keyed by the output line that shows them. Only
+lines that occur in the step's output count, because a step can filter the report, and the file can be from another run.
 """
 
 from __future__ import annotations
@@ -19,36 +20,36 @@ log = logging.getLogger(__name__)
 READ: Final = "head -c 1M ~/.figures.json"
 TIMEOUT_SECONDS: Final = 10.0
 MAX_TEXT_CHARACTERS: Final = 10_000
-"""The most characters of a text, and entries of a list."""
+"""The limit for the length of each string and list in the JSON file."""
 
 
 @dataclass(frozen=True, slots=True)
 class ShopOutage:
-    """A time in which the shop of a night did not sell."""
+    """A period of a night (on-call exercise) in which the sample workload could not write."""
 
     begin: float
-    """Seconds since the alert; negative before it."""
+    """Seconds since the alert that starts the exercise; negative before it."""
     end: float
     seconds: int
-    """Its length after the alert, as the result counts it."""
+    """The seconds of the outage that fall after the alert, which count toward the player's result."""
     server: str
-    """The server that ended it; empty if it still lasts."""
+    """The server that accepted writes again; empty if the outage still lasts."""
 
 
 @dataclass(frozen=True, slots=True)
 class Figures:
-    """The outage and the loss; None stands for a figure that was not measured."""
+    """The measured outage and lost rows; None stands for a number that was not measured."""
 
     outage: float | None = None
-    """Seconds without a confirmed row. In a night, those that count against the player."""
+    """Seconds in which no insert was confirmed. In an on-call exercise, only those that count against the player."""
     lost: int | None = None
-    """Confirmed rows that are gone."""
+    """The number of rows that were confirmed to the client, but are gone."""
     outages: tuple[ShopOutage, ...] | None = None
-    """Only a night has them."""
+    """The single outages of an on-call exercise; None for an ordinary lesson."""
 
 
 async def fetch_figures(node: Node, user: User, output: str) -> Figures:
-    """Return the figures of the lines in an output; none if they cannot be read."""
+    """Return the figures that a node has saved for the lines in `output`; empty ones if the file cannot be read."""
     printed = {line.strip() for line in output.splitlines()}
     try:
         text = (await node.run(READ, user=user, timeout=TIMEOUT_SECONDS)).stdout

@@ -1,4 +1,7 @@
-"""The goals of a step: the sentences of its author that are true when its checks pass."""
+"""Work out which goals of a step are reached.
+
+A goal is a sentence by the lesson's author that labels one or more checks. It is reached when they all pass.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ class Goal:
     """A goal and its state."""
 
     text: str
-    """As in the lesson: without the lab's names and the kept values."""
+    """The sentence as written in the lesson, before the lab's names and captured values are filled in."""
     reached: bool
     failures: tuple[CheckResult, ...] = ()
     """The results that did not pass. A reached goal has some if the cluster has changed since its step was done."""
@@ -40,7 +43,7 @@ def list_goals(step: Step, status: StepStatus) -> tuple[Goal, ...]:
 
 
 def list_other_failures(step: Step, status: StepStatus) -> tuple[CheckResult, ...]:
-    """Return the results that did not pass and belong to no goal: their checks only protect the lesson."""
+    """Return the results that did not pass, of the checks that belong to no goal."""
     of_goals = {number for number, spec in enumerate(step.checks, 1) if spec.goal}
     return tuple(result for result in _list_failures(status) if result.number not in of_goals)
 

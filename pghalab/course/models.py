@@ -1,4 +1,9 @@
-"""Immutable classes for the course, its lessons, steps and checks."""
+"""Immutable classes for the course, its lessons, steps, checks and answer pages.
+
+A *page* is a step that the learner sees. A *setup step* (kind `lab`) is a script that pghalab runs for the learner;
+without text or a result to show, it is not a page. A *night* is an on-call incident exercise that is written as a
+lesson and ends with a debrief. A *route* is a named selection of lessons.
+"""
 
 from __future__ import annotations
 
@@ -21,9 +26,9 @@ PaneName = Literal["map", "nodes", "writes", "etcd", "patroni", "events"]
 ClusterCondition = Literal[
     "image", "nodes", "etcd-config", "etcd", "patroni-config", "leader", "replicas", "cluster", "free"
 ]
-"""What a lesson needs at its start, see `course/running/preconditions.py`."""
+"""The precondition of a lesson: how far the cluster must be built. See `course/running/preconditions.py`."""
 MAX_WAIT_AFTER_FAILURE_SECONDS = 5.0
-"""The most seconds to wait for checks after a command has failed, when they seldom pass."""
+"""The timeout of checks after the step's command has failed. It is short, because they then seldom pass."""
 
 UNRECORDED_OUTPUT = "x"
 """The `expect` that an author writes in a new step, until its output is recorded."""
@@ -34,14 +39,14 @@ FIRST_FAILURE = "first-failure"
 
 @dataclass(frozen=True, slots=True)
 class CheckSpec:
-    """A check of a step: its name, its parameters, and the most seconds until it passes."""
+    """A check as a lesson declares it: its name, its parameters, and its timeout in seconds (`within`)."""
 
     name: str
     params: Mapping[str, Any]
     within: float
     line: int
     otherwise: str = ""
-    """For a guard: what the user can do if it fails. For a check: what is wrong if it fails."""
+    """The message if the check fails: what is wrong or, for a check in `Step.guard`, what the user can do."""
     goal: str = ""
     """The author's sentence that is true when the check passes. Checks with the same sentence form one goal."""
 
@@ -56,7 +61,7 @@ class CommandCondition:
 
     check: CheckSpec
     words: str = ""
-    """It applies to the commands that contain this text; by default, to all."""
+    """The check applies to the step's commands that contain this text; by default, to all."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,46 +82,46 @@ class Step:
     kind: StepType
     """The type of the step, with its own settings."""
     prose: str
-    """Markdown before the step's card. In a course, it ends with the texts of `answers`."""
+    """The Markdown above the step's command or question. In a loaded course, it ends with the texts of `answers`."""
     aliases: tuple[str, ...] = ()
     """Its ids in earlier releases, and the ids of steps that were merged into it."""
     after: str = ""
     """Markdown that explains the output, shown when the step is done."""
     answers: tuple[str, ...] = ()
-    """The names of the answers that it shows."""
+    """The names of the answer pages that the step's text includes."""
     optional: bool = False
     expect: str = ""
     """The expected output, recorded from a real run."""
     match: MatchRules = NONE
     """Which parts of the output may differ, in addition to times, ids and the like."""
     silent: bool = False
-    """It prints nothing if it succeeds."""
+    """The command prints nothing if it succeeds."""
     checks: tuple[CheckSpec, ...] = ()
     disrupts: bool = False
-    """The key `drill`: it stops or restarts something on purpose. Later steps do not depend on it."""
+    """The step stops or restarts something on purpose; its lesson key is `drill`. Later steps do not depend on it."""
     needs: tuple[str, ...] = ()
     """Ids of the earlier steps that must run before it; by default, all of them."""
     keeps: Mapping[str, str] = field(default_factory=dict)
-    """The names of values that later steps show, each with a pattern whose group finds it in the output."""
+    """The values to capture from the output for later steps: each name with a regular expression that has one group."""
     needed_until: str = ""
-    """The id of the last step that needs its effect, if a restart or a repair would end that effect."""
+    """The id of the last step that relies on this step's effect, if a restart or a repair would undo that effect."""
     added: bool = False
-    """Earlier versions of its lesson did not have it. A user who finished one of those need not do it."""
+    """The step is new in its lesson. A user who finished an earlier version of the lesson need not do it."""
     page: bool = True
-    """False for stage work whose output is only for the lab, and no result to show."""
+    """False for a setup step that is not shown as a page, although it has an expected output."""
     guard: tuple[CheckSpec, ...] = ()
     """The step is refused unless these checks pass."""
     guard_reason: str = ""
     only_if: tuple[CommandCondition, ...] = ()
     """pghalab leaves out the commands whose condition fails, so that an interrupted step can run again."""
     mark: tuple[str, ...] = ()
-    """Texts in the lines, or heads of the columns, that its output highlights and never folds."""
+    """Texts or column headings that are highlighted in the step's output, and never folded away."""
     widget: WidgetName | None = None
     watch: tuple[PaneName, ...] = ()
     """The live panes that show its effect."""
     hints: tuple[str, ...] = ()
     diagnoses: tuple[str, ...] = ()
-    """Names of the mistakes to check before the doctor's diagnosis; see `course/diagnostics`."""
+    """The common mistakes to check for if the step fails, before the general diagnosis; see `course/diagnostics`."""
     notes: str = ""
     """The presenter's notes."""
     asides: tuple[str, ...] = ()
@@ -124,14 +129,14 @@ class Step:
     pause: int | None = None
     """Seconds that a presentation pauses after the step; by default, `course/parsing/step_durations.py` computes it."""
     correction: str = ""
-    """Corrects an error in the tutorial."""
+    """A note that corrects an error in the tutorial on which the lesson is based."""
     errata: tuple[str, ...] = ()
     """For authors: the numbers of the corrected errors (`T7`)."""
     line: int = 0
     key_lines: Mapping[str, int] = field(default_factory=dict, compare=False, repr=False)
-    """The line of each key of its block."""
+    """The line of each key in the step's YAML block."""
     unread_keys: frozenset[str] = frozenset()
-    """The keys that have an error. Only the linter gets a step that has some."""
+    """The keys whose values were rejected as invalid. Always empty, except when the linter reads the lesson."""
 
     def line_of(self, key: str) -> int:
         """Return the line of a key, or the step's own line if its block does not have the key."""
@@ -149,7 +154,7 @@ class Step:
 
     @property
     def has_goals(self) -> bool:
-        """Whether its author wrote a goal. Then checks without one only protect the lesson."""
+        """Whether a check has a `goal`. If so, the learner sees the goals instead of a list of all checks."""
         return any(spec.goal for spec in self.checks)
 
     def max_wait(self, status: int | None = None) -> float:
@@ -175,7 +180,7 @@ class Lesson:
     steps: tuple[Step, ...]
     path: Path
     part: str = ""
-    """The id of its part; empty for the first one."""
+    """The id of the part of the course to which it belongs; empty for the first part."""
     begins_with: ClusterCondition | None = None
     """The cluster that it needs at its start; by default, the cluster that the lessons in `needs` build."""
     remember: str = ""
@@ -183,23 +188,26 @@ class Lesson:
     manual: str = ""
     """The URL of the section of the official manual that covers the rule."""
     end: str = ""
-    """The id of the step that puts everything back; empty if the lesson's result stays, or if it changes nothing."""
+    """The id of the cleanup step that reverts the lesson's changes; empty if they stay, or if there are none."""
     causes: tuple[str, ...] | None = None
-    """Names of the mistakes that it makes on purpose; None if its author has not listed them."""
+    """The names of the diagnoses that the lesson triggers on purpose; None if its author has not listed them."""
     moments: Mapping[str, str] = field(default_factory=dict)
-    """For a night: patterns of commands, and what its debrief says about them."""
+    """For a night: regular expressions for the player's commands, each with the debrief's comment on a match.
+
+    A lesson is a night if it has any.
+    """
     marks: tuple[DebriefRemark, ...] = ()
-    """For a night: the events of its timeline."""
+    """For a night: sentences that appear on the debrief's timeline, at the time when their check first passed."""
     still_broken: tuple[DebriefRemark, ...] = ()
-    """For a night: the faults that may be left in the morning."""
+    """For a night: sentences about faults that the player may have left, each with the check that detects the fault."""
     unread_keys: frozenset[str] = frozenset()
-    """The keys of its front matter that have an error. Only the linter gets a lesson that has some."""
+    """The front matter keys that were rejected as invalid. Always empty, except when the linter reads the lesson."""
     unread_step_keys: frozenset[str] = frozenset()
     """The keys that have an error in any of its steps, also in one that is missing from `steps`."""
 
     @property
     def has_unread_steps(self) -> bool:
-        """Whether an error hides the id or the type of a step, so that a reference to a step cannot be checked."""
+        """Whether the id or type of a step could not be parsed, so that references to steps cannot be checked."""
         return not self.unread_step_keys.isdisjoint(("id", "kind"))
 
     @property
@@ -208,7 +216,10 @@ class Lesson:
         return (*self.steps[:1], *filter(is_page, self.steps[1:]))
 
     def number_page(self, step: Step) -> int:
-        """Return the number of a step's page, from 1. Stage work counts as the page that it follows."""
+        """Return the number of a step's page, from 1.
+
+        A step that is not a page gets the number of the page before it.
+        """
         return 1 + sum(map(is_page, self.steps[1 : self.steps.index(step) + 1]))
 
 
@@ -219,7 +230,7 @@ DEFAULT_SEVERITY: Final = "error"
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """A page that answers one question, which is a Markdown file."""
+    """A help article that answers one question, read from a Markdown file."""
 
     id: str
     question: str
@@ -231,21 +242,21 @@ class Answer:
     lesson: str = ""
     """The lesson or step that practises it; empty if the course has none."""
     also: tuple[str, ...] = ()
-    """Other ways of asking."""
+    """Other wordings of the question, for the search."""
     messages: tuple[str, ...] = ()
-    """The messages of programs that it explains."""
+    """The log and error messages that it explains."""
     tested_by: Mapping[str, str] = field(default_factory=dict)
     """For each command that no step runs: its first words, and the test that runs it."""
     is_builtin: bool = False
-    """It follows the rules of pghalab's own answers."""
+    """It is one of pghalab's built-in answers, for which the linter has stricter rules."""
     is_procedure: bool = False
-    """Its commands are steps that change a cluster."""
+    """It is a procedure: its commands change a cluster."""
     severity: str = DEFAULT_SEVERITY
     """How severe its messages are: one of `SEVERITIES`."""
     placeholders: Mapping[str, str] = field(default_factory=dict)
-    """The declared names in its text, with their meanings."""
+    """The placeholders in its text, such as `LEADER`, with their meanings."""
     unread_keys: frozenset[str] = frozenset()
-    """The keys of its front matter that have an error. Only the linter gets an answer that has some."""
+    """The front matter keys that were rejected as invalid. Always empty, except when the linter reads the answer."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -263,7 +274,7 @@ class Problem:
 
 @dataclass(frozen=True)
 class Course:
-    """All valid lessons in order, and the problems of the others."""
+    """All valid lessons in order, and the errors in the files that could not be loaded."""
 
     lessons: tuple[Lesson, ...]
     problems: tuple[Problem, ...]
@@ -272,7 +283,7 @@ class Course:
 
     @cached_property
     def own_lessons(self) -> tuple[Lesson, ...]:
-        """The lessons that do not come from the course that this one extends."""
+        """This course's lessons, without those that it inherits from the built-in course."""
         return tuple(lesson for lesson in self.lessons if get_course_id(lesson.id) == self.definition.id)
 
     @cached_property
@@ -282,12 +293,12 @@ class Course:
 
     @property
     def has_unread_commands(self) -> bool:
-        """Whether an error hides a step of its lessons, or the command of one."""
+        """Whether a step or its command could not be parsed, so that references to commands cannot be checked."""
         return any(lesson.has_unread_steps or "command" in lesson.unread_step_keys for lesson in self.lessons)
 
     @cached_property
     def keeping_steps(self) -> Mapping[str, Step]:
-        """The step that keeps each value, by the value's name."""
+        """The step that captures each value from its output (lesson key `keeps`), by the value's name."""
         return {name: step for step in self.steps for name in step.keeps}
 
     @cached_property
@@ -301,7 +312,8 @@ class Course:
     def parts(self) -> list[tuple[str, tuple[Lesson, ...]]]:
         """The title of each part and its lessons. A single part has no title.
 
-        The first failure is a part of its own. `course.yaml` cannot name it, because its first part is the default.
+        The introductory lesson `first_failure` gets a part of its own, “Start here”. That part cannot be declared in
+        `course.yaml`: as the first part there, it would become the default for all lessons that name no part.
         """
         lessons_by_part = [
             (title, tuple(lesson for lesson in self.find_route("") if lesson.part == part))
@@ -313,9 +325,9 @@ class Course:
         return titled if len(titled) > 1 else [("", self.lessons)]
 
     def keep_ids_of(self, before: Course) -> Course:
-        """Return this course so that ids of an earlier version, which were removed since, still lead to a step.
+        """Return this reloaded course with aliases for the step ids that only its earlier version, `before`, had.
 
-        They lead to the step at the same place of the lesson.
+        Each such id then resolves to the step that is now at the same position in the lesson.
         """
         lessons = []
         for lesson in self.lessons:
@@ -333,7 +345,7 @@ class Course:
         return self._places[step_id][1]
 
     def find_answer(self, name: str) -> Answer | None:
-        """Return the course's own answer with this name, or else the built-in one, or None."""
+        """Return this course's answer with this name, or else the built-in one, or None."""
         by_id = {answer.id: answer for answer in self.answers}
         return by_id.get(self.definition.qualify(name)) or by_id.get(name)
 
@@ -347,21 +359,24 @@ class Course:
         return {self._places[step_id][1].id for step_id in step_ids if step_id in self._places}
 
     def update_saved_ids(self, step_ids: Iterable[str]) -> set[str]:
-        """Return the current ids, and the unknown ids: of other courses, newer versions, or lessons with a mistake."""
+        """Return the current ids for saved ids, like `to_current_ids`, but keep unknown ids unchanged.
+
+        They may belong to another course, to a newer version, or to a lesson that could not be loaded.
+        """
         return {self._places[step_id][1].id if step_id in self._places else step_id for step_id in step_ids}
 
     @cached_property
     def first_failure(self) -> Lesson | None:
-        """The lesson that comes before the course, for those who want to see a failure first; None if it has none."""
+        """The introductory lesson, which shows a failure before the course proper; None if the course has none."""
         return next((lesson for lesson in self.lessons if lesson.id == FIRST_FAILURE), None)
 
     @cached_property
     def teaching_order(self) -> tuple[Lesson, ...]:
-        """All lessons as lists and plans show them: the first failure comes first, whatever its number."""
+        """All lessons in the order in which they are displayed: `first_failure` comes first, whatever its number."""
         return tuple(sorted(self.lessons, key=lambda lesson: lesson is not self.first_failure))
 
     def find_route(self, name: str) -> tuple[Lesson, ...]:
-        """Return the lessons of a route in order; for an unknown one, the whole course without the first failure."""
+        """Return the lessons of a route in order; for an unknown route, all lessons except `first_failure`."""
         route = self.definition.routes.get(name)
         if route is None:
             return tuple(lesson for lesson in self.lessons if lesson is not self.first_failure)
@@ -375,7 +390,7 @@ class Course:
 
 
 def hash_course(course: Course) -> str:
-    """Return the first twelve hexadecimal digits of the hash."""
+    """Return a fingerprint of the steps' ids, types, nodes, users and commands: twelve hex digits of their SHA-256."""
     steps = [
         [step.id, step.kind.name, step.kind.target.node, step.kind.target.user, step.kind.target.command]
         for step in course.steps

@@ -1,4 +1,4 @@
-"""Suggest names after an author or a user typed an unknown one."""
+"""Build “did you mean” suggestions for an unknown name that an author or a user has typed."""
 
 from __future__ import annotations
 

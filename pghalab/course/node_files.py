@@ -26,13 +26,16 @@ _PROGRAMS: Final = (
     "usr/share/pghalab/",
     "etc/sudoers.d/pghalab",
 )
-"""The programs of the lab, such as `writer`, with the files that they need."""
+"""The path prefixes of the lab's helper programs, such as the test client `writer`, and of the files they need."""
 _EXTRACT: Final = "base64 -d | tar -xzf - -C / --no-same-owner --keep-directory-symlink"
 _log = logging.getLogger(__name__)
 
 
 def list_node_files(folder: Path) -> dict[str, Path]:
-    """Return the regular files of a course by their path on the nodes. Links could lead out of the course."""
+    """Return a course's files by their path on the nodes.
+
+    Symlinks are skipped, as they could point out of the course.
+    """
     root = folder / FOLDER
     if root.is_symlink() or not root.is_dir():
         return {}
@@ -43,7 +46,7 @@ def list_node_files(folder: Path) -> dict[str, Path]:
 
 
 def list_course_files(course: Course) -> dict[str, Path]:
-    """Return the files of a course and of the one that it extends, which its own can replace."""
+    """Return the files of a course and of the course that it extends. For the same path, the extending course wins."""
     folders = dict.fromkeys(lesson.path.parent for lesson in course.lessons)
     return {name: path for folder in folders for name, path in list_node_files(folder).items()}
 
@@ -55,7 +58,7 @@ def list_programs() -> dict[str, Path]:
 
 
 def pack_files(files: dict[str, Path], names: LabNames) -> str:
-    """Return the files as text for `_EXTRACT`, with the names of this lab; raises LabError if they are too large."""
+    """Return the files as a base64 tar.gz, with the lab's names filled in; raises LabError if they are too large."""
     packed = io.BytesIO()
     size = 0
     # The nodes are on this machine, so a smaller archive would not arrive sooner.
@@ -100,7 +103,7 @@ class NodeFiles:
             self._nodes_with_files.discard(change.node)
 
     def close(self) -> None:
-        """Stop following the nodes."""
+        """Unsubscribe from the changes of the nodes' connections."""
         self._unsubscribe()
 
     async def copy(self, names: LabNames) -> None:

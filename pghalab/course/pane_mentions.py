@@ -1,4 +1,4 @@
-"""Find the live panes that the text of a page mentions."""
+"""Find which live panes of the console, such as the cluster map or the etcd pane, a step's text mentions."""
 
 from __future__ import annotations
 
@@ -21,6 +21,6 @@ def find_mentioned_panes(markdown: str) -> tuple[str, ...]:
 
 
 def join_page_text(lesson: Lesson, step: Step, *, is_done: bool) -> str:
-    """Return the Markdown of a step's page: the lesson's introduction if it is the first, and the step's texts."""
+    """Return the Markdown that the learner sees for a step. The first step includes the lesson's introduction."""
     intro = lesson.intro if step is lesson.steps[0] else ""
     return "\n\n".join((intro, step.prose, step.after if is_done else ""))

@@ -1,4 +1,4 @@
-"""The regular expressions of lessons. They have limits, because anyone can write a lesson."""
+"""Validate and run the regular expressions of lessons, with a length limit and a timeout, as they are untrusted."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ import re
 import regex
 
 MAX_PATTERN_CHARACTERS = 300
-"""Characters of a pattern."""
+"""The length limit of a pattern."""
 MAX_MATCH_SECONDS = 1.0
-"""Seconds that a match may take."""
+"""The timeout of a search."""
 
 
 class PatternError(ValueError):

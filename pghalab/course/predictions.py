@@ -1,4 +1,8 @@
-"""Predictions, and the experiments that test them. A prediction keeps its answer until its experiment."""
+"""Link the questions that ask for a prediction to the later steps that test them.
+
+Such a later step is the prediction's *experiment*, and the correct answer stays hidden until it has run. Many
+experiments print `writer report`, which shows the outage and the lost rows of the sample workload.
+"""
 
 from __future__ import annotations
 
@@ -11,12 +15,12 @@ _REPORT_START = "confirmed rows"
 
 
 def has_figures(course: Course, step: Step) -> bool:
-    """Return whether a step measures a failure or an estimate, or prints the shop's report."""
+    """Return whether a step prints measured numbers: an outage and lost rows, or a value that the learner estimated."""
     return has_report(course, step) or bool(list_estimates(course, step))
 
 
 def has_report(course: Course, step: Step) -> bool:
-    """Return whether a step measures a failure, or prints the shop's report."""
+    """Return whether a step measures one of the course's failures, or prints a single `writer report`."""
     if is_measuring_step(course, step):
         return True
     # An output that compares several reports has no single outage.
@@ -32,10 +36,10 @@ def list_estimates(course: Course, step: Step) -> list[EstimateStep]:
 
 
 def find_experiment(course: Course, asked: Step) -> Step | None:
-    """Return the later step whose result answers a question; None if there is none.
+    """Return the later step whose result answers the question `asked`; None if there is none.
 
-    Its author names that step. A question that repeats an estimate asks for a number, so by default it is answered by
-    the next figures.
+    The author names that step under `answered_by`. A question that repeats an estimate asks for a number, so its
+    default is the next step that prints measured numbers.
     """
     question = asked.kind
     if not isinstance(question, QuestionStep) or not question.is_prediction:
@@ -53,5 +57,5 @@ def list_tested_questions(course: Course, step: Step) -> list[Step]:
 
 
 def describe_experiment(experiment: Step) -> str:
-    """Return the text that replaces the answer to a prediction until its experiment."""
+    """Return the text that is shown instead of the correct answer until the step `experiment` has run."""
     return f"Your prediction is noted. The step “{experiment.title}” will test it."

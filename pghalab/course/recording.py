@@ -1,4 +1,4 @@
-"""Read and write recordings of the course.
+"""Read and write recordings: the saved runs of a course's steps, which can be replayed without a lab.
 
 A recording is a gzip file of JSON lines: a header with the versions, a line for each step, and the cluster states from
 the lab's journal (`course/journal/cluster_history.py`). It uses the node names of the lessons, unless its header has
@@ -36,7 +36,7 @@ _GZIP = b"\x1f\x8b"
 """The first bytes of a gzip file."""
 _PLAYED = b'{"event": "Played"'
 _MAX_TEXT_CHARACTERS = 200_000
-"""Characters of a text and entries of a list in it."""
+"""The limit for the length of each string and list in a recording."""
 
 
 @wire_name("Head")
@@ -60,7 +60,7 @@ class CourseRecording:
 
     head: RecordingHeader
     steps: Mapping[str, Run]
-    """By id, in the order in which they ran."""
+    """The run of each step by its id, in the order in which the steps ran."""
     timeline: ClusterTimeline
 
     @property
@@ -136,17 +136,17 @@ def _read_runs(lines: Iterable[bytes]) -> Iterator[Run]:
 _RUN_FIELDS = (
     "ended", "node", "user", "command", "output", "how", "status", "seconds", "outcome", "reason", "results",
 )  # fmt: skip
-"""The facts about a run in a recording, besides its step and its start."""
+"""The fields of `Run` that a recording stores, besides the step's id and the start time."""
 
 
 def to_played(run: Run) -> dict[str, Any]:
-    """Return the JSON form of a run."""
+    """Serialize a run as the JSON object that stands for it in a recording."""
     facts = {name: to_json(getattr(run, name)) for name in _RUN_FIELDS}
     return {"event": "Played", "step": run.step, "began": run.at, **facts}
 
 
 def from_played(data: Mapping[str, Any]) -> Run:
-    """Return the run that `to_played` has converted; raises ValueError."""
+    """Deserialize a run from the JSON object of `to_played`; raises ValueError."""
     if missing := {"step", "began", *_RUN_FIELDS} - {"reason", "results"} - data.keys():
         raise ValueError(f"a step has no {min(missing)}")
     run: Run = from_json(
@@ -201,7 +201,7 @@ def is_current(course: Course, recorded: CourseRecording) -> bool:
 
 
 def command_pattern(step: Step, names: LabNames) -> re.Pattern[str]:
-    """Return a pattern that matches the step's own command with any values for its placeholders."""
+    """Return a pattern that matches the step's command as the lesson has it, with any values for its placeholders."""
     command = names.adapt_command(step.kind.to_shell_command(step.kind.target.command))
     parts = [re.escape(part) for part in PLACEHOLDER.sub("\0", command).split("\0")]
     return re.compile(r"(?:[\w.:/+@-]+|'[^']*')".join(parts))

@@ -1,4 +1,4 @@
-"""A run of a step, or a command that the user typed, as one value."""
+"""`Run` collects the events of one run of a step, or of a command that the user typed, in a single object."""
 
 from __future__ import annotations
 
@@ -34,10 +34,10 @@ _ASSIGNMENTS = re.compile(r"^(?:[A-Za-z_]\w*=\w* +)+(?=\S)", re.MULTILINE)
 
 @dataclass(slots=True)
 class Run:
-    """A run of a step, or a typed command.
+    """A run of a step, or a command that the user typed in a shell.
 
-    `apply` makes it from events. The console, the journal, recordings and reports all use it, so a new fact about a run
-    is added here and to an event.
+    `apply` updates it from events. The console, the journal, recordings and reports all use it, so a new fact about a
+    run needs a field here and in an event.
     """
 
     step: str = ""
@@ -52,13 +52,13 @@ class Run:
     log: Path | None = None
     """The file with its output."""
     output: str = ""
-    """Its output, if it was typed, recorded or reported. The output of other runs is only in their log."""
+    """The output, if the command was typed, or the run is part of a recording or report. Otherwise, see `log`."""
     typed: bool = False
     """The user typed the command in a shell."""
     prepares: bool = False
-    """It ran to prepare the lab for another step."""
+    """pghalab ran the command to prepare the lab for another step."""
     rehearsal: bool = False
-    """It was part of a rehearsal."""
+    """The run was part of a presentation's rehearsal."""
     how: HowEnded | None = None
     """How the command ended; None while it runs, or if that is unknown."""
     status: int | None = None
@@ -80,20 +80,20 @@ class Run:
     reason: str = ""
     """Why the step is not done."""
     code: Code = ""
-    """The reason for programs."""
+    """The machine-readable form of `reason`."""
     first: str = ""
     """For the code `order`: the step that must run first."""
     without: tuple[str, ...] = ()
-    """For the code `unseen`: the nodes that can be ignored, at the risk of losing rows that exist only there."""
+    """For the code `unseen`: unreachable nodes that can be ignored, at the risk of losing rows that only they have."""
     duration: float = 0.0
     """The seconds from the start of the step to its result."""
     title: str = ""
     """The title that the step had at that time; empty if it is unknown, as for a typed command."""
     figures: Figures | None = None
-    """The outage and the loss that its command has measured. Earlier releases did not save them."""
+    """The outage and the lost rows that the command has measured. Earlier releases did not save them."""
 
     def apply(self, event: RunEvent | OutputCompared | StepStateChanged, at: float | None = None) -> None:
-        """Add what an event reports. It happened at the time `at`, by default now."""
+        """Update the fields from an event that happened at the time `at`, by default now."""
         at = time.time() if at is None else at
         match event:
             case StepStarted():
@@ -162,9 +162,9 @@ class Run:
 
 
 def split_command(text: str) -> list[str]:
-    """Split a command into words, without the variables that are set for it alone.
+    """Split a command into words, without leading variable assignments such as `PGUSER=app`.
 
-    bash stores a loop of several lines as one, with semicolons in place of the line breaks. It also joins a line that
-    ends in a backslash with the next one.
+    Semicolons and backslash continuations are removed, so that a command equals its form in bash's history. There, a
+    loop of several lines is stored as one line with semicolons, and continued lines are joined.
     """
     return _ASSIGNMENTS.sub("", text.replace("\\\n", "")).replace(";", " ").split()

@@ -1,4 +1,4 @@
-"""Recognise a typing error: a word that is nearly another one."""
+"""Recognise typos by their edit distance from a known word."""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Find a lesson or a step by the name that a user typed: `9`, `09-patroni-config`, `patroni-config` or a step's id."""
+"""Find a lesson or a step by the name that a user typed: `9`, `09-patroni-config`, `patroni-config` or a step's id.
+
+It also resolves the references to lessons and steps in `course.yaml` and in answer pages. A route is a named selection
+of lessons.
+"""
 
 from __future__ import annotations
 
@@ -79,13 +83,13 @@ def find_question_places(course: Course) -> dict[str, Lesson | Step]:
 
 
 def find_practice(course: Course, answer: Answer) -> Step | None:
-    """Return the step at which the practice of an answer begins; None if the course has none."""
+    """Return the step at which a reader can start to practise an answer page's subject; None if there is none."""
     place = _find_places(course, [(answer.id, answer.lesson)]).get(answer.id) if answer.lesson else None
     return None if place is None else get_first_step(place)
 
 
 def find_practice_lesson(course: Course, answer: Answer) -> Lesson | None:
-    """Return the lesson that practises an answer; None if the course has none."""
+    """Return the lesson in which a reader can practise an answer page's subject; None if the course has none."""
     step = find_practice(course, answer)
     return None if step is None else course.lesson_of(step.id)
 
@@ -96,13 +100,16 @@ def get_first_step(place: Lesson | Step) -> Step:
 
 
 def find_index_entries(course: Course) -> dict[str, Lesson | Step]:
-    """Return the lesson or step of each phrase in the index."""
+    """Return the lesson or step of each phrase in the course's search index."""
     index = course.definition.index
     return _find_places(course, ((phrase, name) for name, phrases in index.items() for phrase in phrases))
 
 
 def _find_places(course: Course, names: Iterable[tuple[str, str]]) -> dict[str, Lesson | Step]:
-    """Return the place of each text. Unknown names are left out; `pghalab lint` reports them."""
+    """Resolve pairs of a text and a name to lessons or steps.
+
+    Unknown names are skipped; `pghalab lint` reports them.
+    """
     places = {}
     for text, name in names:
         with suppress(LabError):
@@ -120,7 +127,7 @@ def find_measuring_steps(course: Course) -> dict[Failure, Step]:
 
 
 def is_measuring_step(course: Course, step: Step) -> bool:
-    """Return whether a step measures a failure of the course, or counts the result of a night."""
+    """Return whether a step measures a failure's outage, or is the scoring step of a night (on-call exercise)."""
     lesson = course.lesson_of(step.id)
     return step is lesson.steps[-1] if lesson.moments else step in find_measuring_steps(course).values()
 

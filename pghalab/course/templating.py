@@ -1,4 +1,8 @@
-"""Replace the names and placeholders in lessons by a lab's names, and back."""
+"""Translate between the names in lessons and those of a lab, and fill in placeholders such as `{{leader}}`.
+
+Loaded lessons always use the default names: nodes such as `pgha1`, the subnet `192.168.50` and the network `pghanet`. A
+lab can have other ones.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +34,7 @@ def find_placeholders(*texts: str) -> frozenset[str]:
 
 
 def names_member(*texts: str) -> bool:
-    """Return whether some texts contain a placeholder for a member."""
+    """Return whether any of the texts contains `{{leader}}` or `{{replica}}`."""
     return not find_placeholders(*texts).isdisjoint(MEMBER_PLACEHOLDERS)
 
 
@@ -48,7 +52,7 @@ _NETWORK_NAME = re.compile(r"(?<!-w )(?<![A-Za-z0-9_])pghanet(?![A-Za-z0-9_])")
 
 @dataclass(frozen=True, slots=True)
 class LabNames:
-    """The lab's prefix, subnet (three octets), authentication method and network."""
+    """A lab's node name prefix, subnet (three octets), authentication method and container network."""
 
     prefix: str = "pgha"
     subnet: str = "192.168.50"
@@ -80,7 +84,7 @@ class LabNames:
         return text
 
     def adapt_prose(self, text: str, members: Mapping[str, str] | None = None) -> str:
-        """Adapt a text to be read, and insert the current members. Unknown ones become “the leader” and “a replica”."""
+        """Adapt prose, and fill in its placeholders from `members`. The defaults are “the leader” and “a replica”."""
         values = {"leader": "the leader", "replica": "a replica", **(members or {}), "auth_method": self.auth_method}
         return fill_placeholders(self.adapt_text(text), values)
 
@@ -107,14 +111,15 @@ def list_lesson_nodes(number: int) -> tuple[str, ...]:
 
 
 def replace_node_names(text: str, prefix: str, new: str = LabNames().prefix) -> str:
-    """Replace the prefix in the names of nodes, by default with the one that all lessons have when they are loaded."""
+    """Replace `prefix` in node names by `new`, which defaults to the standard prefix `pgha`."""
     return re.sub(rf"(?<![A-Za-z0-9_]){re.escape(prefix)}(?=[1-9][0-9]*(?![A-Za-z0-9_]))", new, text)
 
 
 def use_lesson_prefix(lines: list[str], prefix: str) -> list[str]:
-    """Return the lines of a lesson file with the prefix that all lessons have when they are loaded.
+    """Return the lines of a lesson file with the course's node name `prefix` replaced by the standard prefix `pgha`.
 
-    A diagram may have no room for that prefix. So it keeps its names and notes their prefix, for `LabNames.adapt_text`.
+    A diagram may have no room for the standard prefix. So it keeps its names, and its fence gets the option `prefix=`,
+    which `LabNames.adapt_text` reads later.
     """
     text = rewrite(
         "\n".join(lines), lambda part: replace_node_names(part, prefix), lambda diagram: replace(diagram, prefix=prefix)
@@ -143,7 +148,7 @@ def use_lesson_names(text: str, names: LabNames) -> str:
 def require_width(names: LabNames, node_prefix: str = "") -> None:
     """Raise LabError unless the lab's names are as long as the lessons' names, so that table columns stay aligned.
 
-    A course may have a `node_prefix` of its own.
+    `node_prefix` is the prefix in the course's lessons, if that is not the standard one.
     """
     ours = LabNames(node_prefix or LabNames().prefix)
     if len(names.prefix) != len(ours.prefix) or len(names.subnet) != len(ours.subnet):

@@ -29,11 +29,11 @@ class LessonError(Exception):
 
 
 ReportError = Callable[[LessonError], None]
-"""Takes an error after which the rest of a file can still be read. It may raise LessonError to stop the reading."""
+"""A callback for a recoverable error. If it returns, parsing continues; it may raise LessonError to stop."""
 
 
 def raise_error(error: LessonError) -> None:
-    """Stop the reading of a file at its first error."""
+    """Raise the error. This is the default `ReportError`, with which parsing stops at the first error."""
     raise error
 
 
@@ -65,7 +65,7 @@ _EXPLAINED = {
 _INDENTATION = re.compile(r"^\t+", re.MULTILINE)
 _WITH_TAB = re.compile(r" *\t[ \t]*")
 _BLOCK_TEXT = re.compile(r"((?: |- )*)[\w-]+: +[|>](?=[+-]?\s*(?:#.*)?$)")
-"""A key whose text begins on the next line, without the number of spaces that indent it."""
+"""Matches a key that starts a block scalar (`|` or `>`) without an indentation indicator."""
 
 
 class YamlError(Exception):
@@ -86,31 +86,37 @@ class LocatedMapping:
     lines: Mapping[str, int]
     entries: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
     ends: Mapping[str, int] = field(default_factory=dict)
-    """The line after the value of each key that has a text."""
+    """The line after the value, for each key whose value is a scalar."""
     report: ReportError = raise_error
-    """Takes the errors in its keys."""
+    """The callback for errors in the mapping's keys."""
     unread_keys: set[str] = field(default_factory=set)
     """The keys whose values are unknown, or known only in part, because of an error that was reported."""
 
     def reject(self, key: str, message: str, line: int | None = None) -> None:
-        """Report an error in a key, by default in its line. If this returns, the caller continues without the value."""
+        """Report an error in a key, by default at the key's line, and add the key to `unread_keys`.
+
+        If `report` does not raise, the caller continues without the value.
+        """
         self.unread_keys.add(key)
         self.report(LessonError(self.line(key) if line is None else line, message))
 
     def require(self, key: str, message: str, line: int | None = None) -> None:
-        """Report a missing value like `reject`, unless an earlier error is the reason."""
+        """Report a missing value like `reject`, unless the key was already rejected."""
         if key not in self.unread_keys:
             self.reject(key, message, line)
 
     def reject_unknown_keys(self, known_keys: Collection[str], where: str = "") -> None:
-        """Report each unknown key. The key that its author has probably meant counts as unread."""
+        """Report each unknown key.
+
+        Similar known keys are added to `unread_keys`, so they are not reported as missing.
+        """
         for key in self.data:
             if key not in known_keys:
                 self.reject(key, f"unknown key `{key}`{where}{suggest(key, known_keys)}")
                 self.unread_keys.update(name for name in find_similar(key, known_keys) if name not in self.data)
 
     def without_unread_keys(self) -> LocatedMapping:
-        """Return the mapping without the rejected values. Both share `unread_keys`."""
+        """Return a copy without the rejected values. The copy shares the set `unread_keys` with this mapping."""
         if not self.unread_keys:
             return self
         return replace(self, data={key: value for key, value in self.data.items() if key not in self.unread_keys})
@@ -120,7 +126,7 @@ class LocatedMapping:
         return self.lines.get(key, self.start)
 
     def with_known_keys(self, known_keys: Container[str]) -> LocatedMapping:
-        """Return the mapping with `Title` as `title`, if only `title` is known; raises YamlError if it has both."""
+        """Return the mapping with known keys in lower case, `Title` as `title`; raises YamlError if it has both."""
         names = {key: key.lower() if key not in known_keys and key.lower() in known_keys else key for key in self.data}
         if all(key == name for key, name in names.items()):
             return self
@@ -184,7 +190,7 @@ def parse_yaml(text: str, first_line: int) -> LocatedMapping:
 
 
 def _find_misread_tabs(text: str) -> list[int]:
-    """Return the indexes of the lines that are indented with tabs, if the text is valid with another width of them."""
+    """Return the indexes of the tab-indented lines, if the text would be valid YAML with another tab width."""
     lines = text.split("\n")
     tabs = {index: match[0] for index, line in enumerate(lines) if (match := _WITH_TAB.match(line))}
     if not tabs:
@@ -209,7 +215,7 @@ def _parse(text: str, first_line: int) -> LocatedMapping:
 
 
 def _declare_indentation(text: str) -> str:
-    """Return YAML that declares the indentation of each text whose first line has more spaces than a later one.
+    """Add an indentation indicator (`|2`) to each block scalar whose first line is indented more than a later one.
 
     A table of psql begins with such a line. YAML takes its spaces for the indentation, and fails at the next line.
     """

@@ -1,4 +1,9 @@
-"""The types of steps. To add one, create a subclass of `StepType` and list it in `KINDS`."""
+"""The types of steps, such as a command, a question or a page to read.
+
+`base.py` defines `StepType`, whose instance holds the type-specific settings of one step, and `types.py` has the
+subclasses. They parse and describe a step, but never touch the lab: `course/running/` runs it. To add a type, create a
+subclass of `StepType` and list it in `KINDS`.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +52,7 @@ KINDS: dict[str, type[StepType]] = {
 
 
 def read_kind(block: LocatedMapping) -> StepType:
-    """Read a step's type and its settings, and reject the wrong ones, also those of another type."""
+    """Return the type and settings in a step's YAML block. Invalid keys, and those of other types, are reported."""
     name = block.data.get("kind", "")
     kind = KINDS.get(name)
     if kind is None:

@@ -1,4 +1,4 @@
-"""The base class of all step types, and typed keys of a step's block."""
+"""The base class of all step types, and helpers that validate the keys in a step's YAML block."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ WHOLE: Types = int
 TEXTS: Types = (str, list)
 
 DEFAULT_TIMEOUT_SECONDS = 60.0
-"""The most seconds that a command may run."""
+"""The default timeout of a step's command."""
 
 _WORDS: Mapping[Types, str] = {
     TEXT: "text",
@@ -43,7 +43,7 @@ _MAPPING_CONTENTS: Mapping[str, str] = {
     "names": "lines `value of the lab: NAME`",
     "tested_by": "lines `first words of a command: its test`",
 }
-"""The content of each key that takes a mapping."""
+"""For error messages: a description of the content of each key that takes a mapping."""
 
 
 def check_type(block: LocatedMapping, key: str, types: Types) -> None:
@@ -105,12 +105,12 @@ class CommandTarget:
 
 @dataclass(frozen=True, slots=True)
 class StepCardSpec:
-    """What the card of a step shows, so that the widget does not depend on step types."""
+    """The content of a step's card, the box that shows its command. With it, the widget need not know step types."""
 
     subject: Literal["command", "lab", "wait"]
-    """A command on a node, an action on the lab itself, or waiting."""
+    """What the card is about: a command on a node, an action on the lab itself, or waiting."""
     text: str = ""
-    """The text if there is no command."""
+    """The text that the card shows in place of a command."""
     editable: bool = False
     copyable: bool = False
     free_subnet: bool = False
@@ -129,17 +129,20 @@ class StepType:
     keys: ClassVar[Mapping[str, Types]] = {}
     """The keys of a step's block that only this type has, with the types of their values."""
     required_keys: ClassVar[tuple[str, ...]] = ()
-    """Required keys."""
+    """The keys that the block of such a step must have."""
     acts: ClassVar[bool] = True
-    """It changes the lab or waits for it. Otherwise, the user completes it by reading or answering."""
+    """The step changes the lab or waits for it. Otherwise, the user completes the step by reading or answering."""
     exercise: ClassVar[bool] = False
-    """The user finds out what to do. Its command is the solution, which the console shows only on request."""
+    """The user must work out what to do. The step's command is the solution, which is shown only on request."""
     is_setup: ClassVar[bool] = False
-    """pghalab does it for the user. Its command is nothing to learn, so it is shown only on request."""
+    """pghalab runs the step for the user. Its command is not meant to be learnt, so it is shown only on request."""
 
     @classmethod
     def read(cls, block: LocatedMapping) -> StepType:
-        """Read the settings from a step's block, and reject the wrong ones. A required key may be missing."""
+        """Read the settings from a step's block, and report invalid ones.
+
+        Subclasses must tolerate missing required keys.
+        """
         return cls()
 
     def find_problems(self, step: Step) -> Iterator[str]:
@@ -161,21 +164,21 @@ class StepType:
 
     @property
     def starts_patroni_on(self) -> tuple[str, ...]:
-        """The nodes on which it starts Patroni, as written in the lesson."""
+        """The nodes on which the step starts Patroni, as written in the lesson."""
         return ()
 
     @property
     def timeout(self) -> float:
-        """The most seconds that the command may run."""
+        """The timeout of the command, in seconds."""
         return DEFAULT_TIMEOUT_SECONDS
 
     @property
     def card(self) -> StepCardSpec | None:
-        """What its card shows; None if it has no card."""
+        """The content of the step's card; None if it has no card."""
         return None
 
     def to_shell_command(self, command: str) -> str:
-        """Return the command to type in a shell, which must not ask for confirmation."""
+        """Return the non-interactive form of a command, for typing in a shell: it must not ask for confirmation."""
         return command
 
     def is_alternative(self, text: str) -> bool:
@@ -187,8 +190,8 @@ class StepType:
         return False
 
     def is_still_completed(self, record: Record) -> bool:
-        """Return whether a step is done, according to a state that an earlier release saved under another id."""
+        """Return whether a record that an earlier release saved under an alias of this step still counts as done."""
         return self.is_completed(record)
 
     def mark_completed(self, record: Record) -> None:
-        """Save that the user completed a step that does not act."""
+        """Update `record` so that a step that is only read or answered counts as completed."""

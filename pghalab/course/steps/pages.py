@@ -1,4 +1,4 @@
-"""Which steps are pages, and which are mere stage work on the way to the next page."""
+"""Decide which steps are pages, that is, steps that the learner sees."""
 
 from __future__ import annotations
 
@@ -9,5 +9,5 @@ if TYPE_CHECKING:
 
 
 def is_page(step: Step) -> bool:
-    """Return whether a step has something to read or do. Stage work without a text or a result has not."""
+    """Return whether the learner sees a step. Only a setup step without text or an output to show is hidden."""
     return not step.kind.is_setup or bool(step.prose or step.after or (step.expect and step.page))

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class UnreadStep(StepType):
-    """Stands for a type that an error hides, so that the linter can check the rest of the step. It never runs."""
+    """Stands in for a step type that could not be parsed, so that the linter can check the rest. It never runs."""
 
     name: ClassVar[str] = "unknown"
 
@@ -106,7 +106,7 @@ _CHOICE_KEYS = {"text", "explain", "right"}
 
 @dataclass(frozen=True, slots=True)
 class QuestionStep(StepType):
-    """Asks a question. It is done after a correct answer; a prediction is done after any."""
+    """Asks a multiple-choice question. It is done after a correct answer; a prediction is done after any answer."""
 
     text: str
     choices: tuple[str, ...]
@@ -115,7 +115,7 @@ class QuestionStep(StepType):
     explain: tuple[str, ...]
     """One explanation for each choice."""
     repeats: str = ""
-    """The id of an estimate that asks the same. A user who gave that estimate is not asked again."""
+    """The id of an estimate step that asks the same. A user who gave that estimate is not asked again."""
     answered_by: str = ""
     """The id of the later step whose result is the evidence. The answer is hidden until then."""
 
@@ -147,16 +147,19 @@ class QuestionStep(StepType):
 
     @property
     def is_prediction(self) -> bool:
-        """Whether it asks for the result of an experiment."""
+        """Whether the question asks the user to predict the result of a later step."""
         return bool(self.answered_by or self.repeats)
 
     @property
     def right_label(self) -> str:
-        """The word before the right choice. A measured number seldom equals the expected one."""
+        """The label of the correct choice. For a number it is “Expected”, because the measured one seldom equals it."""
         return "Expected" if self.repeats else "Answer"
 
     def is_completed(self, record: Record) -> bool:
-        """Return whether the question was answered correctly, or the prediction was made or passed."""
+        """Return whether the question was answered correctly.
+
+        A prediction also counts with any answer, or if skipped.
+        """
         if self.is_prediction and (record.read or record.choice is not None):
             return True
         return record.right
@@ -166,7 +169,7 @@ class QuestionStep(StepType):
         return record.right and record.choice == self.right
 
     def mark_completed(self, record: Record) -> None:
-        """Save the correct answer. Only the user makes a prediction."""
+        """Record the correct answer. A prediction is only marked as read, so that no guess is made up for the user."""
         if self.is_prediction:
             record.read = True
         else:
@@ -237,7 +240,7 @@ class EstimateStep(StepType):
         return record.read
 
     def is_still_completed(self, record: Record) -> bool:
-        """Return whether there is an estimate; a choice that an earlier release asked for counts too."""
+        """Return whether there is an estimate, or a correct answer from a release in which this was multiple choice."""
         return record.read or record.right
 
     def mark_completed(self, record: Record) -> None:
@@ -247,9 +250,9 @@ class EstimateStep(StepType):
 
 USERS = ("root", "postgres")
 _PATRONI = re.compile(r"(?:^|[\s;&|\"'(/])patroni\s+[\w./-]+\.ya?ml\b")
-"""Starts Patroni: the command is followed by a configuration file. patronictl has its file after `-c`."""
+"""Matches a command that starts Patroni: `patroni` and then a configuration file. patronictl has `-c` between."""
 _FINDS = re.compile(r"\bp(?:grep|kill)\b")
-"""Commands that only search for such a process."""
+"""Matches `pgrep` and `pkill`, whose arguments can look like the start of Patroni."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -261,7 +264,7 @@ class CommandStep(StepType):
     user: User
     command: str
     timeout: float = DEFAULT_TIMEOUT_SECONDS
-    """The most seconds that it may run."""
+    """The timeout of the command, in seconds."""
     fails: bool = False
     """It is expected to fail: the step shows an error on purpose."""
     no_check: str = ""
@@ -325,7 +328,7 @@ class CommandStep(StepType):
 
 @dataclass(frozen=True, slots=True)
 class RepairStep(CommandStep):
-    """Lets the user solve a task, such as repairing a fault. Its command is the solution, which programs run."""
+    """An exercise, such as repairing a fault. Its command is the solution, which automatic runs use."""
 
     name: ClassVar[str] = "repair"
     keys: ClassVar[dict[str, Types]] = {
@@ -335,20 +338,20 @@ class RepairStep(CommandStep):
     exercise: ClassVar[bool] = True
 
     def find_problems(self, step: Step) -> Iterator[str]:
-        """Yield problems: without hints, the user could only run the solution."""
+        """Yield a command step's problems, and require hints: without them, the user could only run the solution."""
         yield from CommandStep.find_problems(self, step)
         if not step.hints:
             yield f"the step `{step.id}` needs `hints`"
 
     @property
     def card(self) -> StepCardSpec:
-        """Show the task until the user asks for the command."""
+        """Show “Solve this yourself.” until the user asks for the command."""
         return StepCardSpec("command", "Solve this yourself.", editable=True, copyable=True)
 
 
 @dataclass(frozen=True, slots=True)
 class LabStep(CommandStep):
-    """Runs a script that sets the stage, counts or cleans up."""
+    """A setup step: a script that pghalab runs for the user, to prepare a situation, measure a result or clean up."""
 
     name: ClassVar[str] = "lab"
     is_setup: ClassVar[bool] = True
@@ -382,15 +385,15 @@ See `edit_config` in patroni/ctl.py 4.1, also for its output.
 
 @dataclass(frozen=True, slots=True)
 class EditStep(StepType):
-    """Shows the changes of a merge patch, and applies it after the user has confirmed them."""
+    """Previews a merge patch of Patroni's dynamic configuration, and applies it after the user has confirmed."""
 
     patch: Mapping[str, Any]
     command: str
-    """The command that prints the changes. Screens ask for it many times a second."""
+    """The command that previews the changes. It is precomputed, because screens read it many times a second."""
     node: str = "{{leader}}"
     user: User = "postgres"
     timeout: float = DEFAULT_TIMEOUT_SECONDS
-    """The most seconds that each of the two commands may run."""
+    """The timeout in seconds for the preview, and again for applying the patch."""
 
     name: ClassVar[str] = "edit"
     keys: ClassVar[dict[str, Types]] = {"edit": MAPPING, "node": TEXT, "user": TEXT, "timeout": NUMBER}
@@ -405,7 +408,7 @@ class EditStep(StepType):
         return cls(patch, edit_command(patch), data.get("node", "{{leader}}"), user, read_timeout(block))
 
     def find_problems(self, step: Step) -> Iterator[str]:
-        """Yield problems: the configuration is shared, so a single node must change it."""
+        """Yield the general problems, and reject `node: all`, because all nodes share the configuration."""
         yield from StepType.find_problems(self, step)
         if self.node == EVERY_NODE:
             yield "an edit needs a single node, not `node: all`"
