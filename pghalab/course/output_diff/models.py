@@ -36,7 +36,7 @@ class DiffRow:
     verdict: RowVerdict
     differences: tuple[OutputDifference, ...] = ()
     table: str = ""
-    """The kind of table: `etcd`, `members`, `patroni`, `history`, `psql`; empty for a line of text."""
+    """The kind of table: `etcd`, `members` or `patroni`; empty for other tables, and for a line of text."""
     about: str = ""
     """The first cell of a table's row, or the heading of the section (`--- pgha4`)."""
     note: str = ""
