@@ -1,4 +1,12 @@
-"""Every action that has a key. A user's keymap names them, and no two may share a key at the same place."""
+"""The tables of all actions that have a key, with their default key bindings.
+
+Actions are grouped by *key context*: the screen, dialog or widget in which their keys work. Start with `models.py`,
+then `console.py`; the other tables cover the other full-screen apps, and `help_groups.py` arranges the help. The
+package is only data and does not import Textual.
+
+A user's keymap refers to actions by id, such as `lesson.run`, so changing an id breaks keymaps. It may not give one key
+to different actions whose contexts are active together (`overlap`); `pghalab/keymap.py` checks that.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +22,7 @@ PLACES: dict[str, KeyContext] = {
     **presentation.PLACES,
     **classroom.PLACES,
 }
-"""The places, by the first part of their actions' ids."""
+"""All key contexts by name. The name is the part of an action's id before the dot."""
 
 ACTIONS: dict[str, Action] = {
     f"{name}.{action.name}": action for name, place in PLACES.items() for action in place.actions
@@ -23,7 +31,7 @@ ACTIONS: dict[str, Action] = {
 
 
 def overlap(place: str, other: str) -> bool:
-    """Return whether the keys of two places work at the same time."""
+    """Return whether two key contexts can be active together, because they are equal or one encloses the other."""
     return place == other or place in _find_outer_places(other) or other in _find_outer_places(place)
 
 

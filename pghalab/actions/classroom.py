@@ -1,4 +1,4 @@
-"""The actions of a class's board that have a key."""
+"""The key bindings of the board, the instructor's dashboard of all participants in `pghalab class`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The actions of the console that have a key."""
+"""The key bindings of the main console, by key context: the screen, dialog or widget in which they work."""
 
 from __future__ import annotations
 

@@ -1,11 +1,14 @@
-"""The keys that matter most on each screen, by purpose. The help lists them first."""
+"""The most important keys of each screen, grouped under headings. The help lists them before the other keys."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
 Purposes = Mapping[str, Mapping[str, str]]
-"""For each purpose, what its keys do. A key is the id of an action, or a fixed key or a symbol as the user reads it."""
+"""The help entries of one screen: a mapping from each heading to its entries and their descriptions.
+
+An entry is an action id such as `lesson.hint`, or the literal label of a fixed key or of a symbol on the screen.
+"""
 
 PURPOSES: Mapping[str, Purposes] = {
     "home": {
@@ -161,7 +164,7 @@ PURPOSES: Mapping[str, Purposes] = {
         },
     },
 }
-"""The purposes of each screen, by its place."""
+"""The help entries of each screen, by the name of the screen's key context."""
 
 PLACES_WITH_SHELL = ("lesson", "demo", "night", "play")
-"""The screens whose help also lists the keys of a shell, which are no bindings."""
+"""The key contexts whose help also lists the shell's keys, which the terminal widget handles without bindings."""

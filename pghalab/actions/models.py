@@ -1,4 +1,4 @@
-"""An action that has a key, and the place where its keys work."""
+"""The types of the key binding tables: an action, and the key context in which its keys work."""
 
 from __future__ import annotations
 
@@ -6,27 +6,27 @@ from typing import NamedTuple
 
 
 class Action(NamedTuple):
-    """An action of one place of the console, and its keys."""
+    """An action of one key context, with its default keys."""
 
     name: str
     keys: str
     """Textual's names of the keys, separated by commas; the first one is shown."""
     action: str
-    """The Textual action that the keys run, in the screen or widget of the place."""
+    """The Textual action that the keys run, on the screen or widget of the key context."""
     label: str = ""
     """The label in the footer, the help and the palette; empty for an action that none of them lists."""
     in_footer: bool = True
-    """Whether the line of keys at the bottom shows it."""
+    """Whether the footer shows the action."""
     priority: bool = False
-    """Whether it takes the key before the focused widget does."""
+    """Whether the binding is checked before the focused widget gets the key."""
     added: tuple[str, ...] = ()
-    """Keys that were added after the first release. A user's keymap may have given them to another action."""
+    """Default keys added after the first release. If a user's keymap gives one to another action, the keymap wins."""
 
 
 class KeyContext(NamedTuple):
-    """A screen, a dialog or a widget with keys of its own."""
+    """A screen, a dialog or a widget that has its own key bindings."""
 
     title: str
     within: tuple[str, ...]
-    """The surrounding places, whose keys work here too."""
+    """The names of the enclosing key contexts, whose keys also work in this one."""
     actions: tuple[Action, ...]

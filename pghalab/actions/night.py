@@ -1,4 +1,4 @@
-"""The actions of a night that have a key."""
+"""The key bindings of a night, the on-call incident exercise of `pghalab night`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The actions of “What if?” that have a key."""
+"""The key bindings of “What if?” (`pghalab play`), the sandbox in which the user injects failures."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The actions of a presentation and its notes that have a key."""
+"""The key bindings of a presentation (`pghalab demo`) and of the presenter's notes (`pghalab notes`)."""
 
 from __future__ import annotations
 
