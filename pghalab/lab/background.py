@@ -1,4 +1,4 @@
-"""Run background work for as long as a block lasts."""
+"""Run background tasks for the duration of an `async with` block."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from typing import Any
 
 @asynccontextmanager
 async def run_beside(*work: Coroutine[Any, Any, object]) -> AsyncGenerator[None]:
-    """Run coroutines until the context exits. An error of one ends the block.
+    """Run coroutines as background tasks, and cancel them when the block exits. If one fails, the block is cancelled.
 
-    The first error is raised by itself, not in a group, so that a LabError reaches the user.
+    The first exception is raised directly instead of in an ExceptionGroup, so that a LabError reaches the user.
     """
     try:
         async with asyncio.TaskGroup() as group:

@@ -1,4 +1,4 @@
-"""Follow the engine's events about the lab's containers."""
+"""Follow the event stream of the container engine (Docker or Podman), and publish changes of the lab's containers."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ log = logging.getLogger(__name__)
 RETRY_FIRST = 0.5
 """Shortest delay in seconds between attempts to reconnect to the engine."""
 RETRY_LAST = 5.0
-"""Longest delay in seconds between these attempts."""
+"""Longest delay in seconds between attempts to reconnect to the engine."""
 
 
 async def follow_engine_events(
@@ -80,7 +80,7 @@ class ContainerWatcher:
         """Held during a check, so that no older result replaces a newer one."""
         self._ignores_pauses = False
         self.warnings: list[str] = []
-        """Warnings about nodes of another release, as of the last check."""
+        """Warnings about nodes that another pghalab release created, as of the last check."""
 
     @property
     def running(self) -> list[str]:
@@ -89,7 +89,7 @@ class ContainerWatcher:
 
     @contextlib.contextmanager
     def ignore_pauses(self) -> Iterator[None]:
-        """Do not report nodes as paused until the context exits, because this console pauses them for a snapshot."""
+        """Hide the paused state of containers during the block, in which this console pauses them for a snapshot."""
         self._ignores_pauses = True
         try:
             yield
@@ -97,7 +97,7 @@ class ContainerWatcher:
             self._ignores_pauses = False
 
     def subscribe(self, callback: Callable[[Change], None]) -> Callable[[], None]:
-        """Call back in the loop when a link or a container changes, until the returned function is called."""
+        """Call `callback` when a container or its SSH connection changes; the returned function unsubscribes."""
 
         def unsubscribe() -> None:
             if callback in self._subscribers:

@@ -1,4 +1,7 @@
-"""Check that this machine can run the lab, and suggest a fix for each problem."""
+"""The checks of `pghalab doctor`: whether this machine can run the lab's containers, with a fix for each problem.
+
+The *engine* is Docker or Podman. The *state folder* is the directory with pghalab's settings, keys and progress.
+"""
 
 from __future__ import annotations
 
@@ -68,7 +71,7 @@ async def check_machine(settings: LabSettings) -> list[DoctorFinding]:
 
 
 def explain_missing_engine(error: LabError) -> DoctorFinding:
-    """Return the failed engine check with the fix for this error."""
+    """Return the failed finding for an engine that cannot be reached, with advice that fits the error."""
     if error.kind == "no-engine":
         advice = install.suggest_for_this_system()
     elif error.kind == "no-permission":
@@ -79,7 +82,7 @@ def explain_missing_engine(error: LabError) -> DoctorFinding:
 
 
 async def check_controller(engine: Engine, lab: str) -> DoctorFinding:
-    """Report which console controls the lab; this check fails if that console may have ended."""
+    """Report which process holds the lab's lock. The check fails if the lock may be stale."""
     holder = await fetch_controller(engine, lab)
     if holder is None:
         return DoctorFinding("driver", True, "no console controls the lab")
@@ -217,7 +220,11 @@ async def _check_filters(engine: Engine, settings: LabSettings) -> list[DoctorFi
 
 
 def check_packet_filters(states: Mapping[str, str], *, to_open: bool) -> list[DoctorFinding]:
-    """Check that the running nodes are open or closed as chosen; returns nothing if no node is running."""
+    """Check that the nodes' firewalls match the lab's setting; return no finding if no node is running.
+
+    `states` has the firewall state of each running node. `to_open` means that the user has chosen to allow connections
+    from outside the lab.
+    """
     if not states:
         return []
     warnings = access_control.filter_warnings(states)

@@ -20,14 +20,17 @@ _REMOVED: Final = "removed the firewall rules"
 
 @cache
 def build_command(action: Literal["list", "remove"]) -> str:
-    """Return a command for root's bash. It contains the whole program, which nodes of earlier releases lack."""
+    """Return a bash command that lists or removes a node's added firewall rules; it must run as root.
+
+    The command embeds the whole `firewall-rules` script, because nodes of earlier releases do not have it.
+    """
     return f"(set -- {action}\n{_PROGRAM.read_text(encoding='utf-8')})"
 
 
 async def remove_rules(engine: Engine, nodes: Mapping[str, FoundContainer], report: Report) -> bool:
     """Remove the added rules of the running nodes, and return whether there were any.
 
-    This goes through the engine, because a rule can block SSH. Raises LabError with the rules that are left.
+    This uses the container engine's exec API, because a rule can block SSH. Raises LabError with the remaining rules.
     """
     changed: list[str] = []
     problems: list[str] = []

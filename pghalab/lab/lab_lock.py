@@ -1,16 +1,18 @@
-"""The lock of a lab: one program controls it, and one program at a time changes it.
+"""The two inter-process locks of a lab (a named set of containers): the control lock and the change lock.
 
-A console, `pghalab run` and the commands that change a lab control it until they end. The controlling program alone
-runs steps and writes the progress. Each change of the lab's containers, network and volumes has a lock of its own as
-well, because `--force` allows changes beside a controlling console.
+A console, `pghalab run` and the commands that change a lab hold the control lock until they end. Only its holder, the
+*controller*, runs lesson steps and writes the progress. Each change of the lab's containers, network and volumes also
+takes the change lock, because `--force` allows changes while another process is the controller.
 
-Control consists of two locks, because neither covers every program:
+The control lock is taken in two ways, because neither is visible to every process:
 
-- A file lock in the state folder works without an engine. The system releases it when the process ends, however it
-  ends. Other users, machines, containers and WSL distributions have their own state folder and do not see it.
-- An empty volume on the engine is visible to every program that can reach the lab, before it has an image or a node.
-  It remains when a process is killed. Its labels name the process, so that others can ignore and remove it then.
-  For a process in another PID namespace, a `LockMarker` decides. Without one, the process counts as running.
+- A file lock in pghalab's state folder works without a container engine. The system releases it when the process ends,
+  however it ends. Other users, machines, containers and WSL distributions have their own state folder and do not see
+  it.
+- An empty volume on the engine is visible to every process that can reach the lab, even before the lab has an image or
+  a node. The volume remains when its process is killed. Its labels identify the process, so that others can detect and
+  remove a stale lock. For a process in another PID namespace, a `LockMarker` file shows whether it is still running.
+  Without that file, the process counts as running.
 """
 
 from __future__ import annotations
@@ -40,22 +42,25 @@ from pghalab.lab.types import LabError, Report, report_nothing
 log = logging.getLogger(__name__)
 
 COURSE = "runs the course"
-"""Activity of `pghalab run`, for which other processes do not wait. Processes compare it: do not change it."""
+"""The `doing` text of `pghalab run`. Other processes compare it, and fail instead of waiting, so do not change it."""
 NIGHT = "plays a night"
-"""Activity of `pghalab night`, during which other programs hide the lab. Processes compare it too."""
+"""The `doing` text of `pghalab night`. Other processes compare it, and hide the lab during this on-call exercise."""
 WHAT_IF = "has What if open"
-"""Activity of `pghalab play`. Processes compare it too."""
+"""The `doing` text of `pghalab play`. Other processes compare it, so do not change it."""
 MAX_WAIT_SECONDS = 90.0
-"""Seconds to wait for another program's change."""
+"""Seconds to wait for the change lock while another process holds it."""
 POLL_SECONDS = 0.5
 UNLOCK_ADVICE = "If that process is no longer running, remove its lock:"
 
 Right = Literal["driver", "change"]
-"""`driver`: control the lab; `change`: create, start, stop or remove parts of it."""
+"""The kind of a lock: `driver` is the control lock, and `change` is the change lock."""
 RIGHT_LABEL = "pghalab.right"
-"""`LAB/RIGHT`. The volumes do not have the lab's label, so that removing the lab's volumes does not release a lock."""
+"""The label of a lock's volume, with the value `LAB/KIND`.
+
+These volumes do not have the lab's usual label, so that removing the lab's volumes does not release a lock.
+"""
 HOLDER_LABEL = "pghalab.holder"
-"""The process for which an object on the engine exists."""
+"""The label with the `ProcessIdentity`, as JSON, of the process that owns a lock volume or a temporary container."""
 
 
 class LockUnknown(LabError):
@@ -67,7 +72,10 @@ class LockUnknown(LabError):
 
 
 class LabLock:
-    """The lock of a lab. All methods except `change` block; release it in the process that took it."""
+    """The control lock and the change lock of one lab.
+
+    All methods except `change` block. Release a lock in the process that acquired it.
+    """
 
     def __init__(
         self,
@@ -98,7 +106,10 @@ class LabLock:
         return other
 
     def acquire_on_engine(self) -> bool | None:
-        """Take control also on an engine that started later; None without an engine, False if another may have it."""
+        """Acquire the control lock, including its volume on an engine that may have started since the last attempt.
+
+        Return True on success, None if there is no engine, and False if another process may hold the lock.
+        """
         try:
             if self.acquire() is not None:
                 return False
@@ -112,7 +123,7 @@ class LabLock:
         return self._file.holder() or _ask_engine(self._volume.holder)
 
     def may_be_held(self) -> bool:
-        """Return whether a process controls the lab, or the engine fails to tell; raises LabError."""
+        """Return whether a process controls the lab, also True if the engine does not answer; raises LabError."""
         try:
             return self.holder() is not None
         except LockUnknown as error:
@@ -146,10 +157,10 @@ class LabLock:
     async def change(
         self, engine: Engine, doing: str, report: Report = report_nothing, *, force: bool = False
     ) -> AsyncGenerator[None, None]:
-        """Lock the lab's containers, network and volumes for a change; waits for another change; raises LabError.
+        """Hold the change lock during the block, and wait for it if necessary; raises LabError.
 
-        It also fails if another process controls the lab, unless `force` is set. A change within a change of the same
-        task needs no second lock.
+        `doing` describes the change to other processes, such as `is stopping nodes`. The call fails if another process
+        controls the lab, unless `force` is set. The lock is reentrant within one asyncio task.
         """
         outer = _changing.get()
         if outer is self:
@@ -195,14 +206,14 @@ async def fetch_controller(engine: Engine, lab: str) -> ProcessIdentity | None:
 
 
 def remove_dead_locks(api: Any, lab: str) -> list[str]:
-    """Remove a lab's volume locks of ended processes and return their names; raises the SDK's exceptions."""
+    """Remove a lab's lock volumes whose processes have ended, and return their names; raises the SDK's exceptions."""
     return [name for right in get_args(Right) for name in _VolumeLock(lab, right).remove_dead(api)]
 
 
 def remove_released_locks(api: Any) -> None:
-    """Remove the volumes of locks that this process released, also while no engine answered.
+    """Remove the volumes of the locks that this process has released; raises the Docker SDK's exceptions.
 
-    Raises the SDK's exceptions.
+    This includes locks that were released while the engine was unreachable.
     """
     for name in list(_released):
         _remove_volume(api, name)
@@ -210,12 +221,12 @@ def remove_released_locks(api: Any) -> None:
 
 
 def may_be_stale(lab: str, controller: ProcessIdentity) -> bool:
-    """Whether neither its process ID nor the file lock shows that a lab's controller is running; raises LabError."""
+    """Whether the controller may have ended: its PID cannot be checked and the file lock is free. Raises LabError."""
     return controller.is_elsewhere and _FileLock(lab).holder() is None
 
 
 def format_unlock_command(lab: str, right: Right = "driver") -> str:
-    """Return the command that removes a lock, for a holder that cannot be checked from here."""
+    """Return the shell command with which the user can remove a lock that may be stale."""
     client = find_client_command()
     return f"{client} volume rm $({client} volume ls -q -f label={RIGHT_LABEL}={lab}/{right})"
 
@@ -242,7 +253,10 @@ def _lab_busy_error(lab: str, other: ProcessIdentity) -> LabError:
 
 
 def _ask_engine(question: Callable[[Any], ProcessIdentity | None]) -> ProcessIdentity | None:
-    """Return the answer of the engine, or None if this process has no engine; raises LockUnknown."""
+    """Call `question` with a new engine client and return its result; None if there is no engine.
+
+    Raises LockUnknown if the engine times out or the call fails.
+    """
     try:
         engine = Engine.connect()
     except LabError as error:
@@ -263,7 +277,7 @@ class _FileLock:
     MAX_FILE_BYTES = 10_000
     """Largest content that is read, in bytes."""
     MAX_RETRY_SECONDS = 0.2
-    """Seconds to try again, because `holder` locks the file for a moment, too."""
+    """Seconds for which `acquire` retries, because another process's `holder` call briefly locks the file, too."""
 
     def __init__(self, lab: str) -> None:
         self._path = paths.lab_folder(lab) / "driver.lock"
@@ -381,7 +395,7 @@ class _VolumeLock:
         return next((process for name, process in self._list(api) if _is_valid(name, process)), None)
 
     def release(self) -> None:
-        """Release the lock for this process; `remove_released_locks` releases it for others."""
+        """Mark the lock as released. Other processes see it as held until `remove_released_locks` is called."""
         if self.held:
             self._mark_released()
 
@@ -430,7 +444,7 @@ def _read_holder(labels: dict[str, str]) -> ProcessIdentity:
 
 
 def refuse_during_night(lab: str) -> None:
-    """Raise LabError if a night is being played in this lab, because the caller would show its cause."""
+    """Raise LabError during an on-call exercise in this lab, because the caller would reveal the incident's cause."""
     holder = LabLock(lab).holder()
     if holder is not None and holder.doing == NIGHT:
         what = "A night is being played in this lab. Until it ends, only its shell shows it."

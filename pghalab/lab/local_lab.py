@@ -1,4 +1,8 @@
-"""A lab on this machine's container engine, with its nodes, settings, snapshots and lock."""
+"""`LocalLab`, the facade for a lab on this machine's container engine (Docker or Podman).
+
+A lab is a named set of containers (nodes) with their network, volumes and state folder. This module combines its
+settings, locks, SSH connections and snapshots, and provides the lab commands such as `up`, `stop` and `restore`.
+"""
 
 from __future__ import annotations
 
@@ -134,7 +138,7 @@ class LocalLab:
 
     @property
     def speed(self) -> SpeedMeter:
-        """Measures whether the machine is slow."""
+        """The meter that detects CPU overload on the nodes, so that timeouts can be extended."""
         return self._nodes.speed
 
     async def open(self, *, link: bool = True) -> None:
@@ -172,7 +176,7 @@ class LocalLab:
             self._engine.close()
 
     async def connect(self, name: str, limit: float) -> None:
-        """Connect to one node of a lab that was opened without `link`; raises LabError."""
+        """Connect to one node of a lab that was opened without `link`, within `limit` seconds; raises LabError."""
         await self._nodes.connect(name, limit)
 
     async def wait_for_connections(self) -> None:
@@ -218,7 +222,10 @@ class LocalLab:
         return min((volume.created for volume in await self._fetch_volumes()), default="")
 
     async def data_purposes(self) -> set[str]:
-        """Return for whom the lab's data was created, with "" for a volume without that label; raises LabError."""
+        """Return the owners of the lab's data volumes, such as `user` or `drill`; raises LabError.
+
+        The result includes "" if a volume has no owner label.
+        """
         engine = await self.engine()
         return list_data_purposes(await engine.volumes(), self.name)
 
@@ -233,7 +240,7 @@ class LocalLab:
         return await image_versions(await self.engine(), self._settings.image)
 
     async def should_build(self) -> bool:
-        """Whether `up` would create all nodes from an image of another release or architecture; raises LabError."""
+        """Whether the lab has no nodes yet and its image is of another release or architecture; raises LabError."""
         return await create.should_build(await self.engine(), self._settings)
 
     async def build(self, report: Report = report_nothing) -> None:
@@ -291,10 +298,10 @@ class LocalLab:
         place: CoursePosition = NOWHERE,
         automatic: bool = False,
     ) -> None:
-        """Take a snapshot at a position in the course, or remove the snapshot of this name.
+        """Take a snapshot, or with `remove` delete the snapshot `name`.
 
-        Without a name, the snapshot is named after the lesson or the time, and is deleted when newer ones replace it.
-        With `automatic`, a named one is deleted then, too.
+        `place` is the user's position in the course, which is stored with the snapshot. A snapshot without a name is
+        named after the lesson or the time. If it has no name or is `automatic`, it is pruned once there are newer ones.
         """
         if remove:
             work = partial(self._snapshots.remove, name or "")
@@ -382,7 +389,10 @@ class LocalLab:
 
     @contextlib.asynccontextmanager
     async def changing(self, doing: str, report: Report = report_nothing) -> AsyncGenerator[None, None]:
-        """Lock the lab for changes, including its own commands; waits for another change; raises LabError."""
+        """Hold the lab's change lock during the block, and wait for it if necessary; raises LabError.
+
+        The lock is reentrant, so the block can run lab commands. `doing` describes the change to other processes.
+        """
         self._require_control()
         engine = None
         # Without an engine there is nothing to lock. The command itself reports the missing engine.

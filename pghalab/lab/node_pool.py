@@ -1,4 +1,4 @@
-"""Connect to the nodes of a lab and keep the connections open."""
+"""Keep an SSH connection open to each node (container) of a lab, and reconnect when its container changes."""
 
 from __future__ import annotations
 
@@ -26,10 +26,11 @@ LINK_SECONDS = 10.0
 LOGIN_SECONDS = 10.0
 """How long one check of a node may wait for the SSH login."""
 MAX_SNAPSHOT_SILENCE_SECONDS = 600.0
+"""Seconds for which the connection to an unresponsive node stays open while a snapshot is being taken."""
 MAX_SLOW_SILENCE_SECONDS = 60.0
-"""How long the connection to a silent node stays open: during a snapshot, and on a slow machine."""
+"""Seconds for which the connection to an unresponsive node stays open while the machine is overloaded."""
 MAX_SAMPLED_NODES = 2
-"""One node may be frozen, and more would slow each other down."""
+"""Nodes that measure the CPU load in parallel. One may be frozen, but more than two would slow each other down."""
 _NEEDS_USER: frozenset[ErrorKind] = frozenset({"not-running", "paused", "no-network", "refused"})
 """Errors that only the user can fix, so that waiting for the node is pointless."""
 
@@ -37,7 +38,8 @@ _NEEDS_USER: frozenset[ErrorKind] = frozenset({"not-running", "paused", "no-netw
 class NodePool:
     """The nodes of the lab, and after `start` the SSH connections to them.
 
-    With `in_control`, commands that a killed console left running on a node are stopped when it connects.
+    `in_control` is set for the console that controls the lab. When it connects to a node, it stops the commands that a
+    killed console left running there.
     """
 
     def __init__(
@@ -96,13 +98,13 @@ class NodePool:
             self.start()
 
     async def close(self) -> None:
-        """Close the connections after the running background work."""
+        """Close all connections, and wait for the background tasks to finish."""
         await asyncio.gather(*(node.close() for node in self._nodes.values()))
         await self.speed.close()
         await self.wait_for_hooks()
 
     async def connect(self, name: str, limit: float) -> None:
-        """Connect to one node only and wait for the connection; raises LabError."""
+        """Connect to one node only, and wait at most `limit` seconds for the connection; raises LabError."""
         node = self._nodes[name]
         settled = asyncio.Event()
         reason = ""
@@ -128,7 +130,7 @@ class NodePool:
             raise node.link_error
 
     async def can_log_in(self, name: str, container: FoundContainer) -> bool:
-        """Whether a command runs on this container over SSH; raises LabError if the node refuses the login."""
+        """Whether a test command succeeds over SSH on this container; raises LabError if the node refuses the login."""
         node = self._nodes[name]
         node.start()
         await node.attempt(LOGIN_SECONDS)
@@ -174,7 +176,7 @@ class NodePool:
         await self.wait_for_hooks()
 
     async def wait_for_hooks(self) -> None:
-        """Wait for the background work on newly connected nodes."""
+        """Wait for the hooks of newly connected nodes, which read the firewall state and stop orphaned commands."""
         await self._start_hook.wait_for_hooks()
 
     def _create_nodes(self) -> dict[str, SshNode]:
@@ -196,7 +198,7 @@ class NodePool:
         }
 
     async def _sample_slowdown(self) -> float | None:
-        """Return the first measurement that a node delivers; None if none does in time."""
+        """Return the CPU slowdown factor from the first node that measures it; None if none does in time."""
         nodes = [node for node in self._nodes.values() if node.link == "up"]
         tasks = [asyncio.create_task(node.sample_slowdown()) for node in nodes[:MAX_SAMPLED_NODES]]
         try:
@@ -216,7 +218,10 @@ class NodePool:
         return None
 
     async def _expects_answer(self, name: str, silent_seconds: float) -> bool:
-        """Return whether a snapshot, also one of another process, or a slow machine explains a node's silence."""
+        """Return whether to keep the connection to an unresponsive node open.
+
+        That is the case for a limited time while any process takes a snapshot of it, or the machine is overloaded.
+        """
         settings = self._settings()
         try:
             engine = await self._engine()
@@ -272,7 +277,10 @@ class NodePool:
 
 
 class NodeStartHook:
-    """Call `hook` in the background when a node connects, until it succeeds once for each start of its container."""
+    """Run `hook` in the background once for each start of a node's container, as soon as the node is connected.
+
+    A hook that fails is retried with the next connection.
+    """
 
     def __init__(self, hook: Callable[[SshNode], Awaitable[None]]) -> None:
         self._hook = hook

@@ -9,7 +9,7 @@ from contextlib import aclosing
 from pghalab.lab.types import CommandResult, CommandStream, HowEnded, LabError, Node, Output, User
 
 MAX_BUFFERED_CHUNKS = 256
-"""Chunks of output that are buffered for each node until its turn; after that, its command has to wait."""
+"""Output chunks that are buffered for a node while an earlier node's output is yielded. A full buffer blocks it."""
 _ABNORMAL_ENDS: tuple[HowEnded, ...] = ("lost", "timeout", "stopped")
 """Results other than an exit, the most severe first."""
 

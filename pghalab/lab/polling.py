@@ -1,4 +1,4 @@
-"""Decide how long to pause between the attempts of a poll."""
+"""Adapt polling intervals to the activity in the lab and to the machine's load."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pghalab.lab.speed import SpeedMeter
 
 MAX_PAUSE_SECONDS = 3.0
 IDLE_AFTER_SECONDS = 20.0
-"""Two loops of Patroni, in which it reacts to a command."""
+"""Seconds without activity after which polling slows down: two of Patroni's HA loops, enough to react to a command."""
 SLOW_POLL_FACTOR = 2.0
 """On a slow machine, an interval is this many times as long, which leaves more processor time to Patroni."""
 
@@ -19,7 +19,10 @@ class Backoff:
     """Lengthens the intervals of polls while nothing happens, or the machine is slow."""
 
     def __init__(self, speed: SpeedMeter, idle_factor: float, is_active: Callable[[], bool]) -> None:
-        """`is_active` returns whether something is going on that could cause a change, such as a running command."""
+        """`idle_factor` multiplies the intervals while the lab is idle.
+
+        `is_active` returns whether something could cause a change right now, such as a running command.
+        """
         self._speed = speed
         self._idle_factor = idle_factor
         self._is_active = is_active
@@ -43,9 +46,10 @@ class Backoff:
 
 
 async def rest_after(began: float, shortest: float, longest: float = MAX_PAUSE_SECONDS, *, factor: float = 4.0) -> None:
-    """Pause `factor` times as long as the attempt that began at this `time.monotonic`, within some limits in seconds.
+    """Sleep between two attempts, `factor` times as long as the last attempt took.
 
-    On a busy machine, attempts without a pause would take the processor from the service that they wait for.
+    `began` is the `time.monotonic()` at which that attempt started. The delay is clamped to between `shortest` and
+    `longest` seconds. On a busy machine, polling without a delay would take CPU time from the awaited service.
     """
     elapsed = time.monotonic() - began
     await asyncio.sleep(max(shortest, min(longest, factor * elapsed)))

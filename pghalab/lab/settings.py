@@ -1,4 +1,7 @@
-"""The settings of a lab: names, addresses, image and password, stored in `settings.json`."""
+"""The settings of a lab: names, addresses, image and password, stored in `settings.json`.
+
+A lab is a named set of containers (nodes) with their network and volumes.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ from pghalab.suggested_commands import DEFAULT_LAB
 DEFAULT_IMAGE = "pghalab-pg17:latest"
 DEFAULT_SUBNET = "192.168.50"
 DATA_NODES = 3
-"""The number of nodes, counted from the first, that run PostgreSQL and Patroni, unless a course has another."""
+"""The default number of nodes that run PostgreSQL and Patroni. They are the first nodes; a course can override this."""
 DEFAULT_NODES = 5
 MAX_NODES = 50
 MAX_FILE_BYTES = 100_000
@@ -33,23 +36,23 @@ _PACKAGE = re.compile(r"[a-z0-9][a-z0-9+.-]+")
 NODE_PREFIX = re.compile(r"[a-z]([a-z0-9-]{0,28}[a-z-])?")
 
 USER_PURPOSE = "user"
-"""The purpose of the data and the snapshots that no command may delete unasked."""
+"""The owner (`LabSettings.purpose`) of the user's data and snapshots, which no command deletes without being asked."""
 
 
 @dataclass(frozen=True, slots=True)
 class NodeLimits:
-    """What the engine lets the container of one node use."""
+    """The resource limits of one node's container."""
 
     memory: int = 1024 * 1024 * 1024
     """In bytes, including swap; a data node uses about 240 MB."""
     processes: int = 1024
     """Processes and threads; an idle data node has about 40."""
     processors: float = 0.0
-    """Processors' worth of time; 0 for no limit."""
+    """The CPU quota in cores, like `docker run --cpus`; 0 for no limit."""
     file_size: int = 0
     """Size of the largest file in bytes; 0 for no limit."""
     outside: bool = True
-    """Whether it reaches other networks, such as the local one and the internet."""
+    """Whether the node can reach other networks, such as the LAN and the internet."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,15 +74,18 @@ class LabSettings:
     containers: str = ""
     """The prefix of the names of containers and volumes; empty if it is the prefix of the nodes.
 
-    The nodes of a clone have the names of the original's, but names of containers are unique on an engine.
+    A cloned lab keeps the node names of the original, but needs other container names, which must be unique.
     """
     limits: NodeLimits = NodeLimits()
     packages: tuple[str, ...] = ()
-    """Debian packages that the image has besides the packages of every lab."""
+    """Extra Debian packages to install in the nodes' image."""
     purpose: str = field(default=USER_PURPOSE, compare=False)
-    """The owner of new volumes and snapshots, who may wipe them; not stored. See `session/lab_owner.py`."""
+    """The owner with which new volumes and snapshots are labelled: `user`, or a command such as `drill`.
+
+    A command may wipe only the data that it owns; see `session/lab_owner.py`. This field is not saved in the file.
+    """
     origin: Origin = field(default="defaults", compare=False)
-    """The source of these settings."""
+    """Where these settings came from: the settings file, the defaults, or the lab's objects on the engine."""
     notices: tuple[str, ...] = field(default=(), compare=False)
     """Messages for the user about the source of the settings; not stored."""
 

@@ -1,7 +1,8 @@
-"""Measure whether the machine is slow, and extend time limits while it is.
+"""Detect that the machine is slow because its CPUs are overloaded, and extend timeouts while it is.
 
-A late answer does not prove that: a service that hangs is late too. So a node computes for a moment, and compares the
-time on the clock with the processor time that it got. This shows other programs as well as a limit of the container.
+A late answer does not prove overload, because a service that hangs is late too. So a node runs a short busy loop, and
+divides the wall-clock time by the CPU time that it got. This *slowdown factor* reveals both competing programs and a
+CPU quota of the container.
 
 Every timeout for a node, its services or the container engine is a `Deadline`, or is set with `stretch_timeout`.
 """
@@ -19,15 +20,15 @@ from typing import Final, TypeVar
 
 SAMPLE_COMMAND: Final = "LC_ALL=C; TIMEFORMAT='%3R %3U %3S'; time for ((i = 0; i < 10000; i++)); do :; done"
 MIN_SLOWDOWN: Final = 4.0
-"""From this factor on, the machine is slow. Five nodes that share two cores explain a factor of 2.5."""
+"""The slowdown factor from which the machine counts as slow. Five nodes on two cores already cause a factor of 2.5."""
 MAX_SAMPLE_SECONDS: Final = 20.0
 MIN_SAMPLE_INTERVAL_SECONDS: Final = 5.0
 MAX_VERDICT_AGE_SECONDS: Final = 60.0
-"""The machine counts as slow for this long, because the nodes still have to catch up when the load ends."""
+"""Seconds for which the machine counts as slow after a measurement, since the nodes must catch up after the load."""
 SLOW_LIMIT_FACTOR: Final = 5
-"""On a slow machine, a wait may take this many times its limit without any progress."""
+"""On a slow machine, a wait without any progress may take this many times its normal timeout."""
 MAX_LIMIT_FACTOR: Final = 10
-"""On a slow machine, a wait may take this many times its limit in all."""
+"""On a slow machine, a wait may take at most this many times its normal timeout, even if it makes progress."""
 
 T = TypeVar("T")
 Sample = Callable[[], Awaitable[float | None]]
@@ -35,7 +36,7 @@ Sample = Callable[[], Awaitable[float | None]]
 
 
 def parse_slowdown(output: str) -> float | None:
-    """Return the factor in the output of `SAMPLE_COMMAND`; None if it has none."""
+    """Return the slowdown factor from the output of `SAMPLE_COMMAND`; None if the output has no usable times."""
     times = re.search(r"^(\d+\.\d+) (\d+\.\d+) (\d+\.\d+)$", output, re.MULTILINE)
     if times is None:
         return None
@@ -44,7 +45,7 @@ def parse_slowdown(output: str) -> float | None:
 
 
 async def sample_load() -> float | None:
-    """Return this machine's load average per processor. It stands in for a sample while no node can be asked."""
+    """Return this machine's load average per CPU, as a fallback for the slowdown factor that needs no node."""
     try:
         load, _, _ = os.getloadavg()
     except OSError:
@@ -53,7 +54,10 @@ async def sample_load() -> float | None:
 
 
 class SpeedMeter:
-    """Measures on request, so that an idle lab costs nothing. Without `sample`, the machine is never slow."""
+    """Determines whether the machine is slow. It measures only on demand, so that an idle lab uses no CPU time.
+
+    `sample` measures the slowdown factor. Without it, the machine never counts as slow.
+    """
 
     def __init__(self, sample: Sample | None = None, clock: Callable[[], float] = time.monotonic) -> None:
         self.clock = clock
@@ -68,14 +72,17 @@ class SpeedMeter:
         return self.clock() - self._slow_at < MAX_VERDICT_AGE_SECONDS
 
     def stretch_timeout(self, seconds: float) -> float:
-        """Return a timeout that cannot be extended once it runs, such as one of a program on a node."""
+        """Return `seconds`, multiplied by `SLOW_LIMIT_FACTOR` if the machine was recently slow.
+
+        Use it for timeouts that cannot be extended once they have started, such as that of a program on a node.
+        """
         return SLOW_LIMIT_FACTOR * seconds if self.was_slow else seconds
 
     async def is_slow(self) -> bool:
-        """Return whether the machine is slow, and measure that unless it is known."""
+        """Return whether the machine is slow, and measure that first unless a recent result is cached."""
         now = self.clock()
         is_due = now - self._sampled_at >= MIN_SAMPLE_INTERVAL_SECONDS
-        # Renewed before it ends, so that the verdict has no gaps.
+        # A slow result is renewed before it expires, so that the machine does not count as fast in between.
         is_ageing = now - self._slow_at >= MAX_VERDICT_AGE_SECONDS / 2
         if self._sample is not None and is_due and is_ageing:
             if self._measuring is None or self._measuring.done():
@@ -84,7 +91,7 @@ class SpeedMeter:
         return self.was_slow
 
     async def close(self) -> None:
-        """Wait for a running measurement, which ends with the connections."""
+        """Wait for a running measurement. Close the SSH connections first, which makes it end."""
         if self._measuring is not None:
             await asyncio.wait([self._measuring])
 
@@ -99,7 +106,11 @@ class SpeedMeter:
 
 
 class Deadline:
-    """A time limit that is granted again whenever it runs out on a slow machine, within the two factors."""
+    """A timeout that is renewed whenever it expires while the machine is slow.
+
+    Without progress, it expires after at most `SLOW_LIMIT_FACTOR` times its normal length.
+    Even with progress, it expires after `MAX_LIMIT_FACTOR` times that length.
+    """
 
     def __init__(self, seconds: float, speed: SpeedMeter, *, waited: float = 0.0) -> None:
         """`waited` is the number of seconds that have passed already."""
@@ -108,26 +119,26 @@ class Deadline:
         self._began = speed.clock() - waited
         self._progress_after = 0.0
         self.seconds = seconds
-        """The present limit, from the beginning."""
+        """The current timeout including its extensions, counted from the start of the wait."""
         self.is_slow = False
-        """The machine was slow when the limit last ran out."""
+        """Whether the machine was slow when the timeout last expired."""
 
     @property
     def remaining(self) -> float:
-        """The seconds until the present limit."""
+        """The seconds until the current timeout expires."""
         return self._began + self.seconds - self._speed.clock()
 
     def describe(self) -> str:
-        """Return the present limit as a part of a sentence, such as `within 3 s`."""
+        """Return the current timeout as a phrase for a message, such as `within 3 s`."""
         text = f"within {round(self.seconds, 2):g} s"
         return f"{text} on this slow machine" if self.is_slow else text
 
     def note_progress(self) -> None:
-        """Note that the awaited work has advanced."""
+        """Record that the awaited work has advanced, which allows further extensions on a slow machine."""
         self._progress_after = self._speed.clock() - self._began
 
     async def is_over(self) -> bool:
-        """Return whether the time has run out."""
+        """Return whether the deadline has expired. On a slow machine, it is first extended if possible."""
         if self.remaining > 0:
             return False
         self.is_slow = self._normal_seconds > 0 and await self._speed.is_slow()
@@ -160,7 +171,11 @@ class Deadline:
                 timer.cancel()
 
     async def wait_for(self, begin: Callable[[], Awaitable[T]]) -> T:
-        """Return the result of a wait that can be cancelled and begun again; raises TimeoutError."""
+        """Await `begin()` and return its result; raises TimeoutError when the deadline expires.
+
+        Each time the deadline is extended, the awaitable is cancelled and `begin` is called again, so it must be safe
+        to retry.
+        """
         while True:
             limit = asyncio.timeout(self.remaining if math.isfinite(self._normal_seconds) else None)
             try:

@@ -1,4 +1,8 @@
-"""The interfaces and data types through which other packages use the lab."""
+"""The interfaces and data types through which other packages use the lab.
+
+A lab is a named set of containers, its nodes, on a container *engine* (Docker or Podman). A node's *link* is pghalab's
+SSH connection to it. A *task* is a long operation, such as a restore, that reports lines of progress to a callback.
+"""
 
 from __future__ import annotations
 
@@ -96,16 +100,16 @@ class LabError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class ProgressLine:
-    """A task has reached part `number` of `of`."""
+    """A progress message: a task has reached part `number` of `of` parts."""
 
     text: str
     """The line to print; may be empty."""
     number: int
     of: int
     words: str
-    """The current activity."""
+    """A short description of the current activity, for a progress bar."""
     is_step: bool = False
-    """`words` is the title of a lesson's step, which means little outside its lesson."""
+    """Whether `words` is the title of a lesson step, which makes little sense to a user outside that lesson."""
 
     def __str__(self) -> str:
         """Return the line to print."""
@@ -114,7 +118,7 @@ class ProgressLine:
 
 @dataclass(frozen=True, slots=True)
 class CauseLine:
-    """The reason why a task makes no progress."""
+    """A message that explains why a task is currently stalled."""
 
     text: str
     """The line to print; empty once the task continues."""
@@ -147,7 +151,7 @@ class ProgressReporter:
         self._number = 0
 
     def next(self, words: str, text: str = "") -> None:
-        """Report that the next part begins, and print `text`."""
+        """Report that the next part begins. `words` describes it for a progress bar, and `text` is a line to print."""
         self._number = min(self._number + 1, self._of)
         self._report(ProgressLine(text, self._number, self._of, words))
 
@@ -159,7 +163,7 @@ class Output:
     stream: Literal["stdout", "stderr"]
     text: str
     progress: ProgressLine | None = field(default=None, metadata={TRANSIENT: True})
-    """The part that a lab command has reached with this output."""
+    """The progress that came with this chunk, if it is the output of a lab command such as `up`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -187,18 +191,18 @@ class CommandOutput:
 
 @dataclass(frozen=True, slots=True)
 class DoctorFinding:
-    """The result of one check of the doctor."""
+    """The result of one check of `pghalab doctor`."""
 
     check: str
     ok: bool
     found: str
     fix: str = field(default="", metadata={STORED_NAME: "todo"})
-    """Empty if the check passed."""
+    """Advice for the user; empty if the check passed."""
     command: str = ""
     """The command that fixes the problem."""
 
     def __post_init__(self) -> None:
-        """Complete the pghalab commands with the lab's name."""
+        """Add the program's path and `--lab` to the pghalab commands in the texts, so that they can be pasted."""
         object.__setattr__(self, "found", complete_commands(self.found))
         object.__setattr__(self, "fix", complete_commands(self.fix))
         object.__setattr__(self, "command", complete_commands(self.command))
@@ -230,7 +234,7 @@ class LinkChanged:
 
 
 Listener = Callable[[bytes], Awaitable[object] | None]
-"""Receives the output of a shell. If it returns an awaitable, the node is paused until that is done."""
+"""A callback for the output of a shell. If it returns an awaitable, further output is held back until that is done."""
 
 
 class Terminal(Protocol):
@@ -272,7 +276,7 @@ class Node(Protocol):
 
     @property
     def name(self) -> str:
-        """`pgha1`."""
+        """The node's host name, such as `pgha1`."""
 
     @property
     def address(self) -> str:
@@ -288,14 +292,14 @@ class Node(Protocol):
 
     @property
     def speed(self) -> SpeedMeter:
-        """Whether the machine is slow. All nodes of a lab share it."""
+        """The meter that detects CPU overload, so that timeouts can be extended. All nodes of a lab share it."""
 
     async def run(
         self, command: str, *, user: User = "root", timeout: float = 30.0, stdin: str | None = None
     ) -> CommandOutput:
         """Run a short command that starts nothing on other nodes, and return its output.
 
-        Raises LabError if the node does not answer, or at the timeout, which is extended like a `Deadline`.
+        Raises LabError if the node does not answer, or at the timeout, which is extended on an overloaded machine.
         """
 
     def stream(
@@ -304,11 +308,11 @@ class Node(Protocol):
         """Run a shell command and yield its output, then one `CommandResult`.
 
         Closing the generator, or cancelling its consumer, stops the command and every process that it started, on this
-        node and, over SSH, on others. On a slow machine, `timeout` is extended like a `Deadline`.
+        node and, over SSH, on others. On an overloaded machine, `timeout` is extended.
         """
 
     def follow(self, command: str) -> AsyncGenerator[str, None]:
-        """Yield the output of one endless process of root, such as `tail -F`; raises LabError if it cannot start.
+        """Run a long-lived process such as `tail -F` as root and yield its output; raises LabError if it cannot start.
 
         The process ends with the generator or the connection, even if pghalab is killed.
         """
@@ -360,7 +364,7 @@ class Lab(Protocol):
 
     @property
     def speed(self) -> SpeedMeter:
-        """Measures whether the machine is slow."""
+        """The meter that detects CPU overload on the nodes, so that timeouts can be extended."""
 
     async def containers(self) -> Sequence[Container]:
         """Return the lab's containers in node order, including absent ones; raises LabError without an engine."""

@@ -1,4 +1,8 @@
-"""Control who can connect to the nodes: the console's SSH key, pinned host keys, and the packet filters."""
+"""Control who can connect to the nodes: the console's SSH key, pinned host keys, and the packet filters.
+
+A node's packet filter is *closed* by default: from outside the lab, only its SSH port can be reached. An *open* filter
+allows every port. Keys are read and installed through the container engine (Docker or Podman), which needs no SSH.
+"""
 
 from __future__ import annotations
 
@@ -80,7 +84,7 @@ class AccessControl:
         return self._pins.get(container_id) if container_id else None
 
     async def remove_other_pins(self, container_ids: Iterable[str]) -> None:
-        """Remove the pinned keys of all other containers; raises LabError."""
+        """Remove the pinned host keys of all containers except these; raises LabError."""
         async with self._file_lock:
             await asyncio.to_thread(self._pins.keep_only, list(container_ids))
 
@@ -98,16 +102,16 @@ class AccessControl:
     async def apply_filters(
         self, engine: Engine, containers: Mapping[str, FoundContainer], *, to_open: bool
     ) -> list[str]:
-        """Open or close the packet filters where needed, and return warnings for the user; raises LabError.
+        """Open the nodes' packet filters if `to_open` is set, else close them; return warnings. Raises LabError.
 
-        The state is read first, because it may have changed with a restart.
+        Each filter's state is read first, because a restart of the node may have changed it.
         """
 
         async def apply(name: str, container: str) -> None:
             async with self._locks.setdefault(name, asyncio.Lock()):
                 state = await read_filter(engine, container)
                 if state and (state == OPEN) != to_open:
-                    # This also decides about the node's next starts. The last line is the new state.
+                    # The choice persists across restarts of the node. The last line is the new state.
                     printed = await engine.run_in(container, [FILTER, OPEN if to_open else CLOSED])
                     state = printed.strip().rpartition("\n")[2]
                 self._filter_states[name] = state
@@ -116,9 +120,10 @@ class AccessControl:
         return filter_warnings({name: self._filter_states[name] for name in containers})
 
     async def repair_login(self, engine: Engine, name: str, container: FoundContainer, cause: Cause) -> bool:
-        """Repair a refused login through the engine; return whether anything was changed; raises LabError.
+        """Repair a refused SSH login through the engine, and return whether anything was changed; raises LabError.
 
-        This trusts the engine, as creating the container did.
+        Depending on `cause`, this pins the new host key, creates the console's key or installs it on the node. The
+        engine is trusted for that, as it was when it created the container.
         """
         async with self._locks.setdefault(name, asyncio.Lock()):
             self._container_ids[name] = container.id

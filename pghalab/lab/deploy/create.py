@@ -1,4 +1,4 @@
-"""Create the network and the nodes; undo it if that fails."""
+"""Create a lab's network, volumes and containers (nodes) on Docker or Podman, and roll back if that fails."""
 
 from __future__ import annotations
 
@@ -29,11 +29,11 @@ from pghalab.suggested_commands import complete_commands
 log = logging.getLogger(__name__)
 
 RECREATE = "Recreate all nodes, which keeps the data: pghalab build, pghalab rm, pghalab up"
-"""What to do about nodes of another release."""
+"""The advice for nodes that another pghalab release created."""
 PING_SYSCTLS = {"net.ipv4.ping_group_range": "0 65534"}
-"""Lets every user run `ping`, as Docker does if it runs as root. A rootless engine has few group IDs above these."""
+"""Lets every user run `ping`, as rootful Docker does. The range stays within the group IDs of a rootless engine."""
 MAX_OPEN_FILES = 16384
-"""A node's `ulimit -n`. Some engines pass on a billion, and HAProxy sizes its tables by this limit."""
+"""A node's `ulimit -n`. Some engines default to a billion, and HAProxy sizes its tables by this limit."""
 
 
 @dataclass(slots=True)
@@ -279,7 +279,7 @@ async def _undo(engine: Engine, created: _Created, report: Report) -> None:
 
 
 async def should_build(engine: Engine, settings: LabSettings) -> bool:
-    """Whether `up` would create all nodes from an image of another release or architecture; raises LabError."""
+    """Whether the lab has no nodes yet and its image is of another release or architecture; raises LabError."""
     if not await find_mismatch(engine, settings.image):
         return False
     return not await lifecycle.fetch_nodes(engine, settings)

@@ -1,4 +1,4 @@
-"""Export the lab as a compose file or a shell script, which work without pghalab."""
+"""Export a lab's containers, network and volumes as a compose file or a shell script that works without pghalab."""
 
 from __future__ import annotations
 
@@ -28,9 +28,10 @@ _GIVE_KEY = "set it to the public key that may log in as root"
 
 
 def plan_export(settings: LabSettings, *, read_only: bool = False) -> Deployment:
-    """Return the deployment to export, and store the settings, so that pghalab knows the exported password.
+    """Return the deployment to export, and save the lab's settings, so that pghalab knows the exported password.
 
-    With `read_only` nothing is stored, and an export without an SSH key asks for one. Raises LabError.
+    With `read_only`, nothing is saved and no SSH key is created. If there is no key, the exported file requires one in
+    an environment variable. Raises LabError.
     """
     # Compose offers to recreate a volume whose labels differ from those in an earlier export.
     settings = replace(settings, purpose="")
@@ -41,7 +42,10 @@ def plan_export(settings: LabSettings, *, read_only: bool = False) -> Deployment
 
 
 def write_file(path: Path, text: str, *, force: bool, executable: bool = False) -> None:
-    """Write an export that only the user can read, as it contains the password; raises LabError if it exists."""
+    """Write a file that only the user can read, because exports contain passwords.
+
+    Raises LabError if it cannot be written, or if it exists and `force` is not set.
+    """
     if path.exists() and not force:
         raise LabError(f"{path} already exists.", fix="Move the file, or add --force to overwrite it.")
     try:

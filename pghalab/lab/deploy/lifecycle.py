@@ -1,4 +1,8 @@
-"""Start, stop and remove the containers, network and volumes with the lab's label."""
+"""Start, stop and remove a lab's containers (nodes), network and volumes, which are found by the lab's label.
+
+A node's changed files outside its volumes would be lost with its container. They are therefore archived on a shared
+volume before the container is stopped or removed, and extracted into the container that replaces it.
+"""
 
 from __future__ import annotations
 
@@ -33,9 +37,9 @@ READY_PER_NODE = 5.0
 """Additional seconds for each further node."""
 POLL_SECONDS = 0.2
 MAX_POLL_SECONDS = 0.3
-"""An attempt is slow when the first logins succeed, and then the other nodes are almost ready."""
+"""Longest delay between login attempts. It is short, because a slow attempt means that logins have begun to work."""
 LoginCheck = Callable[[str, FoundContainer], Awaitable[bool]]
-"""Whether the console can log in to a node's container; raises LabError if the node refuses the login.
+"""A callback that returns whether SSH login to a node's container works; raises LabError if it is refused.
 
 A connection without a login would prove less, and sshd may penalize it (PerSourcePenalties, sshd_config(5)).
 """
@@ -85,7 +89,8 @@ async def stop(
 ) -> None:
     """Stop all running nodes, and kill those that take longer than `seconds`; raises LabError.
 
-    With `save`, snapshots have the nodes' files outside the volumes, and `up` restores them if the containers are lost.
+    With `save`, each node's files outside its volumes are archived first. A snapshot of the stopped lab then includes
+    them, and `up` restores them if the containers are lost.
     """
     existing = await fetch_nodes(engine, settings)
     progress = ProgressReporter(report, len(existing) + 1)
@@ -152,7 +157,7 @@ async def remove_containers(
 
 
 async def _save_files(engine: Engine, container: FoundContainer) -> None:
-    """Save the files of a node that will be removed, which starts or resumes it; raises LabError."""
+    """Archive a node's files before its container is removed, and start or resume it for that; raises LabError."""
     if container.state == "created":  # It never ran, so it has none.
         return
     try:
@@ -236,7 +241,10 @@ async def down(engine: Engine, settings: LabSettings, report: Report, *, volumes
 async def start_node(
     engine: Engine, container: FoundContainer, name: str, report: Report, address: str, *, named: str
 ) -> None:
-    """Start or resume a node's container, and name it `named` again if it was renamed; raises LabError."""
+    """Start or resume the container of the node `name`; raises LabError.
+
+    If the container was renamed, it gets its expected name `named` back. `address` is only used to explain a conflict.
+    """
     if container.name != named:
         try:
             await engine.call(f"Renaming {name}", engine.api.rename, container.id, named)
@@ -263,7 +271,7 @@ async def start_node(
 async def connect_to_network(
     engine: Engine, container: FoundContainer, node: NodeSpec, report: Report, *, new_network: bool
 ) -> None:
-    """Connect an existing container to the lab's network with its own address, without stopping it.
+    """Connect an existing container to the lab's network at the node's IP address, without stopping it.
 
     With `new_network` it is always reconnected, because the container still refers to the removed network.
     """
@@ -310,7 +318,7 @@ async def explain_start_error(engine: Engine, error: LabError, name: str, addres
 async def wait_ready(
     engine: Engine, settings: LabSettings, names: tuple[str, ...], can_log_in: LoginCheck
 ) -> dict[str, FoundContainer]:
-    """Wait until the console can log in to each node, and restore the files of the containers that it replaces.
+    """Wait until SSH login works on each node, then restore the archived files of the node's previous container.
 
     Raises LabError at the timeout, or at once if a node stopped.
     """
@@ -391,10 +399,10 @@ async def run_all(work: Iterable[Coroutine[Any, Any, object]]) -> None:
 
 
 async def run_in_turn(work: Iterable[Coroutine[Any, Any, object]]) -> None:
-    """Run all coroutines one after the other, then raise the first LabError.
+    """Run all coroutines sequentially, even if some fail, then raise the first LabError.
 
-    Containers of one network must stop in turn. If two leave it at the same moment, Docker 20.10 can deadlock, and
-    hangs until it is restarted (moby/moby#46661).
+    Containers of one network must be stopped one at a time. If two leave it at the same moment, Docker 20.10 can
+    deadlock, and hangs until it is restarted (moby/moby#46661).
     """
     errors: list[LabError] = []
     for coroutine in work:

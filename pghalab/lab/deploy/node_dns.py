@@ -1,7 +1,8 @@
 """Make the name of a node resolve to one address record on every engine.
 
 Podman's DNS answers once each for the container's name, its host name and its alias, and clients try each record with
-its full timeout. A leader that is cut off from etcd then steps down after its key has expired, and has no successor.
+its full timeout. A Patroni leader that is cut off from etcd then demotes itself only after its leader key has expired,
+and has no successor.
 So on Podman, nodes first search a domain in which each of them has a single alias.
 """
 
@@ -11,11 +12,11 @@ from pghalab.lab.deploy.planning import NodeSpec
 
 SUBDOMAIN = "lab"
 PODMAN_DOMAIN = "dns.podman"
-"""Podman adds it to each alias, and does not forward queries for it."""
+"""The domain that Podman appends to each alias. Podman does not forward queries for it to other DNS servers."""
 
 
 def list_aliases(node: NodeSpec, *, podman: bool) -> list[str]:
-    """Return the names of a node in the lab's network."""
+    """Return a node's DNS aliases in the lab's network."""
     aliases = list(node.aliases)
     if podman:
         aliases.append(f"{node.name}.{SUBDOMAIN}")

@@ -1,6 +1,6 @@
-"""Keep the files of a node that are outside its volumes while its container is replaced.
+"""Preserve the files that a node has outside its volumes when its container is replaced.
 
-They wait in the volume that the nodes share until a container of the same node starts.
+They are saved as a tar archive on the volume that all nodes share. The node's next container extracts the archive.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ extract() {
 
 _SAVED = "/etc/pghalab/keys/.files.$HOSTNAME"
 
-# $1: the container's ID. If the saved files are its own, they are outdated.
+# $1: the container's ID. An archive that this container has saved itself is outdated, and is not extracted.
 RESTORE = f"""
 set -eu
 shopt -s nullglob
@@ -57,7 +57,7 @@ for file in {_SAVED}.*.tar; do
 done
 """
 
-# $1: the container's ID, $2: when it was created. First come the files of an earlier container, if they still wait.
+# $1: the container's ID, $2: when it was created. An earlier container's archive is extracted first.
 SAVE = f"""{RESTORE}
 umask 077
 cd /
@@ -68,12 +68,15 @@ mv {_SAVED}.new {_SAVED}.$1.tar
 
 
 async def save_files(engine: Engine, container: FoundContainer) -> None:
-    """Save the files of a running node; raises LabError."""
+    """Archive the files that a running node has changed outside its volumes; raises LabError."""
     await _run(engine, container, SAVE, str(container.created))
 
 
 async def restore_files(engine: Engine, container: FoundContainer) -> None:
-    """Restore the saved files on a running node, unless they are its own; raises LabError that names the node."""
+    """Extract the archive of a node's previous container into its running one; raises LabError that names the node.
+
+    An archive that this same container has saved is outdated, and is only deleted.
+    """
     try:
         await _run(engine, container, RESTORE)
     except LabError as error:

@@ -1,4 +1,7 @@
-"""Decide names, addresses and options before nodes are created."""
+"""Turn a lab's settings into a `Deployment`, and check it for conflicts with other objects on Docker or Podman.
+
+A lab is a named set of containers (nodes) with their network and volumes.
+"""
 
 from __future__ import annotations
 
@@ -29,9 +32,9 @@ from pghalab.lab.types import LabError
 log = logging.getLogger(__name__)
 
 CAPABILITIES = ("NET_ADMIN", "NET_RAW", "SYS_CHROOT")
-"""For the packet filter and sshd. Docker grants the last two by default, but not every Podman does."""
+"""Linux capabilities for a node's firewall and sshd. Docker grants the last two by default; Podman may not."""
 KEY_VARIABLE = "PGHALAB_AUTHORIZED_KEY"
-"""The variable with the first public key that may log in; other consoles add theirs later."""
+"""The environment variable with a node's first authorized SSH key. Other consoles add their keys later."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -152,7 +155,10 @@ class EngineSurvey:
         return bool(self.nodes(lab)) or recorded_settings.find_stored_settings(self.volumes, lab) is not None
 
     def holders(self, lab: str) -> tuple[AddressHolder, ...]:
-        """Return the users of addresses outside the lab; the host's routes are ignored if the lab has data."""
+        """Return the networks, containers and routes outside the lab that occupy IP addresses.
+
+        The host's routes are ignored if the lab already has data.
+        """
         routes = () if self.has_data(lab) else self.routes
         return find_address_holders(lab, self.containers, self.networks, routes)
 
@@ -182,8 +188,9 @@ async def check_plan(
 ) -> tuple[LabSettings, EngineSurvey]:
     """Check that the lab can be created or completed; raises LabError that names the conflict.
 
-    With `auto`, conflicts are resolved with free names and a free subnet. The engine has refused the subnets in
-    `taken`, as other networks are being created there. Returns the resulting settings.
+    Return the settings to use, and the engine's existing objects. With `auto`, conflicts are resolved by choosing free
+    names and a free subnet. `taken` lists subnets to avoid: the engine has refused them, because other networks are
+    being created there.
     """
     disk_space.require_free_space(await engine.info())
     await _require_image(engine, settings)
@@ -268,7 +275,7 @@ def _free_addresses(settings: LabSettings, survey: EngineSurvey, *, auto: bool, 
 
 
 def describe_wider_route(settings: LabSettings, survey: EngineSurvey) -> str:
-    """Return a note if a new lab takes its subnet out of a wider route of this host, such as a VPN's."""
+    """Return a note if a new lab's subnet shadows part of a wider route of this host, such as a VPN's; else ""."""
     route = find_wider_route(settings.subnet, survey.holders(settings.name))
     if route is None:
         return ""
@@ -306,7 +313,7 @@ async def _require_same_lab(engine: Engine, settings: LabSettings, survey: Engin
 
 
 async def _has_image(engine: Engine, container: FoundContainer, settings: LabSettings) -> bool:
-    """Whether a container was created from the image of this name, which may have been rebuilt since."""
+    """Whether a container was created from the image `settings.image`, which may have been rebuilt since."""
     image_name = container.image
     # After a rebuild, Docker lists the old image by its ID.
     if image_name == settings.image or ":" not in image_name or image_name.startswith("sha256:"):

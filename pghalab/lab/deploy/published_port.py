@@ -1,4 +1,4 @@
-"""Recognize a published port that does not lead to its node."""
+"""Detect that a node's published SSH port is unreachable from here, for example from inside a dev container."""
 
 from __future__ import annotations
 

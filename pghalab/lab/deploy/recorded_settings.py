@@ -1,6 +1,6 @@
 """Record a lab's settings in the labels of its volumes, and recover them from its containers, network and volumes.
 
-The data only works with the same settings, because it contains addresses and passwords.
+The data on the volumes contains IP addresses and passwords, so it only works with the settings that created it.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ def fingerprint(lab: str, password: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class StoredSettings:
-    """The recorded settings; None for unknown values."""
+    """The settings that the labels of a lab's volumes record; None for unknown values."""
 
     prefix: str | None = None
     containers: str = ""
@@ -99,7 +99,7 @@ def require_same_settings(settings: LabSettings, volumes: Iterable[FoundVolume])
 
 
 def describe_differences(settings: LabSettings, stored: StoredSettings) -> tuple[list[str], str]:
-    """Describe the differences between current and stored settings, and return the command with the stored ones."""
+    """Return the differences between current and stored settings, and the `pghalab up` command for the stored ones."""
     differences = []
     options = []
     if stored.subnet not in (None, settings.subnet):
@@ -169,7 +169,10 @@ def from_environment(
 
 
 def from_leftovers(defaults: LabSettings, survey: EngineSurvey) -> LabSettings | None:
-    """Return the settings from the lab's network and volumes, with the password of `defaults`."""
+    """Recover the settings of a lab without containers from its network and volumes; None if that is not possible.
+
+    The password cannot be recovered from these, so the result has the password of `defaults`.
+    """
     network = survey.network(defaults.name)
     data = find_stored_settings(survey.volumes, defaults.name)
     if network is None and data is None:

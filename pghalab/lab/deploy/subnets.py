@@ -1,4 +1,7 @@
-"""Find the subnets and addresses that a lab can use on this machine."""
+"""Find a /24 subnet for a lab's containers that no other network, container or route on this machine uses.
+
+Subnets are passed as their first three octets, such as `192.168.50`.
+"""
 
 from __future__ import annotations
 
@@ -25,21 +28,24 @@ ROUTE_TIMEOUT_SECONDS = 5
 
 @dataclass(frozen=True, slots=True)
 class AddressHolder:
-    """A user of a block of addresses, described by `who`; a single address is a /32 block."""
+    """A network, container or route that occupies a CIDR block. `who` describes it for messages.
+
+    A single address is a /32 block.
+    """
 
     block: IPv4Network
     who: str
     kind: Literal["address", "network", "route"]
 
     def blocks(self, block: IPv4Network) -> bool:
-        """Whether this holder blocks a subnet; a wider route does not, because the lab's /24 route has priority."""
+        """Whether this holder makes a whole subnet unusable. A wider route does not, because the longer prefix wins."""
         if self.kind == "address" or not self.block.overlaps(block):
             return False
         return self.kind == "network" or self.block.prefixlen >= block.prefixlen
 
 
 def hold_subnet(subnet: str, who: str) -> AddressHolder:
-    """Return the holder of a subnet whose network the engine does not list yet."""
+    """Return a holder for a subnet that is taken, although the container engine does not list its network yet."""
     return AddressHolder(_subnet(subnet), who, "network")
 
 
@@ -49,7 +55,7 @@ def find_address_holders(
     networks: Iterable[FoundNetwork],
     routes: Iterable[tuple[IPv4Network, str]],
 ) -> tuple[AddressHolder, ...]:
-    """Return the users of addresses outside this lab; `routes` are pairs of destination and device."""
+    """Return everything outside this lab that occupies addresses; `routes` are pairs of destination and device."""
     holders: list[AddressHolder] = []
     bridges: set[IPv4Network] = set()
     for network in networks:

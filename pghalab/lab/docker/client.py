@@ -1,4 +1,4 @@
-"""An asynchronous client of the container engine. Calls run in threads and have timeouts."""
+"""An asyncio wrapper of the Docker SDK, for Docker or Podman (the engine). Calls run in threads and have timeouts."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ MAX_PAUSE_ATTEMPTS = 5
 MAX_REMOVE_ATTEMPTS = 4
 """Attempts to remove a container."""
 REMOVE_DELAY_SECONDS = 0.5
-"""Seconds between these attempts."""
+"""Seconds between attempts to remove a container."""
 MAX_THREADS = 16
 CHANGES = ("create", "start", "die", "pause", "unpause", "destroy", "remove", "rename")
 """Container events that change the lab; `remove` is Podman's name for `destroy`."""
@@ -144,7 +144,7 @@ class Engine:
         self.client = client
         self.address = address
         self.speed = speed or SpeedMeter()
-        """Whether this machine is overloaded. Unlike the lab's meter, it needs no node."""
+        """Detects from the load average whether this machine is overloaded, so that timeouts can be extended."""
         self._threads = ThreadPoolExecutor(MAX_THREADS, thread_name_prefix="engine")
 
     @classmethod
@@ -172,14 +172,19 @@ class Engine:
         return self.client.api
 
     async def call(self, doing: str, function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run a blocking SDK call that changes something; `doing` begins the message of the LabError that it raises.
+        """Run a blocking SDK call that changes something; raises LabError.
+
+        `doing` describes the call for the error message, such as `Stopping pgha1`.
 
         If the caller is cancelled, it still waits for the end of the call, because the engine completes it anyway.
         """
         return await finish_uncancelled(self.query(doing, function, *args, **kwargs))
 
     async def query(self, doing: str, function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run a blocking SDK call that only reads; `doing` begins the message of the LabError that it raises."""
+        """Run a blocking SDK call that only reads; raises LabError.
+
+        `doing` describes the call for the error message, such as `Listing volumes`.
+        """
         # The timeout of a socket cannot be extended later, so the load is measured first.
         await self.speed.is_slow()
         self.api.timeout = self.speed.stretch_timeout(CALL_TIMEOUT_SECONDS)
@@ -193,7 +198,7 @@ class Engine:
     async def start_node(self, container: str) -> None:
         """Start the container of a node; raises LabError.
 
-        Starting nodes can itself overload the machine. The request is idempotent, so it is then retried.
+        Starting nodes can overload the machine. The request is idempotent, so a timeout under overload is retried.
         """
         deadline = Deadline(CALL_TIMEOUT_SECONDS, self.speed)
         while True:
@@ -350,7 +355,7 @@ class Engine:
 
 
 def _client(address: EngineAddress, api: str) -> DockerClient:
-    """Return the SDK's client for one version of the API, without connecting.
+    """Return a Docker SDK client for the API version `api`, without connecting.
 
     The SDK could detect the version, but would then use the host's proxy even for a local address.
     """

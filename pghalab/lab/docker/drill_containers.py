@@ -1,7 +1,8 @@
-"""The two containers of a drill: the user's program, and a holder whose network it shares.
+"""The two containers that run the user's application in a drill, the failover test of `pghalab drill`.
 
-The holder has the address and the tools, so the program's image needs neither a shell nor curl. Functions raise
-LabError.
+The *program* container runs the user's image. It shares the network namespace of an idle *holder* container, like a
+Kubernetes pause container. The holder has the IP address and the diagnostic tools, so the user's image needs neither a
+shell nor curl. Functions raise LabError.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from pghalab.lab.settings import LabSettings
 
 
 async def start_holder(engine: Engine, settings: LabSettings, address: str, networks: Sequence[str]) -> str:
-    """Start an idle container at an address of the lab's network and in other networks; return its ID."""
+    """Start the holder at `address` in the lab's network, connect it to `networks` too, and return its ID."""
     api = engine.api
     endpoints = {settings.network: api.create_endpoint_config(ipv4_address=address)}
     holder = await _start(
@@ -35,7 +36,7 @@ async def start_holder(engine: Engine, settings: LabSettings, address: str, netw
 async def start_program(
     engine: Engine, settings: LabSettings, holder: str, image: str, command: Sequence[str], variables: Mapping[str, str]
 ) -> str:
-    """Start an image in the holder's network, and return the container's ID; raises LabError."""
+    """Start the user's image in the holder's network namespace, and return the container's ID; raises LabError."""
     # The engine's default log may be unlimited, or unreadable.
     log = {"type": "json-file", "config": {"max-size": "100m", "max-file": "2"}}
     return await _start(
@@ -66,7 +67,7 @@ async def read_log(engine: Engine, container: str) -> bytes:
 
 
 async def read_command(engine: Engine, container: str) -> tuple[list[str], dict[str, str]]:
-    """Return the command and the variables of a container, with those of its image; raises LabError."""
+    """Return a container's command and environment variables, including its image's defaults; raises LabError."""
     details = await engine.query("Inspecting your program", engine.api.inspect_container, container)
     command = [details["Path"], *(details["Args"] or ())]
     entries = (entry.partition("=") for entry in details["Config"].get("Env") or ())

@@ -1,4 +1,4 @@
-"""Recognize the kind of container engine from its information."""
+"""Recognize the kind of container engine from its `GET /info` response, which `docker info` shows."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""List the engine's containers, networks and volumes, and define the labels that assign them to a lab."""
+"""List the containers, networks and volumes on Docker or Podman, and define the labels that assign them to a lab."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ LAB_LABEL = "pghalab.lab"
 NODE_LABEL = "pghalab.node"
 PURPOSE_LABEL = "pghalab.purpose"
 SNAPSHOT_LABEL = "pghalab.snapshot"
-"""The snapshot to which a volume or copy container belongs."""
+"""The label with the name of the snapshot to which a volume, or the helper container that copies it, belongs."""
 RELEASE_LABEL = "pghalab.release"
 """The pghalab release that built an image; containers inherit it."""
 DRILL_LABEL = "pghalab.drill"
-"""The role of a container in a drill: `program` or `holder`."""
+"""The label with a container's role in `pghalab drill`: the user's `program`, or the `holder` of its network."""
 SSH_PORT = 22
 
 _STATES: Mapping[str, ContainerState] = {
@@ -58,10 +58,14 @@ class FoundContainer:
     created: int = 0
     """In seconds since 1970."""
     drill_role: str = ""
-    """Its role in a drill, from its label; empty for other containers."""
+    """Its role in `pghalab drill`, from `DRILL_LABEL`; empty for other containers."""
 
     def address_on(self, network: str, preferred: str) -> str:
-        """Return its address on a network, `preferred` if it has that; empty if it is not connected."""
+        """Return the container's IP address on a network; empty if it is not connected.
+
+        `preferred` is returned if it is among the container's addresses, or if the engine lists no address for the
+        connection.
+        """
         addresses = [address for name, address in self.addresses if name == network]
         if preferred in addresses or addresses == [""]:
             return preferred

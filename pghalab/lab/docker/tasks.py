@@ -1,4 +1,4 @@
-"""Run long engine calls, such as a build, in threads that can be cancelled."""
+"""Run long Docker API calls, such as an image build, in threads that can be cancelled."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class Cancelled(Exception):
 
 
 class Cancellation:
-    """Cancel a blocking task in a thread from the event loop."""
+    """A cancellation token, with which the event loop stops a blocking task in another thread."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -65,9 +65,10 @@ class Cancellation:
 
 
 async def run_in_thread(work: Callable[[Report, Cancellation], None], report: ReportText) -> None:
-    """Run `work(report, cancel)` in a thread, and call `report` in the event loop; raises the exceptions of both.
+    """Run `work(report, cancel)` in a thread, and pass the text of each line that it reports to `report`.
 
-    `report` gets only the text of each line. A cancellation of the caller cancels the task and waits for its end.
+    `report` is called in the event loop. Exceptions of `work` and of `report` are raised to the caller. If the caller
+    is cancelled, `work` is cancelled too, and gets `CANCEL_TIMEOUT_SECONDS` to end.
     """
     loop = asyncio.get_running_loop()
     items: asyncio.Queue[str | BaseException | None] = asyncio.Queue()

@@ -20,7 +20,7 @@ from pghalab.text import clean
 log = logging.getLogger(__name__)
 
 CHOICE = "PGHALAB_COPY"
-"""The variable that selects the target: `file` or `terminal`."""
+"""The environment variable that overrides where copied text goes: `file` or `terminal`."""
 TOOL_SECONDS = 2.0
 """Timeout of a clipboard tool, which may hang without its display."""
 MAX_TERMINAL_COPY_BYTES = 74_994
@@ -68,9 +68,10 @@ def clipboard_tools(variables: Mapping[str, str], platform: str) -> list[_Tool]:
 
 
 async def copy_text(text: str, what: str, file: Path, terminal: Callable[[str], object]) -> str:
-    """Copy a text after cleaning it, and return a message with the target.
+    """Copy a text to the clipboard, without control characters, and return a message that says where it went.
 
-    `terminal` sends a text by OSC 52, and `file` is the last resort. Raises OSError if the text cannot be copied.
+    `what` names the text in that message. If no clipboard tool works, the callback `terminal` sends the text by OSC 52,
+    and `file` gets it as a fallback. Raises OSError if the text cannot be copied.
     """
     text = clean(text)
     copied = f"Copied {what}".rstrip()

@@ -1,4 +1,7 @@
-"""Free disk space where the engine and the lab keep their data."""
+"""Check the free disk space for the container engine's data and for pghalab's state folder.
+
+`info` is the engine's `GET /info` response, or None if there is no engine.
+"""
 
 from __future__ import annotations
 

@@ -31,7 +31,7 @@ DEFAULT_CONTEXT = "default"
 
 @dataclass(frozen=True, slots=True)
 class EngineAddress:
-    """Where the engine is, and the setting that names it."""
+    """The URL of the container engine, and the setting from which it was taken."""
 
     url: str = DEFAULT_URL
     setting: Literal["", "DOCKER_HOST", "DOCKER_CONTEXT", "currentContext"] = ""
@@ -60,7 +60,7 @@ class EngineAddress:
 
     @property
     def reset_command(self) -> str:
-        """The command that selects this machine's engine, for any shell; empty for the default socket."""
+        """A command, valid in any shell, that switches to the default socket; empty if that is already in use."""
         if self.setting == "currentContext":
             return f"docker context use {DEFAULT_CONTEXT}"
         return f"env -u {self.setting} pghalab doctor" if self.setting else ""

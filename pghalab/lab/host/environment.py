@@ -1,4 +1,7 @@
-"""The environment variables of the libraries: set the needed ones, and remove those that change connections."""
+"""Set the environment variables that libraries need, and remove those that would interfere with connections.
+
+Examples of interfering variables are `PGHOST`, `SSH_AUTH_SOCK` and `https_proxy`.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,7 @@ _removed: dict[str, str] = {}
 def remove_interfering() -> None:
     """Remove interfering variables from this process's environment.
 
-    Call it once at startup, before other libraries are imported. `for_tools` returns the proxies to the host's tools.
+    Call it once at startup, before other libraries are imported. `for_tools` restores the proxies for subprocesses.
     """
     _remove(find_interfering(os.environ))
     if in_gnu_screen(os.environ):
@@ -66,7 +69,7 @@ def in_gnu_screen(environment: Mapping[str, str]) -> bool:
 
 
 def describe_withheld_keys(environment: Mapping[str, str]) -> str:
-    """Return which keys the terminal does not pass on, and the fix; empty if none are known."""
+    """Return a message about the keys that the terminal intercepts, with the fix; empty if none are known."""
     if environment.get("TERM_PROGRAM") != "vscode":
         return ""
     return (
@@ -78,7 +81,7 @@ def describe_withheld_keys(environment: Mapping[str, str]) -> str:
 def remove_prefixed(*prefixes: str) -> None:
     """Remove the variables with these prefixes from this process's environment, except pghalab's own.
 
-    Call it before importing a library that reads them, because `remove_interfering` only runs in the program itself.
+    Call it before importing a library that reads them, because only pghalab's `main` calls `remove_interfering`.
     """
     _remove([name for name in os.environ if name.startswith(prefixes) and not name.startswith("PGHALAB_")])
 
@@ -121,12 +124,12 @@ def proxies() -> dict[str, str]:
 
 
 def for_user_program() -> dict[str, str]:
-    """Return the environment for a program of the user: with the removed variables, and without those for gRPC."""
+    """Return the environment for the user's application: with the removed variables, without our gRPC settings."""
     return {name: value for name, value in os.environ.items() if name not in _GRPC} | _removed
 
 
 def for_tools() -> dict[str, str]:
-    """Return the environment for a tool of the host: with proxies, and with messages that are not translated."""
+    """Return the environment for a system tool such as `ip`: with the proxies, the C locale and `SBIN_FOLDERS`."""
     return {**os.environ, **proxies(), "LC_ALL": "C", "PATH": _build_tool_path()}
 
 

@@ -1,4 +1,4 @@
-"""Read and write state files safely: atomic writes, size limits, and only regular files."""
+"""Read and write pghalab's state files safely: atomic writes, size limits, and only regular files."""
 
 from __future__ import annotations
 

@@ -79,7 +79,10 @@ def detect_system(
 
 
 def suggest_engine(system: System, *, installed: bool, root: bool, inside: System = "debian") -> Advice:
-    """Suggest how to install or start an engine; `inside` is the distribution in WSL."""
+    """Suggest how to start Docker if it is `installed`, or else how to install an engine.
+
+    `root` omits sudo from the commands. If `system` is WSL, `inside` is the Linux distribution that runs in it.
+    """
     sudo = "" if root else "sudo "
     if system == "macos":
         if installed:
@@ -165,7 +168,10 @@ def _is_own_socket(path: Path) -> bool:
 
 
 def _suggest_other_engine(system: System, *, root: bool) -> Advice | None:
-    """Suggest how to start an installed engine that no setting names; `colima stop` deletes its Docker context."""
+    """Suggest how to start Colima, OrbStack or Podman if one is installed; None otherwise.
+
+    They are found by their programs, because a stopped one may have no Docker context: `colima stop` deletes it.
+    """
     if has_tool("colima"):
         return _suggest_colima("default")
     if system == "macos" and has_tool("orb"):
@@ -214,7 +220,7 @@ def _suggest_podman_at(address: EngineAddress, system: System, *, root: bool) ->
 
 
 def suggest_socket_access(socket: Path) -> Advice:
-    """Suggest the user's own engine, or else how to get permission for an engine's socket."""
+    """Suggest a fix if access to the engine's socket is denied: use a rootless engine, or join the socket's group."""
     if socket == EngineAddress().socket and (advice := _suggest_own_engine()):
         return advice
     user = ""

@@ -1,4 +1,7 @@
-"""The console's control socket, for other pghalab processes of the same user."""
+"""The console's control socket: a Unix socket through which other pghalab processes of the same user reach it.
+
+Each lab has one, in its state folder. It is served by the console that controls the lab, which means holding its lock.
+"""
 
 from __future__ import annotations
 
@@ -77,7 +80,7 @@ async def connect(lab_folder: Path) -> tuple[asyncio.StreamReader, asyncio.Strea
 
 
 def _read_other_folder(folder: Path) -> Path | None:
-    """Return the folder of the socket if its path in the lab's folder would be too long."""
+    """Return the temporary folder that has the socket because its usual path is too long; None if there is none."""
     try:
         return Path(read_text(folder / _ELSEWHERE, 4096))
     except (OSError, UnusableFile):
@@ -85,7 +88,7 @@ def _read_other_folder(folder: Path) -> Path | None:
 
 
 def _clear(folder: Path | None) -> None:
-    """Remove the socket, the file that refers to it, and its temporary folder."""
+    """Remove a folder's socket and its pointer to a temporary folder. If the folder is temporary, remove it too."""
     if folder is None:
         return
     for name in (_SOCKET, _ELSEWHERE):

@@ -1,4 +1,4 @@
-"""Messages on the control socket: JSON, one a line."""
+"""Exchange newline-delimited JSON messages between pghalab processes over a console's Unix socket (`ipc.py`)."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from typing import Any
 from pghalab.lab.host import ipc
 
 MAX_UNSENT_BYTES = 1_000_000
-"""Bytes that may wait for the other end. If it reads nothing, it is disconnected."""
+"""The limit of the write buffer. A peer that lets it grow beyond this is disconnected."""
 RECONNECT_SECONDS = 1.0
 """Seconds between two attempts to connect."""
 CLOSE_SECONDS = 2.0
-"""The most seconds to send the last messages."""
+"""Timeout in seconds for flushing the last messages when a connection is closed."""
 _log = logging.getLogger(__name__)
 
 
@@ -55,7 +55,7 @@ class JsonLines:
         await self._writer.drain()
 
     async def run(self, handler: Handler) -> None:
-        """Run the handler, then close the connection. Errors end no more than that."""
+        """Run `handler` on this connection, then close it. Exceptions of the handler are logged, not raised."""
         try:
             await handler(self)
         except (OSError, ValueError) as error:
@@ -70,7 +70,7 @@ class JsonLines:
         self._writer.close()
 
     async def wait_closed(self) -> None:
-        """Wait until the last messages are sent, or cannot be."""
+        """Wait until the last messages are flushed, the connection fails or `CLOSE_SECONDS` have passed."""
         with suppress(OSError, TimeoutError):
             async with asyncio.timeout(CLOSE_SECONDS):
                 await self._writer.wait_closed()
@@ -85,7 +85,7 @@ def encode(message: object) -> bytes:
 
 
 async def serve_clients(folder: Path, handler: Handler) -> None:
-    """Run the handler with each connection at the socket in this folder, until cancelled; raises OSError."""
+    """Serve the socket of the lab in `folder` until cancelled, and run `handler` for each client; raises OSError."""
     connections: set[asyncio.Task[None]] = set()
 
     async def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -105,9 +105,9 @@ async def serve_clients(folder: Path, handler: Handler) -> None:
 async def keep_connected(
     lab_folder: Path, handler: Handler, on_disconnected: Callable[[], object] = lambda: None
 ) -> None:
-    """Run the handler with each connection to the console that controls the lab, until cancelled.
+    """Connect to the console that holds the lab's lock and run `handler`; reconnect until cancelled.
 
-    `on_disconnected` is called after each connection, and after each attempt without a console.
+    `on_disconnected` is called whenever a connection has ended or an attempt to connect has failed.
     """
     while True:
         if streams := await ipc.connect(lab_folder):

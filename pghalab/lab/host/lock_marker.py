@@ -1,7 +1,8 @@
-"""Files that show whether a lock's holder is running, where its process ID cannot be checked.
+"""Marker files that show whether the holder of a lab's lock is still running, if its PID cannot be checked.
 
-The holder keeps its marker locked, and the system unlocks it when the holder ends. So every program with the same state
-folder gets an answer, also after a restart of the container or WSL distribution, or under a new host name.
+That is the case for a holder in another PID namespace. The holder keeps an `flock` on its marker, which the system
+releases when the process ends. So every process with the same state folder can detect a stale lock, even after a
+restart of the container or WSL distribution, or under a new host name.
 """
 
 from __future__ import annotations
@@ -52,7 +53,7 @@ class LockMarker:
             log.warning("cannot remove the marker %s: %s", self._path, error)
 
     def is_abandoned(self) -> bool:
-        """Whether the lock was taken with this state folder, and its holder has ended or released it."""
+        """Whether the marker proves that its lock is stale: it exists here, is not a copy, and is no longer locked."""
         try:
             with open_regular(self._path) as file:
                 # In a copy of the state folder, the marker of a running holder is unlocked too.

@@ -1,4 +1,4 @@
-"""The paths of the state folder."""
+"""The paths in pghalab's state folder, the per-user directory with its log and each lab's settings and progress."""
 
 from __future__ import annotations
 

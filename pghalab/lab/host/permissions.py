@@ -1,4 +1,4 @@
-"""Find the file or folder that bars the way to another one, and the command that opens it."""
+"""Find the file or folder that causes a permission error in pghalab's state folder, and suggest a fix."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def _is_on_read_only_disk(path: Path) -> bool:
 
 
 def suggest_state_folder(home: Path) -> str:
-    """Return the command that chooses a state folder which can be written; empty if none is known."""
+    """Return a shell command that sets PGHALAB_STATE_DIR to a writable folder; empty if none is found."""
     # /var/tmp survives a restart of the machine.
     shared = [Path(parent, f"pghalab-state-{os.geteuid()}") for parent in ("/var/tmp", "/tmp")]
     for folder in (home / "pghalab-state", *shared):
@@ -43,7 +43,7 @@ def suggest_state_folder(home: Path) -> str:
 
 
 def _find_barred(path: Path, root: Path) -> Path:
-    """Return the topmost part of `path` that lacks a right, or its last existing part if none does."""
+    """Return the first component of `path` that lacks a needed permission, or else its last existing component."""
     last_existing = path
     for part in (*reversed(path.parents), path):
         if not os.access(part, os.F_OK):

@@ -20,15 +20,15 @@ _BOOT_ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECAS
 
 @dataclass(frozen=True, slots=True)
 class ProcessIdentity:
-    """A process that controls or changes a lab."""
+    """A process that holds a lock on a lab, with enough detail to recognize it despite PID reuse."""
 
     pid: int
     tty: str
     """Its terminal, empty when it has none."""
     since: float
-    """When it started this activity, in seconds since 1970."""
+    """When it began the activity in `doing`, in seconds since 1970."""
     doing: str = field(default="", compare=False)
-    """Its activity, as the rest of a sentence: `has the console open`."""
+    """Its activity, worded to follow "which" in a message: `has the console open`."""
     started: str = field(default="", compare=False)
     """The start time of the process as reported by the system, because process IDs are reused."""
     machine: str = field(default="", compare=False)
@@ -94,7 +94,7 @@ class ProcessIdentity:
 
 
 def this_process(doing: str) -> ProcessIdentity:
-    """Return the identity of the current process."""
+    """Return the identity of the current process, with `doing` as the description of its activity."""
     pid = os.getpid()
     return ProcessIdentity(pid, _find_terminal(), time.time(), doing, started(pid), machine(), platform.node())
 

@@ -1,6 +1,7 @@
 """Read the user's settings file, `settings.toml`.
 
-Each section is parsed by its feature. Invalid lines are reported, and all others apply.
+This module only splits the file into sections and lines; the feature that owns a section parses its lines. An invalid
+line is reported, and does not keep the other lines from taking effect.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ SECTIONS: Mapping[str, str] = {"keymap": "keys", "demo": "presentations", "cours
 """The sections with their purposes."""
 _HEAD = re.compile(r"\[\s*([A-Za-z0-9_.-]+)\s*\]\s*(#.*)?")
 _ODD_SPACE = re.compile("[\u00a0\u2007\u202f]")
-"""Some keyboards type these with Option+space. TOML accepts them only in texts and comments."""
+"""No-break spaces, which some keyboards type with Option+space. TOML accepts them only in strings and comments."""
 _TEXT_OR_COMMENT = re.compile(r"""\"(?:\\.|[^"\\])*"|'[^']*'|#.*""")
 
 
@@ -52,7 +53,10 @@ class UserSettings:
 
 
 def load(otherwise: str) -> tuple[UserSettings, list[str]]:
-    """Return the user's settings, and a message if they cannot be read, which ends with `otherwise`."""
+    """Return the user's settings and a list of errors, which has one message if the file cannot be read.
+
+    `otherwise` is the last sentence of that message, and tells the user which defaults apply instead.
+    """
     path = paths.user_settings_file()
     try:
         text = files.read_text(path, MAX_FILE_BYTES)

@@ -61,7 +61,7 @@ def _is_debian(uri: str) -> bool:
 
 
 def _get_archive_name(uri: str) -> str:
-    """Return the last part of the path; empty unless it is a web address."""
+    """Return the last path segment of a mirror's URL, such as `debian`; empty unless it is an HTTP(S) URL."""
     try:
         parts = urlsplit(uri)
     except ValueError:

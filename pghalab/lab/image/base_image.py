@@ -1,4 +1,7 @@
-"""Get the Debian base image: pull it, or create it with debootstrap."""
+"""Get the Debian base of the nodes' container image: pull it, or fall back to creating it with debootstrap.
+
+`api` is the low-level client of the Docker SDK.
+"""
 
 from __future__ import annotations
 
@@ -110,7 +113,7 @@ def _describe_pull_error(error: Exception) -> str:
 
 
 def find_image(api: Any, tag: str) -> dict[str, Any]:
-    """Inspect the image of this name; empty if it does not exist; blocks."""
+    """Return the `docker inspect` data of the image `tag`; empty if it does not exist. Blocks."""
     import docker.errors
 
     try:
@@ -141,7 +144,7 @@ def require_own(tag: str, image: Mapping[str, Any]) -> None:
 
 
 def find_logins() -> list[Login]:
-    """Return the registry credentials to try: the user's, if readable, then none, because the image is public."""
+    """Return the registry logins to try in order: the user's credentials, if readable, then anonymous access."""
     import docker.auth
     import docker.errors
 
@@ -170,7 +173,7 @@ def pull(api: Any, report: Report, login: Login) -> None:
 
 
 def relabel(api: Any, image: str, tag: str, labels: dict[str, str]) -> str:
-    """Tag an image and add labels, without a container; return the new ID; blocks, and raises LabError."""
+    """Build the image `tag` as `image` plus labels, without a container; return its ID. Blocks, and raises LabError."""
     log_parser = BuildLog()
     # The option `labels` would cost an instruction for each.
     pairs = " ".join(f"{name}={json.dumps(value)}" for name, value in labels.items())
@@ -213,7 +216,11 @@ def debootstrap_command(target: Path, host_sources: Sequence[str]) -> list[str]:
 
 
 def require_debootstrap(host_sources: Sequence[str], pull_error: str) -> None:
-    """Raise LabError with the pull's error and the commands to run, unless this process can run debootstrap."""
+    """Raise LabError unless debootstrap can run, which needs root and Debian's keyring.
+
+    The error includes `pull_error`, the reason why the base image could not be pulled, and commands that fix the
+    problem.
+    """
     is_installed = has_tool("debootstrap") and KEYRING.exists()
     is_root = os.geteuid() == 0
     if is_installed and is_root:

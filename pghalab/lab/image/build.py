@@ -1,4 +1,7 @@
-"""Build the nodes' image and read its versions."""
+"""Build the container image of the lab's nodes, and read the program versions and the release from its labels.
+
+The *release* label has pghalab's version and a digest of the image's source files, so it shows an outdated image.
+"""
 
 from __future__ import annotations
 
@@ -30,14 +33,14 @@ log = logging.getLogger(__name__)
 
 CA_PLACE = "early/usr/local/share/ca-certificates/pghalab-extra.crt"
 FIRST_BUILD_NOTICE = "the first build takes about 2 minutes on two cores, and downloads the distribution's packages\n"
-"""Measured with a nearby mirror."""
+"""The duration in this notice was measured with a nearby Debian mirror."""
 NO_CACHE = "PGHALAB_NO_CACHE"
 """The variable that disables the build cache, to install current packages."""
 VERSIONS_LABEL = "pghalab.versions"
 PACKAGES_LABEL = "pghalab.packages"
 VERSIONS_FILE = "/usr/share/pghalab/versions.json"
 PHASES = 5
-"""The base image, and each `phase` of the script `install-node`."""
+"""The number of progress stages: one for the base image, and one for each `phase` of the script `install-node`."""
 _PHASE = re.compile(r"  ==> (.+)")
 
 
@@ -95,7 +98,7 @@ def describe_mismatch(api: Any, tag: str) -> str:
 
 
 async def find_mismatch(engine: Engine, tag: str) -> str:
-    """Return the result of `describe_mismatch`; raises LabError."""
+    """Return a message if the image is of another architecture or release, else an empty string; raises LabError."""
     return await engine.query("Inspecting the image", describe_mismatch, engine.api, tag)
 
 
@@ -103,7 +106,7 @@ async def build_image(engine: Engine, tag: str, report: Report, packages: Sequen
     """Build the nodes' image and its base image, and report the build log; raises LabError that names the failed step.
 
     `packages` are Debian packages to add in a layer of their own. A cancellation stops the build on the engine.
-    An image that is up to date is kept, because one from `docker load` comes without the base image and the cache.
+    An up-to-date image is not rebuilt, because one from `docker load` lacks the base image and the build cache.
     """
 
     progress = ProgressReporter(report, PHASES)
@@ -168,7 +171,7 @@ def parse_versions(text: str) -> dict[str, str] | None:
 
 
 def add_packages(packages: Sequence[str]) -> str:
-    """Return the instruction that installs more packages, without starting their services."""
+    """Return the Dockerfile instruction that installs extra Debian packages, without starting their services."""
     names = shlex.join(packages)
     return (
         "\nRUN printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d && chmod +x /usr/sbin/policy-rc.d \\\n"

@@ -1,4 +1,4 @@
-"""How the build's containers reach the host's proxies."""
+"""Choose the network mode and proxy variables with which an image build can reach the host's HTTP proxies."""
 
 from __future__ import annotations
 
@@ -26,7 +26,11 @@ class BuildNetwork:
 
 
 def plan_network(proxies: Mapping[str, str], platform: str, info: Mapping[str, Any]) -> BuildNetwork:
-    """Return a network in which these proxies work, although `localhost` in a container is the container itself."""
+    """Return the build's network settings for the host's proxy variables.
+
+    In a container, `localhost` is the container itself. A proxy on the host's loopback address therefore needs host
+    networking, or a special host name if the engine runs in a virtual machine. `info` is the engine's `GET /info`.
+    """
     # apt reads only the lower-case names. They are sorted last, so they win.
     variables = {name.lower(): value for name, value in sorted(proxies.items())}
     hosts = []

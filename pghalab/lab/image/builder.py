@@ -1,4 +1,4 @@
-"""Send files to the engine's builder, and read its messages."""
+"""Send a build context to the build API of Docker or Podman, and parse the build log."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from pghalab.lab.types import LabError, Report
 from pghalab.text import truncate
 
 NO_LOGIN = '{"auths": {"registry.invalid": {}}}'
-"""Client settings without credentials; with no registry at all, the SDK would load the user's settings."""
+"""A Docker client configuration without credentials. It has a dummy registry, or the SDK would load the user's."""
 LAST_LINES = 20
 MAX_TEXT_CHARACTERS = 160
 """Characters of an instruction or an error that are shown."""
@@ -84,7 +84,10 @@ def build_with_network(
 
 
 class BuildLog:
-    """Convert the engine's build messages to lines for the user; `extra` is the number of steps after the build."""
+    """Convert the engine's build messages to lines for the user.
+
+    `extra` is the number of steps that the caller runs after the build, which count in "step 3 of 12".
+    """
 
     def __init__(self, extra: int = 0, proxy_hosts: Sequence[str] = ()) -> None:
         self.step = 0

@@ -1,4 +1,4 @@
-"""Recognize why a download has failed, from the messages of apt, pip and the engine."""
+"""Recognize why a download in an image build or pull has failed, from the messages of apt, pip, Docker or Podman."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ class DownloadCause:
     pattern: str
     problem: str
     build_fix: str
-    """Advice to set a variable also asks for a new start, because an open console does not see the change."""
+    """The advice if a build failed. A changed environment variable also needs a restart of pghalab."""
     pull_fix: str
-    """The engine pulls with its own settings, and ignores the user's variables."""
+    """The advice if a pull failed. It differs, because the engine's daemon ignores the user's environment."""
 
 
 PROXY = DownloadCause(
@@ -52,7 +52,7 @@ CONNECTION = DownloadCause(
     "Check your network. Behind a proxy, set it in the engine's own settings",
 )
 CAUSES = (PROXY, CERTIFICATE, DAMAGE, NAME, CONNECTION)
-"""The more specific ones come first, because one line can match several."""
+"""All causes, the more specific ones first, because one line can match several."""
 
 
 def find_cause(lines: Sequence[str], proxy_hosts: Sequence[str] = ()) -> DownloadCause | None:

@@ -1,4 +1,4 @@
-"""The files from which the nodes' image is built."""
+"""The source files of the nodes' container image, which form its Docker build context."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ IMAGE_FOLDER = Path(__file__).resolve().parents[2] / "image"
 ROOT = "rootfs/"
 """The folder of the build context that is copied to the root of a node."""
 PACKAGE = "usr/local/lib/pghalab/node_programs/"
-"""Where the nodes have their Python programs."""
+"""The directory on a node in which the package `pghalab/image/node_programs` is installed."""
 
 
 def list_sources() -> dict[str, Path]:

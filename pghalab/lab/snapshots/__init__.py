@@ -1,1 +1,8 @@
-"""Snapshots of a lab: create, store and restore the data of all nodes at one moment."""
+"""Snapshots of a lab: crash-consistent copies of the data of all its nodes, stored in Docker or Podman volumes.
+
+Start with `store.py` for the layout of a snapshot, and `manager.py` for the operations. `create.py` and `restore.py`
+run the shell scripts in `scripts.py`. `clone.py` and `rewrite.py` adapt a snapshot to another lab.
+
+A snapshot counts only once its metadata volume exists, which is created last. A restore leaves a marker volume until it
+is complete. So a later lab command can remove an interrupted snapshot, and finish an interrupted restore.
+"""

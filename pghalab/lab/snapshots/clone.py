@@ -1,9 +1,9 @@
-"""Copy a snapshot of one lab to another, which can then restore it like its own.
+"""Copy a snapshot from one lab (a named set of containers) to another, so that the target lab can restore it.
 
-A lab's own snapshot is copied, too, if the lab has got other settings since, such as the password of another snapshot.
+Source and target can be the same lab, if its settings have changed since the snapshot, for example its password.
 
-Names of containers, volumes and networks, and subnets are unique on an engine. So the copy has other volumes and other
-addresses. The nodes keep their names, and the lab gets the password that is stored in the data.
+Container, volume and network names and subnets must be unique on a container engine. So the copy gets the target's
+volume names and IP addresses. The nodes keep their host names, and the target adopts the password stored in the data.
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ from pghalab.lab.types import LabError, Report
 log = logging.getLogger(__name__)
 
 PYTHON = "/usr/bin/python3"
-"""The Python in the image. Its standard library is enough."""
+"""The interpreter in the nodes' image that runs `rewrite.py`, which needs only the standard library."""
 
 
 @dataclass(frozen=True, slots=True)
 class Clone:
-    """A snapshot that was copied to another lab, and the settings that this lab needs for it."""
+    """The copy of a snapshot, and the settings that the target lab must adopt to restore it."""
 
     snapshot: SnapshotInfo
     settings: LabSettings
@@ -97,7 +97,7 @@ async def _copy(engine: Engine, settings: LabSettings, source: SnapshotInfo, nam
         printed = await engine.run_in(
             copier,
             [PYTHON, "-I", "-c", _read_script(), *arguments, settings.subnet],
-            # The threads of etcd wake each other.
+            # With several threads, the temporary etcd wastes CPU time on wakeups between them.
             {"GOMAXPROCS": "1"},
         )
     log.info("copied %s: %s", volume, printed[-2000:])
@@ -115,7 +115,7 @@ async def _copy(engine: Engine, settings: LabSettings, source: SnapshotInfo, nam
 
 
 def _fit(settings: LabSettings, source: SnapshotInfo, password: str) -> LabSettings:
-    """Return the settings with the values to which the data of a snapshot is tied."""
+    """Return `settings` with the snapshot's node names, node count, image, password and password method."""
     stored = recorded_settings.from_labels(source.settings)
     containers = settings.containers or settings.prefix
     prefix = stored.prefix or settings.prefix

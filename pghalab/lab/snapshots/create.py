@@ -2,7 +2,7 @@
 
 Most data is copied while the nodes run. The nodes are then paused together while the latest changes are copied. After a
 restore, etcd and PostgreSQL recover as from a power failure. The pause causes no failover, because it is much shorter
-than the 30 s TTL of Patroni's leader key, and the election timers of all nodes stop as well.
+than the 30 s TTL of Patroni's leader key, and etcd's election timers stop on all nodes as well.
 """
 
 from __future__ import annotations
@@ -66,9 +66,11 @@ async def create_snapshot(
     place: CoursePosition,
     automatic: bool = False,
 ) -> SnapshotInfo:
-    """Create a snapshot of the lab; without a name, it is named after the lesson or the time; raises LabError.
+    """Create a snapshot of the lab and return its metadata; raises LabError.
 
-    It is deleted when newer ones replace it if it is `automatic` or has no name.
+    Without a name, it is named after the lesson or the time. If it has no name or is `automatic`, it is pruned once
+    there are newer ones. `versions` are the program versions in the image, and `place` is the user's position in the
+    course; both are stored in the metadata.
 
     If this fails or is cancelled, the nodes are resumed and the incomplete snapshot is removed.
     """
@@ -193,13 +195,13 @@ def _require_data_and_no_paused_node(
 
 
 async def finish_snapshot(engine: Engine, settings: LabSettings, snapshot: SnapshotInfo) -> None:
-    """Store the description of a snapshot whose data is complete; raises LabError."""
+    """Mark a snapshot as finished by creating the volume with its metadata; raises LabError."""
     volume = about_volume(settings.name, snapshot.name)
     await make_snapshot_volume(engine, settings, snapshot.name, volume, **{ABOUT_LABEL: snapshot.to_json()})
 
 
 async def make_snapshot_volume(engine: Engine, settings: LabSettings, name: str, volume: str, **more: str) -> None:
-    """Create a volume of a snapshot; raises LabError, also if it exists."""
+    """Create a volume for the snapshot `name`, with `more` as extra labels; raises LabError, also if it exists."""
     created: list[str] = []
     labels = snapshot_labels(settings.name, name, **more)
     await create.make_volume(engine, VolumeSpec(volume, tuple(labels.items())), created)
@@ -245,7 +247,7 @@ async def _save_node_files(engine: Engine, running: Mapping[str, FoundContainer]
         for service in ("etcd", "patroni", "leader", "writer", *scripts.PROXIES)
     }
     proxies = tuple(name for name in running if any(name in nodes[service] for service in scripts.PROXIES))
-    # During a leader change, two nodes may report that they lead. Then the leader is unknown.
+    # During a leader change, two nodes may both claim to be the leader. Then the leader is unknown.
     leader = nodes["leader"][0] if len(nodes["leader"]) == 1 else ""
     return _Running(nodes["etcd"], nodes["patroni"], leader, nodes["writer"], proxies)
 

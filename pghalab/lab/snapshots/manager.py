@@ -1,4 +1,4 @@
-"""Create, list, restore and remove the snapshots of one lab."""
+"""Create, list, restore and remove the snapshots of one lab, and recover from interrupted operations."""
 
 from __future__ import annotations
 
@@ -21,9 +21,10 @@ OnStart = Callable[[SnapshotInfo], object]
 
 
 class SnapshotManager:
-    """The snapshots of one lab. All methods except `list_all` and `repair_on_open` require the lab's lock.
+    """The snapshots of one lab. The caller must hold the lab's lock, except for listing and the `*_on_open` methods.
 
-    `changing` takes that lock, and `up` creates and starts the nodes. Nodes are paused only within `ignore_pauses`.
+    The constructor takes callbacks of the lab. `changing` takes the lock, and `up` creates and starts the nodes.
+    `ignore_pauses` keeps the console from showing the nodes as paused while a snapshot pauses them.
     """
 
     def __init__(
@@ -52,7 +53,7 @@ class SnapshotManager:
         return tuple(store.list_finished(await engine.volumes(), self._settings().name).values())
 
     async def create(self, name: str, place: CoursePosition, automatic: bool, report: Report) -> None:
-        """Take a snapshot at a position in the course; raises LabError."""
+        """Take a snapshot, and store `place`, the user's position in the course, with it; raises LabError."""
         engine = await self._engine()
         versions = await self._versions()
         with self._ignore_pauses():
@@ -105,7 +106,7 @@ class SnapshotManager:
             await self.restore(name, lambda _: None, report)
 
     async def report_on_open(self) -> None:
-        """Add a notice if a restore is unfinished, for a console that may not finish it."""
+        """Add a notice if a restore is unfinished. A read-only console calls this instead of `repair_on_open`."""
         with contextlib.suppress(LabError):  # The lab reports an engine that does not answer.
             lab = self._settings().name
             engine = await self._engine()
@@ -119,7 +120,7 @@ class SnapshotManager:
                 )
 
     async def repair_on_open(self) -> None:
-        """Repair a lab that is being opened, unless another process changes it, and report it in `notices`."""
+        """Take the lock and call `repair` if a snapshot or restore was interrupted; add the outcome to `notices`."""
         try:
             engine = await self._engine()
             lab = self._settings().name

@@ -1,7 +1,7 @@
 """Restore a snapshot: recreate the nodes with the snapshot's data, and start the services that were running.
 
 All nodes are stopped while the data is copied, so that old and new data never mix in the cluster. An empty volume marks
-a running restore. If it is interrupted, the next change of the lab completes it.
+a running restore, so that the next lab command, such as `up` or `start`, can complete an interrupted one.
 """
 
 from __future__ import annotations
@@ -44,12 +44,14 @@ async def restore(
     on_start: Callable[[SnapshotInfo], object],
     speed: SpeedMeter,
 ) -> SnapshotInfo:
-    """Restore a snapshot, by default the newest; raises LabError.
+    """Restore the snapshot `name`, by default the newest, and return its metadata; raises LabError.
 
-    All checks run before the first change; then `on_start` is called. `up` creates and starts the nodes. If the restore
-    is interrupted after that, the next change of the lab completes it.
+    All checks run before the first change; then `on_start` is called. If the restore is interrupted after that, a later
+    lab command completes it. `up` creates and starts the nodes. `versions` are the program versions in the current
+    image, whose major versions must match the snapshot's.
 
-    The data of a user's snapshot is the user's, even if a command has created the lab.
+    Commands such as `pghalab drill` may wipe volumes that are labelled as theirs. If the snapshot belongs to the user,
+    such volumes are therefore recreated with the user as their owner, which protects the restored data.
     """
     volumes = await engine.volumes()
     snapshot = store.find(volumes, settings.name, name)

@@ -1,7 +1,7 @@
-"""Rewrite the data of a snapshot for another lab: its volumes' names and the addresses in it.
+"""Adapt a snapshot's data to another lab (set of containers): rename its volumes, and replace the IP addresses in it.
 
 The source text of this module runs in a container with the image's Python, so it only uses the standard library. The
-nodes keep their names, so only addresses change. PostgreSQL's tables and WAL contain none.
+nodes keep their host names, so only addresses change. PostgreSQL's tables and WAL contain no addresses.
 """
 
 from __future__ import annotations
@@ -26,14 +26,14 @@ from urllib.parse import urlsplit
 FIRST_HOST = 10
 """Node 1 has the address `<subnet>.10`."""
 TOKEN = "pgha-token"
-"""etcd derives the IDs of members from this token and their URLs, as in a new cluster with these addresses."""
+"""etcd's initial cluster token. Member IDs derive from it and the peer URLs, so they match those of a new cluster."""
 CLIENTS = "http://127.0.0.1:12379"
 """The client URL of the temporary etcd."""
 PEERS = "http://127.0.0.1:12380"
 """The peer URL of the temporary etcd."""
 ETCD_SECONDS = 30.0
 SETTLED_AFTER_SECONDS = 0.5
-"""Seconds without a change after which a member's list is complete."""
+"""Seconds for which etcd's member list must stay unchanged to count as complete."""
 MIN_FREE_BYTES = 512 * 1024 * 1024
 """Bytes that must stay free on the disk."""
 MAX_FILE_BYTES = 64 * 1024 * 1024
@@ -45,7 +45,7 @@ class UnusableSnapshot(Exception):
 
 
 def run(*words: str | Path, text: bytes = b"") -> bytes:
-    """Run a program and return its output; raises Problem if it fails."""
+    """Run a program with `text` as its input, and return its output; raises UnusableSnapshot if it fails."""
     result = subprocess.run([str(word) for word in words], input=text, capture_output=True)
     if result.returncode:
         lines = result.stderr.decode(errors="replace").strip().splitlines()
@@ -71,7 +71,7 @@ class AddressChange:
         return self._pattern.sub(self._new, content)
 
     def rewrite_file(self, path: Path, *, binary: bool = False) -> None:
-        """Rewrite a text file, and with `binary` also one with null bytes; its owner, mode and time stay."""
+        """Replace the addresses in a file, preserving its owner, mode and mtime. Binary files need `binary`."""
         before = path.lstat()
         if before.st_size > MAX_FILE_BYTES:
             return
@@ -139,7 +139,10 @@ def find_texts(root: Path) -> Iterator[Path]:
 
 
 def rewrite_keys_volume(volume: Path, change: AddressChange) -> None:
-    """Rewrite the saved files and processes of all nodes, and drop the SSH keys, so that the lab gets its own."""
+    """Replace the addresses in the volume that the nodes share, and delete its SSH keys, so that new ones are created.
+
+    That volume has each node's archived files, and the command lines and environments of its services.
+    """
     for name in ("id_ed25519", "id_ed25519.pub"):
         (volume / name).unlink(missing_ok=True)
     shutil.rmtree(volume / "hosts", ignore_errors=True)
@@ -177,7 +180,7 @@ def node_number(url: str) -> int:
 
 
 class TemporaryEtcd:
-    """An etcd that runs on one member's data, reachable from this machine only."""
+    """A temporary etcd process on one member's data directory, which listens only on the loopback address."""
 
     def __init__(self, folder: Path, *options: str) -> None:
         command = ["etcd", "--data-dir", str(folder), "--name", "copy"]
@@ -196,11 +199,11 @@ class TemporaryEtcd:
         self._process.wait()
 
     def wait_until_healthy(self) -> None:
-        """Wait until etcd accepts changes; raises Problem if it does not start."""
+        """Wait until etcd accepts changes; raises UnusableSnapshot if it does not start."""
         self._wait(f"{CLIENTS}/health", lambda _: True)
 
     def read_members(self) -> list[dict[str, Any]]:
-        """Return the members of the cluster, also without a majority; raises Problem if etcd does not start."""
+        """Return the cluster's members, even without a quorum; raises UnusableSnapshot if etcd does not start."""
 
         # The list grows and changes while the member applies its log, which takes milliseconds.
         seen = b""
@@ -217,7 +220,7 @@ class TemporaryEtcd:
         return members
 
     def _wait(self, url: str, condition: Callable[[bytes], bool]) -> bytes:
-        """Return the answer at an URL as soon as it meets a condition."""
+        """Poll a URL until its response body satisfies `condition`, and return that body."""
         until = time.monotonic() + ETCD_SECONDS
         # Docker gives containers the proxy of its client's settings, which cannot reach etcd.
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -235,7 +238,7 @@ class TemporaryEtcd:
 
 
 def find_newest(folders: Sequence[Path]) -> Path:
-    """Return the member's data with the latest change."""
+    """Return the etcd data directory with the highest revision."""
 
     def read_revision(folder: Path) -> int:
         status = run("etcdutl", "snapshot", "status", folder / "member/snap/db", "-w", "json")
@@ -245,9 +248,10 @@ def find_newest(folders: Sequence[Path]) -> Path:
 
 
 def rewrite_etcd(folders: Mapping[int, Path], change: AddressChange) -> None:
-    """Give etcd's members, by node number, new addresses, and rewrite the addresses in the stored values.
+    """Give the etcd members new peer URLs, and replace the addresses in the stored values.
 
-    As its documentation recommends for another set of addresses, each member is restored from a snapshot of etcd.
+    `folders` has each member's data directory by node number. As etcd's documentation recommends for a change of all
+    addresses, each member is restored from an etcd snapshot.
     """
     existing = {number: folder for number, folder in folders.items() if (folder / "member/snap/db").is_file()}
     if not existing:
@@ -284,7 +288,7 @@ def rewrite_etcd(folders: Mapping[int, Path], change: AddressChange) -> None:
         for number, folder in existing.items():
             owner = (folder / "member").stat()
             shutil.rmtree(folder / "member")
-            # The data of a removed member would lead it to the other lab.
+            # With its old data, a removed member would connect to the source lab's etcd.
             if number not in urls:
                 continue
             member, member_urls = urls[number]
@@ -298,7 +302,10 @@ def rewrite_etcd(folders: Mapping[int, Path], change: AddressChange) -> None:
 
 
 def rewrite_snapshot(source: Path, target: Path, prefix: str, old: str, new: str) -> dict[str, Any]:
-    """Copy a snapshot for a lab with other volumes and another subnet; return its password and size in bytes."""
+    """Copy a snapshot from `source` to `target`, and return its postgres password and its size in bytes.
+
+    The volumes get the name prefix `prefix`, and addresses move from the subnet `old` to `new`, given as three octets.
+    """
     if old != new and any(source.glob("*-pgha/certs/node.crt")):
         raise UnusableSnapshot(
             "It has the certificates of lesson 25, which contain addresses. Run `tls off` in its lab first."

@@ -16,13 +16,16 @@ from pghalab.lab.snapshots.store import data_volume, snapshot_labels
 from pghalab.lab.types import LabError
 
 FOLDER = "/etc/pghalab/keys/.snapshot.$HOSTNAME"
-"""The temporary folder for a node's files, in the volume that only root can write."""
+"""The temporary folder for a node's saved files and service processes, on the volume that all nodes share.
+
+Only root can write to that volume.
+"""
 FROM = "/lab"
 """The folder with the lab's volumes in the copy container."""
 TO = "/snapshot"
 """The folder of the snapshot in the copy container."""
 LISTS = "/tmp/pghalab.lists"
-"""The folder of the file lists in the copy container."""
+"""The folder in the copy container for the file listings that show which files changed during the copy."""
 TIMED_OUT_STATUS = 124
 """The exit status of a copy that timed out."""
 
@@ -35,7 +38,7 @@ _SERVICES = " ".join(("etcd", "patroni", *PROXIES, "writer"))
 
 
 def _leads(seconds: float) -> str:
-    """Return a command that succeeds if Patroni holds the leader key, with TLS on its port or without."""
+    """Return a command that succeeds if the local Patroni holds the leader key; it tries HTTP, then HTTPS."""
     ask = f"curl -fsk -m {seconds:g} -o /dev/null"
     return f"{{ {ask} http://localhost:8008/primary || {ask} https://localhost:8008/primary; }}"
 
@@ -88,8 +91,8 @@ tar -xOf {FOLDER}/files.tar etc/hosts >/etc/hosts
 """
 
 # Starts the service $1 with its previous user, folder, environment, arguments and output. A script is started without
-# its interpreter, so that the process has the script's name. PGHALAB_* variables belong to the previous run. The writer
-# continues the count in the snapshot.
+# its interpreter, so that the process has the script's name. PGHALAB_* variables belong to the previous run. The
+# writer, the sample workload, continues with the next row number after the snapshot.
 START = f"""
 set -eu
 for folder in {FOLDER}/$1.*; do
@@ -243,9 +246,10 @@ _NAME = "pghalab.{lab}.copies"
 async def copy_container(
     engine: Engine, settings: LabSettings, name: str, volumes: Iterable[str], *, back: bool
 ) -> AsyncGenerator[str, None]:
-    """Run a container with these volumes and the snapshot's volume, and return its ID; raises LabError.
+    """Run a helper container that mounts `volumes` and the volume of the snapshot `name`, and yield its ID.
 
-    The lab's volumes are read-only, or with `back`, the snapshot's volume is.
+    `back` means a restore, for which the snapshot is mounted read-only. Otherwise `volumes` are. The container is
+    removed when the block exits. Raises LabError.
     """
     api = engine.api
     snapshot_volume = data_volume(settings.name, name)

@@ -1,7 +1,7 @@
-"""The snapshots of a lab on the engine: their description, the names and labels of their volumes, and which to keep.
+"""How a lab's snapshots are stored in Docker volumes: their metadata, names and labels, and the retention policy.
 
-A snapshot has one volume with its data. When that is complete, a second, empty volume is created, whose label describes
-the snapshot. So unfinished snapshots are recognized by the missing volume, and listing needs no access to the data.
+A snapshot has one volume with its data. When that is complete, a second, empty volume is created, whose label has the
+metadata. So unfinished snapshots are recognized by the missing volume, and listing needs no access to the data.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from pghalab.lab.settings import USER_PURPOSE
 from pghalab.lab.types import LabError
 
 ABOUT_LABEL = "pghalab.snapshot.about"
-"""The description of a finished snapshot, as JSON."""
+"""The label with the metadata of a finished snapshot, as JSON."""
 PAUSED_LABEL = "pghalab.snapshot.freezes"
 """The IDs of the containers to resume if the snapshot is interrupted."""
 RESTORE_LABEL = "pghalab.restore"
@@ -29,27 +29,27 @@ RESTORE_LABEL = "pghalab.restore"
 MAX_AUTOMATIC_SNAPSHOTS = 5
 """Number of automatic snapshots to keep."""
 MIN_FREE_BYTES_TO_KEEP_ALL = 5 * 1024**3
-"""With this many free bytes, the snapshots before all lessons are kept; each has about 150 MB."""
+"""With this much free space, each lesson keeps the automatic snapshot of its start, which takes about 150 MB."""
 FORMAT = 1
 _NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,40}")
 _START_NAME = re.compile(r"(drill|night|play|try)-.+-[0-9a-f]{8}")
-"""The name under which a command of pghalab 0.7 or earlier saved the start of its lab."""
+"""Matches the snapshots in which commands such as `pghalab drill` cached their initial state, up to pghalab 0.7."""
 
 
 @dataclass(frozen=True, slots=True)
 class CoursePosition:
-    """A position in the course, which the lab stores without interpreting it."""
+    """The user's progress in the course when a snapshot was taken. This package only stores it."""
 
     before: str = ""
-    """The ID of the lesson that begins here, or empty."""
+    """The ID of the lesson at whose start the snapshot was taken, or empty."""
     last: str = ""
     """The ID of the step at which the user continues."""
     done: tuple[str, ...] | None = None
     """The IDs of the completed steps; None if unknown."""
     values: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    """The values that these steps have kept, by step and name."""
+    """The values that the completed steps have captured from their output, by step ID and name."""
     prepared: tuple[str, ...] = ()
-    """The IDs of the completed steps that were not the user's work."""
+    """The IDs of the completed steps that pghalab ran itself to prepare the lab for a lesson."""
 
 
 NOWHERE = CoursePosition()
@@ -57,13 +57,13 @@ NOWHERE = CoursePosition()
 
 @dataclass(frozen=True, slots=True)
 class SnapshotInfo:
-    """The description of a snapshot."""
+    """The metadata of a snapshot."""
 
     name: str
     lab: str
     format: int
     automatic: bool
-    """Whether only the newest of its kind are kept, because the user did not ask for it by name."""
+    """Whether `prune` may delete the snapshot, because the user did not name it."""
     made: float
     """When the nodes were paused, in seconds since 1970."""
     frozen: float
@@ -85,7 +85,7 @@ class SnapshotInfo:
     leader: str
     """The leader node, or empty."""
     writers: tuple[str, ...] = ()
-    """The nodes with a running `writer`."""
+    """The nodes on which `writer`, the sample workload, was running."""
     proxies: tuple[str, ...] = ()
     """The nodes with a running HAProxy or PgBouncer."""
     place: CoursePosition = NOWHERE
@@ -95,11 +95,11 @@ class SnapshotInfo:
     origin: str = ""
     """The lab from which it was copied, or empty."""
     purpose: str = ""
-    """Its owner, like the label of a volume; empty in 0.7.0 and earlier."""
+    """The snapshot's owner: `user`, or a command such as `drill`; empty in 0.7.0 and earlier."""
 
     @property
     def belongs_to_user(self) -> bool:
-        """Whether its data is the user's, and not that of a command which can create it again."""
+        """Whether the snapshot has the user's data, rather than reproducible data of a command such as `drill`."""
         if self.purpose:
             return self.purpose == USER_PURPOSE
         return _START_NAME.fullmatch(self.name) is None
@@ -110,7 +110,7 @@ class SnapshotInfo:
         return self.place.before
 
     def to_json(self) -> str:
-        """Return the description as JSON, for a label."""
+        """Return the metadata as JSON, for a volume label."""
         return json.dumps(asdict(self))
 
     @classmethod
@@ -166,7 +166,7 @@ def require_name(name: str) -> str:
 
 
 def automatic_name(now: float, taken: Mapping[str, object], before: str = "") -> str:
-    """Return an unused name from the time or the next lesson: `1125-174059`, `before-leader-2`."""
+    """Return an unused name from the lesson ID `before`, or else from the time: `before-leader-2`, `1125-174059`."""
     # The lessons of some courses have the id of the course in front: `acme/rules`.
     before = re.sub(r"[^a-z0-9_-]", "-", before)[:30]
     name = f"before-{before}" if before else time.strftime("%m%d-%H%M%S", time.localtime(now))
@@ -223,7 +223,7 @@ def unfinished(volumes: Iterable[FoundVolume], lab: str) -> dict[str, Mapping[st
 
 
 def list_data_purposes(volumes: Iterable[FoundVolume], lab: str) -> set[str]:
-    """Return for whom a lab's data was created, with "" for a volume without that label."""
+    """Return the owners of a lab's data volumes, such as `user` or `drill`, with "" for a volume without an owner."""
     all_labels = [dict(volume.labels) for volume in volumes if volume.lab == lab]
     data_labels = [labels for labels in all_labels if SNAPSHOT_LABEL not in labels and RESTORE_LABEL not in labels]
     return {labels.get(PURPOSE_LABEL, "") for labels in data_labels}
@@ -271,8 +271,8 @@ async def remove_volume(engine: Engine, name: str) -> None:
 async def prune(engine: Engine, lab: str, *, free: int) -> list[str]:
     """Remove old automatic snapshots and return their names; raises LabError.
 
-    The newest `MAX_AUTOMATIC_SNAPSHOTS` are kept, and with `MIN_FREE_BYTES_TO_KEEP_ALL` also the newest snapshot
-    before each lesson.
+    The newest `MAX_AUTOMATIC_SNAPSHOTS` are kept. If `free`, the free disk space in bytes, is at least
+    `MIN_FREE_BYTES_TO_KEEP_ALL`, the newest snapshot of each lesson's start is kept in addition.
     """
     automatic = [snapshot for snapshot in list_finished(await engine.volumes(), lab).values() if snapshot.automatic]
     kept = {snapshot.name for snapshot in automatic[-MAX_AUTOMATIC_SNAPSHOTS:]}
@@ -287,7 +287,7 @@ async def prune(engine: Engine, lab: str, *, free: int) -> list[str]:
 
 
 def _has_newer_format(labels: Mapping[str, str]) -> bool:
-    """Read only the format, because a newer one may lack any other field."""
+    """Whether a newer pghalab wrote this metadata. Only `format` is read, because any other field may be missing."""
     try:
         about = json.loads(labels.get(ABOUT_LABEL, ""))
     except (ValueError, RecursionError):

@@ -1,4 +1,4 @@
-"""An SSH connection to a node that reconnects automatically."""
+"""An SSH connection to a node (a lab's container) that reconnects automatically, with exponential backoff."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com", "chacha20-poly130
 Cause = Literal["", "key", "key-file", "host-key"]
 """The cause of a refused login, if it can be repaired: the console's key, its key file or the node's host key."""
 SilenceCheck = Callable[[float], Awaitable[bool]]
-"""Returns whether a node that has been silent for so many seconds can be expected to answer again."""
+"""A callback that gets the seconds for which a node has been unresponsive, and returns whether to keep waiting."""
 MAX_CONNECT_FACTOR = 4
-"""After an attempt without an answer, the next one has twice the time, up to this many times the first limit."""
+"""The connect timeout doubles after each attempt that times out, up to this multiple of its initial value."""
 RECREATE = (
     "As a last resort, recreate the nodes: `pghalab rm`, then `pghalab up`. This stops everything that runs on them, "
     "but keeps their data."
@@ -42,7 +42,7 @@ class ConnectionTimeouts:
     keepalive: float = 1.5
     """Time without data after which a keepalive message is sent."""
     unanswered: int = 2
-    """Number of unanswered keepalive messages after which the connection counts as lost, unless that is expected."""
+    """Unanswered keepalives after which the connection counts as lost, unless a `SilenceCheck` says to wait."""
     connect: float = 5.0
     """Time to connect and log in."""
     backoff_first: float = 0.3
@@ -100,7 +100,11 @@ NO_KEY = ConnectionFailure(
 
 
 class SshConnection:
-    """Keep a connection to a node open until `close` is called."""
+    """Keep a connection to a node open until `close` is called.
+
+    `endpoint` returns the node's SSH port on 127.0.0.1, or None if it is not running. `key` is the private key's file,
+    and `pin` returns the expected host key. `changed` is called with each new state and its reason.
+    """
 
     def __init__(
         self,
@@ -352,8 +356,8 @@ class SshConnection:
     async def _wait_until_frozen(self, connection: asyncssh.SSHClientConnection) -> None:
         """Return when the node has stopped answering, and is not expected to answer again.
 
-        Giving up the connection ends the user's shells. Intervals are counted instead of the time, because a busy
-        machine can hold up this process too.
+        A false alarm is costly, because closing the connection ends the user's shells. So keepalive intervals are
+        counted instead of wall-clock time, which also passes while a busy machine stalls this process.
         """
         received = _watch_input(connection)
         intervals = 0

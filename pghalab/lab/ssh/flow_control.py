@@ -1,4 +1,4 @@
-"""Pause the output of a channel, so that a node waits until pghalab has processed it."""
+"""Apply backpressure to an SSH channel, so that the remote side waits until pghalab has processed its output."""
 
 from __future__ import annotations
 
@@ -9,10 +9,11 @@ if TYPE_CHECKING:
 
 
 class FlowControl:
-    """Pauses and resumes one channel. After a pause, the session gets all output that arrived meanwhile.
+    """Pauses and resumes reading from one asyncssh channel, and keeps the channel's buffer bounded.
 
-    With the first piece after a pause, asyncssh lets the node send a whole window again, even if the session pauses at
-    that piece. Without this class, the buffer would grow by up to a window for each piece.
+    On a resume, the session gets all buffered output, even if it pauses again meanwhile. This is because asyncssh
+    refills the SSH flow-control window when it delivers the first buffered chunk. If the session could pause after each
+    chunk, the buffer would grow by up to a whole window each time.
     """
 
     def __init__(self, channel: asyncssh.SSHClientChannel[bytes]) -> None:
@@ -21,13 +22,13 @@ class FlowControl:
         self._is_resuming = False
 
     def pause(self) -> None:
-        """Stop the output. A session that calls this in `data_received` may get up to a window of further pieces."""
+        """Pause reading. If this is called during `resume`, the session may still get up to one SSH window of data."""
         self.paused = True
         if not self._is_resuming:
             self._channel.pause_reading()
 
     def resume(self) -> None:
-        """Pass the buffered output to the session, then let the node continue unless the session pauses again."""
+        """Deliver the buffered output to the session, then keep reading unless the session has called `pause` again."""
         self.paused = False
         self._is_resuming = True
         self._channel.resume_reading()

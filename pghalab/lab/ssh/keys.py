@@ -103,7 +103,7 @@ def is_public_key(text: str) -> bool:
 
 
 class PinnedHostKeys:
-    """The host keys of the containers by container ID, in a JSON file, or with `read_only` in memory."""
+    """The trusted SSH host keys by container ID, stored in a JSON file. With `read_only`, new pins stay in memory."""
 
     def __init__(self, folder: Path, *, read_only: bool = False) -> None:
         self._path = folder / PINS_NAME
@@ -126,7 +126,7 @@ class PinnedHostKeys:
             self._write({**pins, container_id: public_key.strip()})
 
     def keep_only(self, container_ids: Iterable[str]) -> None:
-        """Remove the pinned keys of all other containers; raises LabError."""
+        """Remove the pinned keys of all containers except these; raises LabError."""
         ids = set(container_ids)
         pins = self._read()
         remaining = {name: key for name, key in pins.items() if name in ids}

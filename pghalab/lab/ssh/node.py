@@ -1,4 +1,9 @@
-"""A node of the lab over SSH: commands, shells and tunnels."""
+"""A node (one of the lab's containers) over SSH: commands, shells and tunnels.
+
+A *run* is one execution of a command. Its processes carry the run's ID in their environment, so that they can be found
+and killed. A *probe* is a short internal command, such as a status query, that starts nothing on other nodes. Probes
+have their own quota of SSH sessions, so that long commands cannot block them.
+"""
 
 from __future__ import annotations
 
@@ -46,9 +51,9 @@ if TYPE_CHECKING:
 COMMANDS = 3
 """Parallel commands on a node; sshd's default limit is 10 sessions (MaxSessions in sshd_config(5))."""
 PROBES = 5
-"""Parallel probes on a node."""
+"""The number of probes that can run in parallel on a node."""
 RESERVED_SESSIONS = 2
-"""Additional sessions, reserved for stopping commands and for measuring the speed."""
+"""Additional SSH sessions, reserved for stopping commands and for measuring CPU overload."""
 MAX_SHELLS = 10
 """Parallel shells on a node; the image's sshd allows 64 sessions for a connection."""
 MAX_CAPTURED_CHARACTERS = 1024 * 1024
@@ -60,11 +65,11 @@ MAX_STOP_ATTEMPTS = 3
 MAX_QUOTED_CHARACTERS = 80
 """Characters of a command that a message quotes."""
 MAX_ABANDONED_SECONDS = 60.0
-"""Seconds in which an abandoned or late probe may finish before it is stopped.
+"""The grace period in seconds before a cancelled or timed-out probe is killed.
 
-Most finish within 10 ms. On an overloaded machine they miss their time limits, and stopping each would cost far more
-than the probe itself, because the node searches all of its processes. Until then, a probe keeps its session, so that
-only a few can be late.
+Most probes finish within 10 ms. On an overloaded machine they time out, and killing each would cost far more than the
+probe itself, because the node must scan all of its processes. A probe keeps its SSH session during the grace period,
+which limits how many can pile up.
 """
 
 _log = logging.getLogger(__name__)
@@ -89,7 +94,11 @@ class SshNode:
         speed: SpeedMeter | None = None,
         expects_answer: SilenceCheck | None = None,
     ) -> None:
-        """`run_prefix` begins the IDs of its runs: `controller_run_prefix`, or `l` for a read-only console."""
+        """`run_prefix` is the prefix of the run IDs: `controller_run_prefix`, or `l` for a read-only console.
+
+        `all_nodes` returns the lab's nodes, on which a stopped command's processes are killed, too. `SshConnection`
+        explains the connection's arguments.
+        """
         self._run_prefix = run_prefix
         self._speed = speed or SpeedMeter()
         self._sampling: asyncio.Task[float | None] | None = None
@@ -116,11 +125,11 @@ class SshNode:
         self._background: set[asyncio.Task[None]] = set()
         self._closing = asyncio.Event()
         self._runs_to_end: dict[str, bool] = {}
-        """Runs that must be stopped, with whether to do so only while their command is running."""
+        """The IDs of the runs that must be killed. True means: only if the run's main process is still running."""
 
     @property
     def name(self) -> str:
-        """`pgha1`."""
+        """The node's host name, such as `pgha1`."""
         return self._name
 
     @property
@@ -140,7 +149,7 @@ class SshNode:
 
     @property
     def speed(self) -> SpeedMeter:
-        """Whether the machine is slow."""
+        """The meter that detects CPU overload, so that timeouts can be extended."""
         return self._speed
 
     @property
@@ -225,12 +234,12 @@ class SshNode:
         if the generator is closed or its consumer cancelled. A `probe` first gets `MAX_ABANDONED_SECONDS` to finish,
         in the background.
         If the connection is lost, the command is stopped after the reconnect. Background processes of a command that
-        has exited keep running. On a slow machine, the timeout is extended like a `Deadline`.
+        has exited keep running. On an overloaded machine, the timeout is extended.
         """
         began = time.monotonic()
         deadline = Deadline(math.inf if timeout is None else timeout, self._speed)
         connection = await self._link.connection(min(self._timeouts.connect, timeout or self._timeouts.connect))
-        # Later than usual: without a connection it is not needed, and its import fails on a full disk.
+        # Imported late: it is not needed without a connection, and its import fails on a full disk.
         import asyncssh
 
         try:
@@ -281,9 +290,10 @@ class SshNode:
         yield CommandResult(how, session.exit_status if how == "exited" else None, time.monotonic() - began)
 
     async def follow(self, command: str) -> AsyncGenerator[str, None]:
-        """Yield the output of one endless process of root, such as `tail -F`; raises LabError if it cannot start.
+        """Run a long-lived process such as `tail -F` as root and yield its output; raises LabError if it cannot start.
 
-        Unlike `stream`, it leaves the sessions for commands free, and closing it never waits for a node.
+        Unlike `stream`, it does not count against the limit of parallel commands, and closing it never waits for the
+        node.
         """
         import asyncssh
 
@@ -373,7 +383,10 @@ class SshNode:
         return status == 0
 
     async def end_orphans(self) -> list[str]:
-        """Stop the commands that killed consoles left running on this node, also on other nodes; return their texts."""
+        """Stop the commands that killed consoles left running on this node, and return their command lines.
+
+        Processes that these commands have started on other nodes are stopped, too.
+        """
         result = await self._run_line(orphans_line(self._run_prefix))
         if result is None:
             return []
@@ -392,7 +405,7 @@ class SshNode:
         return self._probe_slots if probe else self._command_slots
 
     async def _run_reserved(self, line: str) -> int | None:
-        """Run a line in a reserved session and return its exit status, or None if it could not run."""
+        """Run a shell command in a reserved SSH session and return its exit status, or None if it could not run."""
         result = await self._run_line(line)
         return result.exit_status if result else None
 
@@ -402,7 +415,7 @@ class SshNode:
         if self.link != "up":
             return None
         try:
-            # More connections instead would cost a busy node so much that further commands miss their time limit.
+            # Opening extra connections instead would load a busy node so much that further commands time out.
             async with self._reserved:
                 connection = await self._link.connection(0)
                 return await wait_for_channel(connection, connection.run(line, encoding=None))
@@ -411,7 +424,7 @@ class SshNode:
             return None
 
     async def _end(self, run: str, session: CommandSession, opening: asyncio.Future[Any], *, probe: bool) -> None:
-        """Stop a run here, and unless it is a probe on the other nodes, and release its session."""
+        """Kill a run's processes here and, unless it is a probe, on the other nodes; then release its session."""
         self._runs_to_end[run] = False
         try:
             if probe and await self._finishes(session, opening):
@@ -441,7 +454,7 @@ class SshNode:
             self._get_slots(probe=probe).release()
 
     async def _finishes(self, session: CommandSession, opening: asyncio.Future[Any]) -> bool:
-        """Wait `MAX_ABANDONED_SECONDS` for a probe to finish, but not while the node is being closed."""
+        """Return whether a probe finishes within `MAX_ABANDONED_SECONDS`. The wait ends early if `close` is called."""
 
         async def finish() -> None:
             await asyncio.wait({opening})
@@ -460,7 +473,7 @@ class SshNode:
         await asyncio.gather(*(node.end_run(run) for node in self._all_nodes() if node is not self))
 
     def _end_lost_runs(self) -> None:
-        """Stop the runs that could not be stopped without a connection."""
+        """Kill the runs that could not be stopped earlier, because the connection was down."""
 
         async def end() -> None:
             for run, only_if_running in list(self._runs_to_end.items()):
@@ -497,7 +510,7 @@ async def _closes_within(session: CommandSession, seconds: float) -> bool:
 async def _open_session(
     connection: asyncssh.SSHClientConnection, create: Callable[[], Any], line: str, **terminal: Any
 ) -> object:
-    """Run a line in a new session, and return the session; raises asyncssh.Error or OSError."""
+    """Run a shell command in a new SSH session, and return the session; raises asyncssh.Error or OSError."""
     opening = connection.create_session(create, line, encoding=None, window=WINDOW_BYTES, **terminal)
     _, session = await wait_for_channel(connection, opening)
     return session

@@ -1,4 +1,8 @@
-"""Run a command on a node and stream its output."""
+"""Build the shell commands that start, find and kill processes on a node over SSH, and buffer their output.
+
+A *run* is one execution of a command. All its processes inherit the run's ID in an environment variable, so that they
+can be killed later, even by another pghalab process.
+"""
 
 from __future__ import annotations
 
@@ -26,9 +30,9 @@ QUIET_SECONDS = 1.0
 """Seconds without output after which an exited command counts as finished, despite running background processes."""
 
 RUN_VARIABLE = "PGHALAB_RUN"
-"""The environment variable with a process's run ID, by which the next console finds the processes of a killed one."""
+"""The environment variable with a process's run ID. A new console uses it to find the orphans of a killed console."""
 COMMAND_VARIABLE = "PGHALAB_COMMAND"
-"""The environment variable with the command's own process ID, which distinguishes it from background processes."""
+"""The environment variable with the PID of a run's main process, to distinguish that from background processes."""
 
 _TO_POSTGRES = "setpriv --reuid postgres --regid postgres --init-groups"
 END_RUN = "/usr/local/sbin/end-run"
@@ -89,7 +93,7 @@ sh -c "$look"; setpriv --reuid postgres --regid postgres --clear-groups sh -c "$
 
 
 def command_line(command: str, user: User, run: str) -> str:
-    """Return the line for root's shell that runs `command` as `user` and marks its processes with the run ID."""
+    """Return a command for root's shell that runs `command` as `user` and tags its processes with the run ID."""
     # Set by the shell and not with `env`, because each program start takes milliseconds.
     mark = f"{RUN_VARIABLE}={run} {COMMAND_VARIABLE}=$$"
     login = f"/bin/bash -lc {shlex.quote(command)}"
@@ -101,15 +105,15 @@ def command_line(command: str, user: User, run: str) -> str:
 
 
 def follow_line(command: str) -> str:
-    """Return the line that runs `command` until the session's input is closed. It must `exec` its last program."""
+    """Wrap `command` so that it is killed when the SSH session's stdin closes. It must `exec` its last program."""
     # sshd sends no signal to a command without a terminal, but it closes the input when the session ends.
     return f"exec 3<&0; {{ read -r _ <&3; kill $$; }} >/dev/null 2>&1 & {command}"
 
 
 def shell_line(user: User) -> str:
-    """Return the line that starts an interactive login shell of `user`.
+    """Return the command that starts an interactive login shell of `user`.
 
-    The shell of postgres has a new environment without root's NODELIST, as described in lesson 7.
+    As with `su -`, the shell of postgres gets a fresh environment without root's NODELIST, as lesson 7 describes.
     """
     if user == "root":
         return "exec /bin/bash -l"
@@ -118,22 +122,22 @@ def shell_line(user: User) -> str:
 
 
 def runs_line(run: str) -> str:
-    """Return a line that succeeds while a run's command is running, not counting background processes."""
+    """Return a shell command that succeeds if a run's main process is still running."""
     return _RUNS.format(variable=RUN_VARIABLE, run=run, command=COMMAND_VARIABLE)
 
 
 def end_line(run: str) -> str:
-    """Return a line that stops every process of a run with SIGTERM, then SIGKILL after 2 s; it fails if some remain."""
+    """Return a shell command that kills a run's processes (SIGTERM, SIGKILL after 2 s), and fails if any remain."""
     return _END.format(variable=RUN_VARIABLE, run=run, script=END_RUN, clients="|".join(CLIENTS))
 
 
 def controller_run_prefix(lab: str, token: str) -> str:
-    """Return the prefix of the run IDs of the controlling console with this token."""
+    """Return the run ID prefix of the console that holds the lab's lock; the random `token` identifies it."""
     return f"d.{lab}.{token}"
 
 
 def orphans_line(run_prefix: str) -> str:
-    """Return a line that prints the run ID and text of each running command that another console started.
+    """Return a shell command that prints the run ID and command line of each running command of an earlier console.
 
     `run_prefix` is this console's `controller_run_prefix`.
     """
@@ -142,7 +146,7 @@ def orphans_line(run_prefix: str) -> str:
 
 
 class CommandSession:
-    """The asyncssh session of a command. It buffers about `MAX_BUFFERED_BYTES`, then pauses the node."""
+    """The asyncssh session of a command. It buffers about `MAX_BUFFERED_BYTES` of output, then applies backpressure."""
 
     def __init__(self) -> None:
         self.exit_status: int | None = None
@@ -162,7 +166,7 @@ class CommandSession:
         self._stderr_decoder = decoder_class(errors="replace")
 
     async def readable(self) -> bool:
-        """Wait for output; False at its end."""
+        """Wait until there is output to read and return True, or return False once the output has ended."""
         while not self._pieces:
             if self.closed.is_set() or (self._eof and self.exit_status is not None):
                 return False
@@ -196,7 +200,7 @@ class CommandSession:
         yield from self._decode(is_error, b"".join(parts))
 
     def read_rest(self) -> Iterator[Output]:
-        """Yield incomplete characters at the end of the output."""
+        """Flush the UTF-8 decoders at the end of the output, and yield replacements for incomplete characters."""
         for is_error in (False, True):
             yield from self._decode(is_error, b"", final=True)
 

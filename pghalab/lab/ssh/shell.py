@@ -1,4 +1,4 @@
-"""An interactive shell on a node."""
+"""An interactive shell on a node over SSH, and a function that attaches it to the local terminal."""
 
 from __future__ import annotations
 
@@ -39,8 +39,8 @@ class ShellObserver(Protocol):
 async def run_shell(node: SshNode, user: User = "root", observer: ShellObserver | None = None) -> int:
     """Run a shell on the node in the local terminal and return its exit status; raises LabError.
 
-    The terminal is in raw mode and always restored. LEAVE_NAME leaves the shell even if the node hangs. `observer`
-    observes the output and input.
+    The terminal is put in raw mode, and always restored. Ctrl-] leaves the shell even if the node hangs. `observer`
+    gets a copy of the output and the input.
     """
     source = sys.stdin.fileno()
     sink = descriptor()
@@ -124,7 +124,7 @@ def _write_all(sink: int, data: bytes) -> None:
 
 
 MAX_EARLY_BYTES = 64 * 1024
-"""Bytes of output that are buffered before `listen` is called; after that, the node is paused."""
+"""Bytes of output that are buffered while no listener can take them; beyond that, reading from the channel pauses."""
 
 
 class ShellSession(asyncssh.SSHClientSession[bytes]):
@@ -211,7 +211,7 @@ class ShellSession(asyncssh.SSHClientSession[bytes]):
         self._end()
 
     def _continue(self) -> None:
-        """Deliver the waiting output, and then let the node send more."""
+        """Deliver the buffered output, and resume reading from the channel unless the listener is busy."""
         if self._waiting and self._listener is not None:
             waiting = self._waiting
             self._waiting = b""

@@ -1,7 +1,8 @@
-"""Parse the marks that the nodes' bash prints around each command, similar to OSC 133.
+"""Parse the shell integration marks that bash on the nodes prints around each command.
 
-The output itself is not changed. Any program in the terminal can print such marks, so they are a reason to run a check,
-but no proof.
+The marks are OSC 7717 escape sequences, similar to OSC 133. The parser turns them into events, and does not change the
+output. Any program in the terminal can forge a mark, so a mark may trigger a lesson's checks, but never proves that a
+step is done.
 """
 
 from __future__ import annotations
@@ -67,7 +68,7 @@ class EndMark:
     shell: str
     status: int | None
     whole: bool
-    """Whether its output was captured completely and without a nested shell."""
+    """Whether the command's output was captured completely, and the command started no nested shell."""
 
 
 Mark = PromptMark | StartMark | OutputMark | EndMark
@@ -180,7 +181,7 @@ class ShellIntegrationParser:
             yield from self._end(int(groups["status"]))
 
     def _enter(self, shell: str, user: str, node: str) -> Iterator[Mark]:
-        """Make this the innermost shell."""
+        """Make `shell` the innermost shell, and yield an `EndMark` for each command that this ends."""
         if shell in [outer.id for outer in self._shells]:
             yield from self._back_to(shell)
             return

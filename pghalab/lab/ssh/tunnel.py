@@ -1,4 +1,4 @@
-"""Forward Unix sockets through a node. A socket stays the same after a reconnect."""
+"""SSH port forwarding from local Unix sockets to services on a node. A socket's path survives a reconnect."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ the latter always means refused. asyncssh returns the error number of Linux or m
 """
 
 _create_folder = cache(create_socket_folder)
-"""Creates the folder for all sockets of this process. A killed console leaves its folder, the next one has another."""
+"""Returns the folder for all sockets of this process, and creates it once. A killed process leaves it behind."""
 _numbers = count(1)
 T = TypeVar("T")
 _log = logging.getLogger(__name__)
@@ -48,7 +48,7 @@ Connection = tuple[_Reader, _Writer]
 
 
 class SshTunnel:
-    """A Unix socket whose connections are forwarded. It implements the `SshTunnel` protocol."""
+    """A local Unix socket whose connections are forwarded to a service. It implements the `Tunnel` protocol."""
 
     def __init__(self, connect: Callable[[], Awaitable[Connection]], socket: Path) -> None:
         """`connect` opens the other end of a connection, and raises LabError or OSError."""

@@ -1,4 +1,8 @@
-"""The machines and the networks in a folder's configuration files, to check or suggest its options."""
+"""Read machines and networks from the configuration files of an earlier `pghalab export --real`.
+
+A new export uses them to verify the stored options, or to suggest options that are lost. `digests` are the checksums of
+the exported files, which show whether the user has edited a file.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ _ADDRESS = r"\d+(?:\.\d+){3}"
 
 
 def find_configured_store(folder: Path, digests: Digests) -> Machine | None:
-    """Return the machine that the servers send their backups to; None if the files name none, or several."""
+    """Return the pgBackRest repository host in the servers' pgbackrest.conf; None if they name none, or several."""
     stores = set()
     for text in _read_all(folder, "pgbackrest.conf", digests):
         host = re.search(r"(?m)^repo1-host=(\S+)", text)
@@ -31,7 +35,7 @@ def find_configured_store(folder: Path, digests: Digests) -> Machine | None:
 
 
 def find_configured_networks(folder: Path, digests: Digests) -> set[str]:
-    """Return the networks from which all database servers admit applications."""
+    """Return the application networks that the `pg_hba` rules of every database server allow."""
     networks_of_servers = []
     for text in _read_all(folder, "patroni.yaml", digests):
         clients = re.findall(rf"(?m)^ *- host(?:ssl)? shop shop ({_ADDRESS}/\d+|samenet) ", text)
@@ -52,7 +56,7 @@ def find_configured_etcd_hosts(folder: Path, digests: Digests) -> list[Machine]:
 
 
 def _read_all(folder: Path, file_name: str, digests: Digests) -> list[str]:
-    """Return the text of this file for each machine."""
+    """Return the text of the file `file_name` in each machine's folder."""
     names = [f"{path.parent.name}/{file_name}" for path in list_current_files(folder, file_name, digests)]
     return [_read_newest(folder, name, digests) for name in names]
 

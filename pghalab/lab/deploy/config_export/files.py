@@ -1,4 +1,4 @@
-"""The configuration files of each machine, made from their templates."""
+"""Render the configuration files that `pghalab export --real` writes for each of the user's machines."""
 
 from __future__ import annotations
 
@@ -27,10 +27,10 @@ def make_files(
     applications: Sequence[IPv4Network] = (),
     passwords: Mapping[str, str] | None = None,
 ) -> dict[str, str]:
-    """Return the text of each file by its path. Missing passwords are new ones.
+    """Return the text of each file by its relative path. Passwords that are not in `passwords` are generated.
 
-    Without the networks of the applications, those around the database servers are used; raises LabError if these
-    networks are public.
+    `applications` are the networks from which applications may connect. The default is the /24 network of each database
+    server; raises LabError if such a network is public.
     """
     networks = applications or parse_networks("", machines)
     values = _cluster_values(machines, networks) | quote_passwords(make_passwords() | dict(passwords or {}))
@@ -72,7 +72,7 @@ def _quote_name(name: str) -> str:
 
 
 def _read_requirements() -> dict[str, str]:
-    """Return pip's lists for the Patroni of the lab, which is newer than Debian's."""
+    """Return pip's requirements files, by name, that install the lab's Patroni, which is newer than Debian's."""
     build = (IMAGE_FOLDER / "requirements-build.txt").read_text(encoding="utf-8")
     runtime = (IMAGE_FOLDER / "requirements.txt").read_text(encoding="utf-8")
     # Only the lab's containers need this package: they have no systemd.
@@ -84,7 +84,7 @@ def _read_requirements() -> dict[str, str]:
 
 
 def _cluster_values(machines: Sequence[Machine], networks: Sequence[IPv4Network]) -> dict[str, str]:
-    """Return the values that are the same on all machines."""
+    """Return the template variables that are the same on all machines."""
     members = [machine for machine in machines if machine.etcd]
     servers = [machine for machine in machines if machine.database]
     return {
@@ -112,7 +112,7 @@ def _cluster_values(machines: Sequence[Machine], networks: Sequence[IPv4Network]
 
 
 def _backup_values(machine: Machine, machines: Sequence[Machine]) -> dict[str, str]:
-    """Return the values of a machine's pgbackrest.conf.
+    """Return the template variables for a machine's pgbackrest.conf.
 
     The machine with the backups connects to all database servers, and they connect to it. Addresses work without
     /etc/hosts, which cloud-init writes again at each boot.

@@ -1,4 +1,7 @@
-"""The exported folder. A second export keeps what the user changed."""
+"""Write the files of `pghalab export --real` to a folder, without overwriting the user's edits.
+
+Each export records the SHA-256 digests of its files, so that the next export can detect which ones were edited.
+"""
 
 from __future__ import annotations
 
@@ -14,9 +17,9 @@ from pghalab.lab.host.files import UnusableFile, open_regular, read_text
 from pghalab.lab.types import LabError
 
 SUMS = "SHA256SUMS"
-"""The exported texts' digests, by which the next export finds changed files. `sha256sum -c` lists them, too."""
+"""The file with the digests of the exported files, in the format that `sha256sum -c` checks."""
 _UNFINISHED_SUMS = "SHA256SUMS.unfinished"
-"""Exists while an export is writing. Without it, the files of an interrupted export would count as the user's."""
+"""The digests of an export in progress. Without them, the files of an interrupted export would look edited."""
 MAX_FILE_BYTES = 1_000_000
 
 
@@ -28,11 +31,11 @@ class Digests:
     unfinished: Sequence[tuple[str, str]]
 
     def find(self, name: str) -> set[str]:
-        """Return the digests that a file can have without changes by the user."""
+        """Return the digests with which these exports wrote the file `name`. Any other digest means an edit."""
         return {digest for listed, digest in (*self.finished.items(), *self.unfinished) if listed == name}
 
     def is_exported(self, name: str, text: str) -> bool:
-        """Return whether one of these exports wrote this text."""
+        """Return whether one of these exports wrote exactly this text to the file `name`."""
         return _digest(text.encode()) in self.find(name)
 
 
@@ -86,10 +89,10 @@ def write_folder(folder: Path, texts: Mapping[str, str], *, force: bool) -> list
 
 
 def read_digests(folder: Path) -> Digests:
-    """Return the digests of a folder's exports; raises LabError if another program has written their list."""
+    """Return the digests of a folder's exports; raises LabError if pghalab did not write its `SHA256SUMS`."""
     finished = dict(_read_sums(folder / SUMS))
     names = list(finished)
-    # An export's own order. No listing of a folder has it.
+    # pghalab lists the files in this order, which `sha256sum` on a sorted listing would not produce.
     has_own_order = names[:1] == ["README.md"] and names[-1] == "application/pg_service.conf"
     if (folder / SUMS).exists() and not has_own_order:
         raise LabError(f"{folder / SUMS} is not the list that pghalab writes.", fix="Rename it, and export again.")
@@ -97,13 +100,13 @@ def read_digests(folder: Path) -> Digests:
 
 
 def list_current_files(folder: Path, file_name: str, digests: Digests) -> list[Path]:
-    """Return this file of each machine in the last export. The folder of a removed machine stays, and is left out."""
+    """Return the path of `file_name` for each machine of the last export, ignoring the folders of removed machines."""
     paths = sorted(folder.glob(f"*/{file_name}"))
     return [path for path in paths if not digests.finished or digests.find(f"{path.parent.name}/{file_name}")]
 
 
 def read_versions(folder: Path, name: str, digests: Digests) -> list[str]:
-    """Return the readable texts of a file's `.new` version and of the file. An unchanged text comes first."""
+    """Return the texts of `name.new` and `name`, if readable. A text that the user has not edited comes first."""
     texts = []
     for path in (folder / f"{name}.new", folder / name):
         with contextlib.suppress(OSError, UnusableFile):

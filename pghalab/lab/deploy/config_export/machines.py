@@ -1,4 +1,4 @@
-"""The user's own machines, and the programs that run on each."""
+"""Parse and validate the machines and networks that the user passes to `pghalab export --real`."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ from pghalab.lab.types import LabError
 
 _HOST_NAME = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?", re.IGNORECASE)
 _FOLDERS = ("application", "ca")
-"""Other folders of the export. A machine's folder is copied to it, and `ca` has the authority's key."""
+"""Folder names that no machine may have. A machine gets a copy of its folder, and `ca` has the CA's private key."""
 _MIN_MEMBERS = 3
 """The smallest number of etcd members that survives the loss of one."""
 _MIN_SERVERS = 2
 """The smallest number of database servers for a failover."""
 
 _PRIVATE = [IPv4Network(network) for network in ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16")]
-"""Networks whose machines belong to one owner. `is_private` includes others, such as documentation networks."""
+"""The private ranges of RFC 1918. `is_private` would also accept others, such as the documentation networks."""
 
 
 @dataclass(frozen=True)
 class Machine:
-    """A machine of the cluster. The one with the backups may have no other program."""
+    """A machine of the cluster and its roles. The backup host may run neither etcd nor PostgreSQL."""
 
     name: str
     address: str
@@ -33,7 +33,7 @@ class Machine:
 
     @property
     def pair(self) -> str:
-        """The machine as the options name it: `name=address`."""
+        """The machine in the syntax of the command line: `name=address`."""
         return f"{self.name}={self.address}"
 
 
@@ -43,9 +43,10 @@ def parse_hosts(hosts: str) -> list[Machine]:
 
 
 def parse_machines(servers: str, only_etcd: str = "", backups: str = "") -> list[Machine]:
-    """Return the machines of two lists of `name=address` and the one that stores the backups; raises LabError.
+    """Return all machines with their roles; raises LabError.
 
-    Without `backups`, the last machine stores them.
+    `servers` run PostgreSQL and etcd, and `only_etcd` run only etcd; both are comma-separated lists of `name=address`.
+    `backups` is the `name=address` of the backup host. If it is empty, the last machine stores the backups.
     """
     machines = parse_hosts(servers)
     if only_etcd:
@@ -65,9 +66,9 @@ def parse_machines(servers: str, only_etcd: str = "", backups: str = "") -> list
 
 
 def parse_networks(applications: str, machines: Sequence[Machine]) -> list[IPv4Network]:
-    """Return the networks of the applications from a list; raises LabError.
+    """Parse the comma-separated networks from which applications may connect; raises LabError.
 
-    If the list is empty, the applications are in the private networks around the database servers.
+    If `applications` is empty, return the /24 networks of the database servers, which must have private addresses.
     """
     if applications:
         return list(collapse_addresses(_parse_network(entry.strip()) for entry in applications.split(",")))
@@ -82,7 +83,7 @@ def parse_networks(applications: str, machines: Sequence[Machine]) -> list[IPv4N
 
 
 def describe_widened_networks(applications: str) -> list[str]:
-    """Return a remark for each entry that has the address of a host, but the mask of a network; raises LabError."""
+    """Return a warning for each network with host bits set, such as `10.1.2.3/16`; raises LabError."""
     networks = {entry: _parse_network(entry) for entry in map(str.strip, applications.split(",")) if entry}
     return [
         f"--applications {entry} admits the whole network {network}."

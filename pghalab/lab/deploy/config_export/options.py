@@ -1,4 +1,4 @@
-"""The options of an export, and the file that stores them for the next one."""
+"""The options of `pghalab export --real`, and the JSON file that stores them for the next export to that folder."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class ExportOptions:
 
     @property
     def store(self) -> Machine | None:
-        """The machine with the backups. A folder of pghalab 0.2 may have none."""
+        """The machine that stores the backups; None for an export by pghalab 0.2 that had no backups."""
         return next((machine for machine in self.machines if machine.backups), None)
 
     def list_networks(self) -> list[str]:

@@ -1,4 +1,4 @@
-"""The passwords of the exported cluster: new ones, or the passwords of an earlier export."""
+"""The passwords of the cluster that `pghalab export --real` configures: generated, or read from an earlier export."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ NAMES = ("superuser", "replication", "restapi", "shop")
 
 
 def make_passwords() -> dict[str, str]:
-    """Return new passwords by name."""
+    """Return a new random password for each account in `NAMES`."""
     return {name: secrets.token_hex(24) for name in NAMES}
 
 
 def read_passwords(folder: Path, servers: Collection[str] = ()) -> dict[str, str]:
-    """Return the passwords of an earlier export by name, which are none for a new folder.
+    """Return the passwords of an earlier export in `folder` by account; empty for a new folder.
 
-    If it has any of these `servers`, only their files count.
-    Raises LabError if a file cannot be read, or if two files have different passwords.
+    `servers` names the database servers of the new export. If the folder has files for any of them, the files of other
+    servers are ignored. Raises LabError if a file cannot be read, or if two files have different passwords.
     """
     passwords: dict[str, str] = {}
     places: dict[str, Path] = {}
@@ -40,7 +40,7 @@ def read_passwords(folder: Path, servers: Collection[str] = ()) -> dict[str, str
 
 
 def _find_passwords(folder: Path, servers: Collection[str]) -> Iterator[tuple[Path, str, str]]:
-    """Yield each file with the names and values of its passwords."""
+    """Yield (file, account, password) for each password in the exported files."""
     digests = read_digests(folder)
     for file_name, read in (("patroni.yaml", _read_patroni), ("userlist.txt", _read_userlist)):
         # If the folders were renamed, their passwords are still those of the cluster.
@@ -70,7 +70,7 @@ def _read_userlist(text: str) -> dict[str, str]:
 
 
 def quote_passwords(passwords: Mapping[str, str]) -> dict[str, str]:
-    """Return the variables of the templates: each password as each kind of file needs it."""
+    """Return template variables with each password escaped for YAML, SQL, userlist.txt and pg_service.conf."""
     values = {}
     for name, password in passwords.items():
         # A JSON string is a YAML string, too.

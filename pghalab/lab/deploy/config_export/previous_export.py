@@ -1,4 +1,8 @@
-"""The cluster of an earlier export, and what a new export changes for it."""
+"""Recover the options of an earlier `pghalab export --real`, and compare them with those of a new export.
+
+The options come from the export's options file, or from the README of older releases. They are checked against the
+configuration files, which the user may have edited. The *store* is the machine that stores the backups.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +29,10 @@ _MACHINE_FILES = ("etcd.yaml", "patroni.yaml", "pgbackrest.conf", "pgha.nft")
 
 @dataclass(frozen=True)
 class PreviousExport:
-    """The export that a folder already has. A new folder has neither options nor a problem."""
+    """The export that a folder already contains. For a new folder, `options` is None and `problem` is empty.
+
+    The `configured_` fields have the values in the configuration files, which may differ from `options`.
+    """
 
     options: ExportOptions | None = None
     problem: str = ""
@@ -38,9 +45,9 @@ class PreviousExport:
     def complete_options(
         self, servers: str, etcd_hosts: str | None, backup_host: str, applications: str | None
     ) -> ExportOptions:
-        """Return the options of the command line, with the earlier value for each that is not given.
+        """Return the command line's options, with the earlier export's value for each option that is omitted.
 
-        Raises LabError if that value is unknown.
+        Raises LabError if an earlier value is needed but unknown, or if the configuration files contradict it.
         """
         is_etcd_unsure = False
         if etcd_hosts is None:
@@ -62,7 +69,10 @@ class PreviousExport:
         return ExportOptions(tuple(parse_machines(servers, etcd_hosts, backup_host)), applications or "")
 
     def _find_etcd_hosts(self, servers: Sequence[Machine]) -> tuple[str, bool]:
-        """Return the earlier `--etcd-hosts` that have not become servers, and whether only etcd.yaml has one."""
+        """Return the earlier `--etcd-hosts` without those now in `servers`, and whether that value is uncertain.
+
+        It is uncertain if etcd.yaml lists a member that the stored options do not have.
+        """
         names = {server.name for server in servers}
         members = [machine for machine in self.options.machines if machine.etcd] if self.options else []
         configured = [host.pair for host in self.configured_etcd_hosts if host.name not in names]
@@ -72,9 +82,10 @@ class PreviousExport:
         return ",".join(member.pair for member in members if not member.database and member.name not in names), False
 
     def _find_contradiction(self, backup_host: str, applications: str | None) -> str:
-        """Return how the configuration files contradict an earlier option that is not given again, if they do.
+        """Return a message if the configuration files contradict a stored option that would be reused; else "".
 
-        Neither an editor nor pghalab 0.2 updates the stored options or their digest.
+        That happens after a manual edit or an export by pghalab 0.2, since neither updates the stored options or their
+        digest.
         """
         if self.options is None or self.interrupted:
             return ""
@@ -89,7 +100,7 @@ class PreviousExport:
         return ""
 
     def _list_additions(self, hosts: Sequence[Machine], backup_host: str, applications: str | None) -> list[str]:
-        """Return the advice to add the missing options, with the values that the configuration files have."""
+        """Return lines that suggest the omitted options, with the values found in the configuration files."""
         lines = []
         if not backup_host:
             if self.configured_store:
@@ -106,7 +117,7 @@ class PreviousExport:
         return lines
 
     def describe_changes(self, new: ExportOptions) -> Iterator[str]:
-        """Yield each difference that the new files alone do not bring to a running cluster."""
+        """Yield a warning for each change that needs more than installing the new files on a running cluster."""
         store = next(machine for machine in new.machines if machine.backups)
         networks = ", ".join(new.list_networks())
         result = f"The new files send the backups to {store.name}, and admit applications from {networks}."
@@ -134,7 +145,7 @@ class PreviousExport:
 
 
 def _find_backup_host(store: Machine, hosts: Sequence[Machine]) -> str:
-    """Return the `--backup-host` that leaves the backups where they are; empty if their server was removed."""
+    """Return the `--backup-host` that keeps the backups on `store`; empty if that host was removed from the cluster."""
     for host in hosts:
         if host.name == store.name:
             return host.pair
@@ -197,7 +208,7 @@ def _has_export(folder: Path, digests: Digests) -> bool:
 
 
 def _read_options_file(folder: Path, digests: Digests) -> ExportOptions | None:
-    """Return the stored options; None if they are missing or can be outdated. Raises UnusableFile."""
+    """Return the options in the options file; None if it is missing or may be outdated. Raises UnusableFile."""
     is_listed = bool(digests.find(OPTIONS_FILE))
     # An export by pghalab 0.3 to 0.5 leaves the file as it is, but drops it from the list.
     if digests.finished and not is_listed:
@@ -217,7 +228,7 @@ def _read_options_file(folder: Path, digests: Digests) -> ExportOptions | None:
 
 
 def _read_readme(folder: Path, digests: Digests) -> ExportOptions | None:
-    """Return the options in the README, their only place up to pghalab 0.5; None if they can be wrong."""
+    """Return the options from the README, the only record of them up to pghalab 0.5; None if they may be wrong."""
     for text in read_versions(folder, "README.md", digests):
         machines = tuple(
             Machine(name, address, etcd="etcd" in runs, database="PostgreSQL" in runs, backups="backups" in runs)

@@ -1,4 +1,4 @@
-"""The README of the exported files: each step with its commands and the machines that run them."""
+"""Render the README of `pghalab export --real`: the installation steps, with their commands and machines."""
 
 from __future__ import annotations
 
@@ -11,9 +11,10 @@ from pghalab.lab.deploy.config_export.templates import fill
 
 
 def make_readme(machines: Sequence[Machine], networks: Sequence[IPv4Network], requirements: str, *, named: bool) -> str:
-    """Return the README for these machines and the applications' networks, which the user may have named.
+    """Return the README for these machines.
 
-    `requirements` is pip's list with the version of Patroni.
+    `networks` are the networks of the applications, and `named` is whether the user gave them with `--applications`.
+    `requirements` is the text of pip's requirements file, from which Patroni's version is read.
     """
     servers = [machine for machine in machines if machine.database]
     members = [machine for machine in machines if machine.etcd]
