@@ -1,4 +1,9 @@
-"""The console app: global keys, notices, and opening and closing of the session."""
+"""The console's Textual app: global keys, notifications, and opening and closing of the session.
+
+The session (`self.session`) has the console's state and its connection to the lab, the set of containers on which the
+lessons run. Some actions close this app so that another one can open: the recorded course, another course, a night (an
+on-call exercise) or "What if?" (the failure sandbox).
+"""
 
 from __future__ import annotations
 
@@ -44,13 +49,13 @@ log = logging.getLogger(__name__)
 CLOSE_SECONDS = 5.0
 """Seconds to wait for the lab to close before the console exits anyway."""
 STOP_SECONDS = 60.0
-"""The limit while a command is running. A deployment must remove what it created, which takes a busy engine long."""
+"""Replaces `CLOSE_SECONDS` while a command is running, because a cancelled deployment rolls back slowly under load."""
 LOADED_AFTER_SECONDS = 5.0
 """Seconds until most modules and the lessons are loaded."""
 
 
 def _freeze_loaded_objects() -> None:
-    """Exclude what is loaded by now from garbage collection, which would delay a key by 0.1 s now and then."""
+    """Exclude the existing objects from garbage collection, which would sometimes delay a key press by 0.1 s."""
     # Once in a process: tests open many consoles.
     if not gc.get_freeze_count():
         gc.freeze()
@@ -84,9 +89,13 @@ class PghalabApp(PresentingApp):
         presents: bool = False,
         on_forced_exit: Callable[[PghalabApp], object] = lambda _: None,
     ) -> None:
-        """`on_open` is called once the lab is open; `recorded` describes the recording that `connect` opens, if it is
-        one. `notice` is an error to show at the start. `presents`: `on_open` starts a presentation. `on_forced_exit`
-        is called instead of returning from `run`, if the program ends without waiting for the lab to close."""
+        """Create the console without opening the lab yet.
+
+        `connect` opens the lab or a recording. If it opens a recording, `recorded` describes that recording. `on_open`
+        is called once the lab is open, and `presents` means that this callback starts a presentation. `notice` is an
+        error to show at startup. If the lab does not close in time, the process exits without returning from `run`, and
+        calls `on_forced_exit` first.
+        """
         super().__init__(lab_name, connect=connect, lessons=lessons, recorded=recorded, policy=policy)
         self._on_open = on_open
         self._notice = notice
@@ -97,15 +106,15 @@ class PghalabApp(PresentingApp):
         for theme in (DARK, LIGHT, *PRESENTATION_THEMES.values()):
             self.register_theme(theme)
         if not os.environ.get("TEXTUAL_ANIMATIONS"):
-            self.animation_level = "none"  # a scroll that glides shows its key half a second late
+            self.animation_level = "none"  # animated scrolling delays the response by half a second
         theme_name = os.environ.get("TEXTUAL_THEME", "")
         self.theme = theme_name if theme_name in self.available_themes else DARK.name
-        # Textual has taken the name from the environment before our themes existed, and so sees no change.
+        # Textual read TEXTUAL_THEME before our themes were registered, so the assignment triggers no watcher.
         if self.theme == theme_name:
             self.mutate_reactive(App.theme)
 
     def get_default_screen(self) -> Screen[None]:
-        """Return the home screen, which is always the lowest one."""
+        """Return the home screen, which is always at the bottom of the screen stack."""
         return HomeScreen()
 
     def on_mount(self) -> None:
@@ -136,7 +145,7 @@ class PghalabApp(PresentingApp):
             self.notify(str(error), severity="error", timeout=30, markup=False)
 
     async def _painted(self) -> None:
-        """Wait until the list of lessons is painted, which imports in the background would delay."""
+        """Wait until the list of lessons is painted. Background imports start later, because they would delay it."""
         for _ in range(2):
             # The first refresh handles the pending messages, the second one paints their result.
             painted = asyncio.Event()
@@ -146,7 +155,7 @@ class PghalabApp(PresentingApp):
     def deliver_screenshot(
         self, filename: str | None = None, path: str | None = None, time_format: str | None = None
     ) -> str | None:
-        """Save a screenshot in the downloads folder or, on a server without one, in the current folder."""
+        """Save a screenshot in the downloads folder, or in the current folder if there is no downloads folder."""
         if path is None and not user_downloads_path().is_dir():
             # Textual reports a folder that cannot be written, such as a deleted one.
             path = os.curdir
@@ -211,13 +220,17 @@ class PghalabApp(PresentingApp):
         self.open_tool(LabMenuScreen())
 
     def action_doctor(self) -> None:
-        """Open the doctor."""
+        """Open the screen that checks this machine and the lab, like `pghalab doctor`."""
         from pghalab.screens.doctor import DoctorScreen
 
         self.open_tool(DoctorScreen())
 
     def action_repair(self) -> None:
-        """Start what has stopped, prepare the open lesson, or build the image. Ask first if that loses anything."""
+        """Apply the repair that the lab needs now, after confirmation if it would lose data.
+
+        The repair builds the nodes' image, rewinds an old leader, brings the lab into the state that the open lesson
+        needs, or starts the stopped services.
+        """
         state = self.session.state
         repair = find_repair(state)
         if (build := find_early_build(state)) is not None:
@@ -257,7 +270,7 @@ class PghalabApp(PresentingApp):
 
     @work(group="take over", exit_on_error=False)
     async def action_take_over(self) -> None:
-        """Take control of the lab, unless another console controls it."""
+        """Take the lab's lock so that this console is no longer read-only, unless another console holds the lock."""
         await self.session.take_over()
 
     def action_refresh_screen(self) -> None:
@@ -278,7 +291,7 @@ class PghalabApp(PresentingApp):
         await open_shell(self, node, user)
 
     def action_replay(self, step_id: str = "") -> None:
-        """Open the recorded course instead of this lab, after confirmation if the lab can be used.
+        """Switch from this lab to a recording of the course, after confirmation if the lab is usable.
 
         It opens at the step `step_id`, or on the home screen.
         """
@@ -300,7 +313,7 @@ class PghalabApp(PresentingApp):
         self.confirm(f"Open the course “{title}”? Your progress in this one is saved.", "Open", leave)
 
     def action_play(self) -> None:
-        """Leave the console for "What if?", after confirmation if a command is running."""
+        """Leave the console for the "What if?" sandbox, after confirmation if a command is running."""
         leave = partial(self._leave_for, OpenPlayground())
         if self.session.task_runner.busy:
             self.confirm("Leave the console? Your running command is stopped.", "Leave", leave, danger=True)
@@ -308,7 +321,7 @@ class PghalabApp(PresentingApp):
             leave()
 
     def action_play_night(self, name: str) -> None:
-        """Leave the console for a night, after confirmation."""
+        """Leave the console for the on-call exercise `name`, after confirmation."""
         leave = partial(self._leave_for, OpenNight(name))
         question = "Go on call? The night has five nodes of its own, so your lab does not change."
         is_busy = self.session.task_runner.busy
@@ -351,7 +364,7 @@ class PghalabApp(PresentingApp):
         self.exit(code, return_code=code)
 
     async def run_async(self, *args: Any, **kwargs: Any) -> Any:
-        """Run the console, and exit even if something cannot be stopped in time."""
+        """Run the console, and force the process to exit if the session did not close within its timeout."""
         result = await super().run_async(*args, **kwargs)
         if self._gives_up:
             self._on_forced_exit(self)
@@ -361,7 +374,7 @@ class PghalabApp(PresentingApp):
         return result
 
     def _begin(self, entry: MenuEntry) -> None:
-        """Start an entry of the lab menu there, because the menu shows the output."""
+        """Open the lab menu and run one of its entries, so that the menu shows the command's output."""
         from pghalab.screens.lab_menu import LabMenuScreen
 
         self.open_tool(LabMenuScreen())

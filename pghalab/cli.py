@@ -64,7 +64,10 @@ def main(argv: list[str] | None = None) -> int:
 
 
 def parse_arguments(argv: Sequence[str]) -> argparse.Namespace:
-    """Return the arguments, with the `Command` or None as `command`; raises SystemExit for help and wrong usage."""
+    """Return the parsed arguments; raises SystemExit for `--help` and for usage errors.
+
+    `command` in the result is the chosen `Command`, or None for the console. `names_lab` is whether `--lab` was given.
+    """
     arguments = _parse_both_stages(argv)
     arguments.names_lab = arguments.lab is not None
     if not arguments.names_lab:
@@ -106,7 +109,7 @@ def create_main_parser() -> CommandParser:
 
 
 def create_command_parser(command: Command) -> CommandParser:
-    """Return the parser of the second stage."""
+    """Import a command's module, and return the parser for that command's arguments (the second stage)."""
     summary = f"{command.summary[0].upper()}{command.summary[1:]}."
     parser = CommandParser(prog=f"pghalab {command.name}", summary=summary)
     module = importlib.import_module(command.module)
@@ -149,7 +152,7 @@ def _report(error: Exception) -> int:
 
 
 def _to_lab_error(error: OSError) -> LabError | None:
-    """Return the error for an unusable state file, a deleted current folder or a full disk; else None."""
+    """Convert an OSError to a LabError if its cause is a state file, a deleted current folder or a full disk."""
     # `os.rename` names two files. The second one could not be replaced.
     name = error.filename2 or error.filename
     if isinstance(name, str) and Path(name).is_relative_to(paths.state_root()):

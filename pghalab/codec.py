@@ -13,13 +13,13 @@ from typing import Any, Literal, TypeVar, Union, get_args, get_origin, get_type_
 T = TypeVar("T")
 
 KIND = "event"
-"""The JSON key that holds the wire name of a value's class."""
+"""The JSON key under which `tagged` stores the wire name of a value's class."""
 TRANSIENT = "transient"
-"""The key in the metadata of a field that is left out of the JSON."""
+"""A key for `field(metadata=...)`. If its value is true, the field is not serialized."""
 STORED_NAME = "stored_name"
-"""The key in the metadata of a field whose JSON key is not its name. It keeps the format when a field is renamed."""
+"""A key for `field(metadata=...)` that sets the field's JSON key, so that a renamed field keeps its stored format."""
 MAX_FLOAT = 1e12
-"""Upper limit for floats, which are times in seconds; it also excludes infinity."""
+"""Floats of this magnitude or more, including infinity, are rejected. The stored floats are times in seconds."""
 
 
 def to_json(value: object) -> Any:
@@ -87,7 +87,7 @@ _wire_names: dict[type, str] = {}
 
 
 def wire_name(name: str) -> Callable[[type[T]], type[T]]:
-    """Set the name of a class in JSON, so that renaming the class does not break stored files."""
+    """Return a class decorator that sets the class's type tag in JSON, so that a rename does not break stored files."""
 
     def register(kind: type[T]) -> type[T]:
         _wire_names[kind] = name
@@ -97,7 +97,7 @@ def wire_name(name: str) -> Callable[[type[T]], type[T]]:
 
 
 def tagged(value: object) -> dict[str, Any]:
-    """Convert a value to JSON with the wire name of its class."""
+    """Convert a dataclass instance to JSON, and add the type tag that `wire_name` has registered for its class."""
     return {KIND: _wire_names[type(value)], **to_json(value)}
 
 

@@ -1,4 +1,4 @@
-"""The table of all commands. `pghalab --help` reads nothing else."""
+"""The table of all subcommands, from which `pghalab --help` lists them without importing their modules."""
 
 from typing import NamedTuple
 
@@ -8,14 +8,14 @@ class Command(NamedTuple):
 
     name: str
     module: str
-    """Has the functions `add_arguments(parser)` and `run(arguments)`. It is imported when the command is named."""
+    """The module with `add_arguments(parser)` and `run(arguments)`. It is imported only if the command is used."""
     summary: str
     read_only: bool = False
-    """It creates no state folder, key or settings, and changes nothing on the nodes."""
+    """Whether the command creates no state folder, SSH key or settings, and changes nothing on the nodes."""
     takes_course: bool = False
-    """Its options include `--course`. Before the command, the option is always allowed."""
+    """Whether `--course` is accepted after the command's name. Before the name, it is always accepted."""
     uses_lab: bool = True
-    """It works on the user's lab, so a message that recommends it names that lab."""
+    """Whether the command works on the user's lab. If so, messages that suggest it add the current `--lab`."""
 
 
 COMMAND_GROUPS = {

@@ -1,6 +1,7 @@
-"""The failures that `play` and `drill` cause, with the commands that cause and undo them.
+"""The failures that pghalab can inject into a cluster, with the shell commands that cause and undo them.
 
-The commands work for root, and in a learner's shell of postgres.
+Two features share this table: `pghalab play`, the sandbox in which the user injects failures, and `pghalab drill`, a
+failover test of the user's application. The commands work both as root and in a learner's shell as postgres.
 """
 
 from __future__ import annotations
@@ -30,23 +31,26 @@ _UNDO_ORDER = (RECONNECT, THAW, START_ETCD, START_PATRONI)
 
 
 class FailureKind(NamedTuple):
-    """A row of the table of failures."""
+    """How to cause and undo one failure, and how it affects the cluster."""
 
     command: str = ""
-    """Causes the failure of `{node}`; `{others}` are the other servers. Empty if the drill combines other failures."""
+    """The command that causes the failure; empty if the drill produces it by combining other failures.
+
+    `{node}` stands for the target node, and `{others}` for the other database servers.
+    """
     undo: tuple[str, ...] = ()
-    """The commands that end it, on the failed node."""
+    """The commands that undo the failure. They run on the failed node."""
     runs_elsewhere: bool = False
-    """The command runs on a node without a database."""
+    """Whether `command` runs on a node without a database instead of on the target node."""
     success: str = ""
-    """A text in the output of a command that has worked, if its exit status does not show that."""
+    """Text that the output must contain, for a command whose exit status does not prove success."""
     kills_leader: bool = False
-    """A leader loses both Patroni and PostgreSQL until the failure is undone."""
+    """Whether the failure takes both Patroni and PostgreSQL of a leader out of service until it is undone."""
     is_silent: bool = False
-    """The server neither answers nor closes its connections."""
+    """Whether the server stops answering without closing its TCP connections, so that clients hang."""
     in_drill: bool = False
     is_default: bool = False
-    """A drill without `--only` causes it."""
+    """Whether `pghalab drill` injects the failure if `--only` is not given."""
 
     def format_command(self, node: str, others: Sequence[str] = ()) -> str:
         """Return the command for a node."""
@@ -54,7 +58,7 @@ class FailureKind(NamedTuple):
 
 
 FAILURES: dict[Failure, FailureKind] = {
-    # Its node is the new leader.
+    # `{node}` is the new leader.
     "switchover": FailureKind(
         "patronictl switchover --candidate {node} --force",
         runs_elsewhere=True,
@@ -91,29 +95,29 @@ FAILURES: dict[Failure, FailureKind] = {
         in_drill=True,
         is_default=True,
     ),
-    # The node's own member keeps working. The map asks it on 127.0.0.1, which Patroni does not use.
+    # The node's etcd member keeps working. The cluster map queries it on 127.0.0.1, which Patroni does not use.
     "cut-etcd": FailureKind("sudo iptables -I OUTPUT -p tcp --dport 2379 ! -d 127.0.0.1 -j DROP", undo=(RECONNECT,)),
     "cut-replicas": FailureKind("sudo iptables -I OUTPUT -p tcp --sport 5432 -d {others} -j DROP", undo=(RECONNECT,)),
     "stop-etcd": FailureKind("pkill -9 -x etcd", undo=(START_ETCD,)),
     # `stop-etcd` on a majority of the members.
     "etcd-loss": FailureKind(in_drill=True, is_default=True),
-    # `cut-replicas`, then `power-cut`. In asynchronous mode, no program can pass it without a loss.
+    # `cut-replicas`, then `power-cut`. With asynchronous replication, every application loses commits.
     "replica-lag": FailureKind(kills_leader=True, is_silent=True, in_drill=True),
 }
-"""A drill causes its failures in this order."""
+"""All failures by name, in the order in which a drill injects them."""
 
 DRILL_FAILURES = tuple(name for name, kind in FAILURES.items() if kind.in_drill)
 DEFAULT_DRILL_FAILURES = tuple(name for name, kind in FAILURES.items() if kind.is_default)
 
 
 def list_undo_commands(failures: Iterable[Failure]) -> list[str]:
-    """Return the commands that end some failures of one node. Each can be repeated without harm."""
+    """Return the idempotent commands that undo these failures on one node, in the order in which they must run."""
     needed = {command for failure in failures for command in FAILURES[failure].undo}
     return [command for command in _UNDO_ORDER if command in needed]
 
 
 def build_undo_script(failures: Iterable[Failure]) -> str:
-    """Return those commands as a script that ends at the first error."""
+    """Return a shell script that undoes these failures on one node, and stops at the first error."""
     lines = ["set -e"]
     for command in list_undo_commands(failures):
         # pkill exits with 1 if no process is left to wake.

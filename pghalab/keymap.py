@@ -1,4 +1,9 @@
-"""The user's keymap: keys for the console's actions, from the settings file."""
+"""Parse the user's custom key bindings from the `[keymap]` section of the settings file.
+
+A keymap assigns keys to action ids such as `lesson.run`. The part before the dot is the key context: the screen, dialog
+or widget in which the action is available. Two actions conflict if they share a key and their contexts can be active at
+the same time.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +21,7 @@ from pghalab.text import one_line
 MAX_KEYS = 5
 """The most keys that an action can have."""
 NO_KEY = "no key"
-"""Stands for the key of an action that lost its only one."""
+"""The placeholder for an action whose only key the user has assigned to another action."""
 _BARE = re.compile(r"([a-z][a-z-]*\.[a-z][a-z0-9-]*)(\s*=.*)")
 _MODIFIERS = ("ctrl", "alt", "shift", "super", "hyper", "meta")
 _KEY_LABELS = {
@@ -44,7 +49,7 @@ _RESERVED = {
     "ctrl+c": "terminals and Textual give it a meaning of their own",
 }
 _TYPED_IN = ("app", "lesson", "night", "edit", "estimate", "settings", "snapshot-name", "shell", "search", "typing")
-"""Places whose keys work while the user types text."""
+"""The key contexts that are active while the user types text."""
 
 Keymap = Mapping[str, tuple[str, ...]]
 """Keys by the id of their action."""
@@ -71,7 +76,7 @@ def load() -> tuple[dict[str, tuple[str, ...]], list[str]]:
 
 
 def parse(settings: UserSettings) -> dict[str, tuple[str, ...]]:
-    """Return the keymap of these settings, and add its errors to them. Errors do not affect the other lines."""
+    """Return the keymap in these settings. Invalid lines are skipped, and their errors are added to `settings`."""
     lines: dict[str, KeymapLine] = {}
     for number, row in settings.rows.get("keymap", ()):
         try:
@@ -89,7 +94,11 @@ def parse(settings: UserSettings) -> dict[str, tuple[str, ...]]:
 
 
 def _release_added_keys(keymap: dict[str, tuple[str, ...]]) -> dict[str, tuple[str, ...]]:
-    """Return the keymap without default keys that were added after the first release and that the user has assigned."""
+    """Return the keymap with overrides that take newer default keys away from their actions.
+
+    A later release can add a default key (`Action.added`) that the user has already assigned to another action. The
+    user's assignment then wins.
+    """
     yielding = {}
     for other, action in ACTIONS.items():
         taken = {
@@ -127,7 +136,7 @@ def _parse_line(number: int, row: str) -> KeymapLine:
 
 
 def _require_free(name: str, action: Action, key: str) -> None:
-    """Raise InvalidSetting for a key that this action cannot have."""
+    """Raise InvalidSetting if the key is reserved, or if binding it would keep the user from typing its character."""
     if key in keys_of(name, {}):
         return
     if key in _RESERVED:
@@ -204,7 +213,7 @@ def keys_of(name: str, keymap: Keymap) -> tuple[str, ...]:
 
 
 def format_key(key: str) -> str:
-    """Return a key as texts name it: `Ctrl+R`, `Ctrl-]`, `?`, `F5`."""
+    """Return the label of a key for display: `Ctrl+R`, `Ctrl-]`, `?`, `F5`."""
     *modifiers, base = key.split("+")
     character = _character(base)
     word = _KEY_LABELS.get(base) or character or base
@@ -219,7 +228,7 @@ def format_key(key: str) -> str:
 
 
 def _find_conflict(lines: Mapping[str, KeymapLine]) -> tuple[KeymapLine, str] | None:
-    """Return the last line whose key another action has at the same time, with the reason; None if there is none."""
+    """Return the last line that has a key conflict with another action, and the reason; None without conflicts."""
     keymap = {line.id: line.keys for line in lines.values()}
     for line in sorted(lines.values(), reverse=True):
         for other, key in _find_same_keys(line, keymap):
@@ -228,7 +237,7 @@ def _find_conflict(lines: Mapping[str, KeymapLine]) -> tuple[KeymapLine, str] | 
 
 
 def _find_same_keys(line: KeymapLine, keymap: Keymap) -> Iterator[tuple[str, str]]:
-    """Yield each other action that has a key of the line at the same time, with that key."""
+    """Yield the id of each action that conflicts with this line, together with the shared key."""
     for other, action in ACTIONS.items():
         if _need_different_keys(line.id, other):
             for key in line.keys:

@@ -1,4 +1,4 @@
-"""Convert the Markdown of lessons to HTML elements. Only known elements are kept, and texts stay texts."""
+"""Convert the Markdown of lessons to a tree of HTML elements. Only allowlisted tags are kept, and text is escaped."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from markdown_it.tree import SyntaxTreeNode
 Tree = str | list["Tree"]
 """A text, or a tag with its children: `["p", "a ", ["code", "b"]]`.
 
-The first child of `a` is its address, and the first child of `ol` its first number. A `diagram` has one text.
+The first child of `a` is its URL, and the first child of `ol` its start number. A `diagram` has its text as only child.
 """
 DIAGRAM = "diagram"
-"""The language of a fenced block that is a picture."""
+"""The info string of a fenced code block that contains a text diagram."""
 _SYMBOL = re.compile(r"[^\x00-\x7f\u2500-\u257f]")
 """A character that a monospace font may lack, such as ★. Another font would give it another width."""
 _TAGS = {
@@ -28,7 +28,7 @@ _TAGS = {
 
 @cache
 def create_parser() -> MarkdownIt:
-    """Return the parser for the console, the audience's page and handouts."""
+    """Return the Markdown parser that the console, the web page of a presentation and the handouts share."""
     parser = MarkdownIt("gfm-like")
     if parser.linkify is not None:
         # Otherwise, README.md would be a link to a server in Moldova.
@@ -39,7 +39,7 @@ def create_parser() -> MarkdownIt:
 
 @cache
 def create_block_parser() -> MarkdownIt:
-    """Return a parser that finds the same blocks as `create_parser`, but is faster, because it skips their text."""
+    """Return a parser that finds the same blocks as `create_parser`, but is faster because it skips inline parsing."""
     return MarkdownIt("gfm-like").disable(["inline", "linkify"])
 
 
@@ -54,7 +54,7 @@ def _convert_line_breaks(state: StateCore) -> None:
 
 
 def is_diagram(info: str) -> bool:
-    """Return whether the words after an opening fence mark a diagram."""
+    """Return whether the info string of a fenced code block marks it as a diagram."""
     return info.split()[:1] == [DIAGRAM]
 
 
@@ -64,7 +64,7 @@ def parse_markdown(text: str) -> list[Tree]:
 
 
 def parse_line(text: str) -> list[Tree]:
-    """Return the parts of a text without blocks, such as a question: words, `code` and emphasis."""
+    """Parse inline Markdown, such as a question, and return its text, code and emphasis elements."""
     return _children(SyntaxTreeNode(create_parser().parseInline(text)))
 
 
@@ -98,7 +98,7 @@ def _convert(node: SyntaxTreeNode) -> list[Tree]:
 
 
 def to_html(part: Tree) -> str:
-    """Return the HTML of a part."""
+    """Return the HTML of an element or text from `parse_markdown` or `parse_line`."""
     if isinstance(part, str):
         return escape(part)
     name, *children = part

@@ -1,6 +1,7 @@
-"""Print text, tables and JSON without harmful characters and in the terminal's encoding.
+"""Print text, tables and JSON in the terminal's encoding, with escape sequences and control characters removed.
 
 All commands print through this module. The exceptions are the console, which Textual draws, and shells on nodes.
+"Clean" text has been through `pghalab.text.clean`, so untrusted parts of it cannot control the terminal.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ class OutputError(Exception):
 
 
 def configure_encoding() -> None:
-    """Replace characters that the encoding of stdout or stderr does not have by ASCII, and accept any input."""
+    """Prevent encoding errors: output falls back to ASCII lookalikes, and invalid input bytes are replaced."""
     codecs.register_error("pghalab", _unencodable)
     # Python treats the C locale as UTF-8. Only LC_ALL shows that the user really wants ASCII.
     encoding = "ascii" if os.environ.get("LC_ALL") in ("C", "POSIX") and not _has_chosen_encoding() else None
@@ -103,7 +104,7 @@ def render_markdown(text: str, style: str) -> list[Text]:
 
 
 def to_control_codes(text: Text) -> str:
-    """Return clean text with the codes for its colours. Only the terminal wraps its long lines."""
+    """Render styled text, which must be clean, with ANSI colour codes. Line wrapping is left to the terminal."""
     from rich.console import Console
 
     console = Console()
@@ -113,7 +114,7 @@ def to_control_codes(text: Text) -> str:
 
 
 def say_paged(text: str) -> None:
-    """Print clean text, which may have colours. If it is higher than the terminal, the user's pager shows it."""
+    """Print clean text, which may have ANSI colours. If it does not fit on the screen, the user's pager shows it."""
     if can_draw() and _is_higher_than_terminal(text):
         was_shown = _run_pager(text)
         if was_shown:
@@ -178,7 +179,7 @@ def clear() -> None:
 
 
 def say_black_on_white(lines: list[str]) -> None:
-    """Print lines on a terminal in black on white, whatever its colours are."""
+    """Print lines in black on white, regardless of the terminal's colour theme."""
     # Themes change the first 16 colours, but not 16 (black) and 231 (white).
     _write(sys.stdout, "".join(f"\x1b[38;5;16;48;5;231m{clean(line)}\x1b[0m\n" for line in lines))
 
@@ -219,7 +220,7 @@ def can_read_key() -> bool:
 
 
 def read_key(prompt: str, keys: Container[str]) -> str | None:
-    """Wait for one of some keys on the terminal, and return it. For q, Enter, Escape or Ctrl+D, return None."""
+    """Print `prompt`, and wait for one of `keys` on the terminal. Return it, or None for q, Enter, Escape or Ctrl+D."""
     with Path("/dev/tty").open("rb", buffering=0) as terminal:
         before = termios.tcgetattr(terminal)
         try:
@@ -294,10 +295,10 @@ class OutputPrinter:
 
 
 class LiveLines:
-    """Lines on standard error that are drawn again twice a second, if it is a terminal."""
+    """A live display on standard error that is redrawn twice a second. Without a terminal, it is not drawn."""
 
     def __init__(self, draw: Callable[[int], Text]) -> None:
-        """`draw` gets the width of the terminal, and is called from another thread. It returns clean text."""
+        """`draw` takes the terminal's width and returns the clean text to show. It is called from another thread."""
         from rich.console import Console
         from rich.live import Live
 
@@ -328,7 +329,7 @@ class LiveLines:
         self._live.stop()
 
     def keep(self) -> None:
-        """Print the present lines so that they stay, also without a terminal."""
+        """Print the current content permanently, even if standard error is not a terminal."""
         text = self._draw(self._console.width)
         if self.is_shown:
             self._console.print(text)
@@ -343,7 +344,7 @@ class ProgressBar:
     """Print lines, and on a terminal a progress bar below them."""
 
     def __init__(self, total: int | None = None, to: TextIO | None = None) -> None:
-        """Set the number of parts; if it is None, the bar appears with the first call of `at`."""
+        """`total` is the number of parts of the task. If it is None, the bar is hidden until `set_progress`."""
         self._to = sys.stdout if to is None else to
         self._total = total
         self._bar: Progress | None = None

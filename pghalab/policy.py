@@ -1,4 +1,4 @@
-"""What a console may do."""
+"""Allowlists that restrict the features of a console, such as the browser console of a participant in a class."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ from pghalab.actions import ACTIONS
 
 @dataclass(frozen=True)
 class ConsolePolicy:
-    """The allowed parts of a console."""
+    """The actions, menu entries and commands that a console allows. The default allows everything."""
 
     actions: frozenset[str] | None = None
-    """Ids of `pghalab.actions`; None for all."""
+    """The ids of the allowed actions in `pghalab.actions`; None for all."""
     menu_entries: frozenset[str] | None = None
-    """Titles of entries of the lab menu; None for all."""
+    """The titles of the allowed entries in the lab menu, which creates, stops and removes nodes; None for all."""
     commands: frozenset[str] | None = None
-    """Titles of Textual's own commands in the palette; None for all."""
+    """The titles of Textual's built-in commands that the command palette offers; None for all."""
     own_machine: bool = True
-    """The user's own machine runs the console: it has their settings, and the doctor may examine it."""
+    """Whether the console runs on the user's machine, so that it may read their settings and check the machine."""
     has_instructor: bool = False
     """The user can ask an instructor for help."""
 
@@ -36,9 +36,10 @@ class ConsolePolicy:
         return self.commands is None or title in self.commands
 
     def allows_call(self, name: str, *, of_app: bool) -> bool:
-        """Return whether Textual may run an action of this name, however it was chosen.
+        """Return whether Textual may run the action method `name`, whether a key, a click or the palette invoked it.
 
-        Of the app only listed actions run. Screens and widgets have others too, such as moving a cursor.
+        `of_app` means that the method belongs to the app, whose actions must be on the allowlist. An action of a screen
+        or widget is allowed unless only forbidden actions use it, so built-in ones such as cursor movement work.
         """
         if self.actions is None:
             return True
@@ -67,7 +68,7 @@ def _get_method_name(id_: str) -> str:
 
 
 _TEXTUAL_CALLS = frozenset(("command_palette", "focus_next", "focus_previous", "help_quit"))
-"""Textual's own actions of an app that a participant may run."""
+"""Textual's built-in app actions that a restricted console still allows."""
 
 UNRESTRICTED = ConsolePolicy()
-"""The policy of a console that its user has started."""
+"""The default policy, for a console that the user has started on their own machine."""

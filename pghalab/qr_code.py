@@ -7,7 +7,7 @@ from itertools import zip_longest
 import segno
 
 BORDER = 4
-"""Light modules around the code, as its standard requires."""
+"""The width of the quiet zone around the code, in modules, as the QR standard requires."""
 _BLOCKS = {(True, True): "█", (True, False): "▀", (False, True): "▄", (False, False): " "}
 
 

@@ -1,7 +1,7 @@
 """Replace passwords, tokens and private keys in text by `(removed)`.
 
-This applies to everything that is stored or sent: the journal, exports, the log and the audience's page. Known values
-are found anywhere, other secrets by their context (`password=…`) or format.
+This applies to everything that is stored or sent: the command journal, exports, the log and a presentation's web page.
+Known values are found anywhere, other secrets by their context (`password=…`) or format.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ from urllib.parse import quote
 from pghalab.text import SEQUENCE, map_texts
 
 MARK = "(removed)"
+"""The replacement for a secret."""
 _UNKNOWN_VALUE = "#FIXME"
 """`patroni --generate-config` writes this for each value that it does not know, also for passwords."""
-"""The replacement for a secret."""
 MAX_LINE_CHARACTERS = 16_384
 """Longest incomplete line that is buffered, in characters."""
 OVERLAP_CHARACTERS = 2_048
-"""Characters at the end of a longer line that stay buffered, because a secret may begin there."""
+"""Characters that stay buffered when a line exceeds `MAX_LINE_CHARACTERS`, because a secret may begin in them."""
 MAX_SECRET_CHARACTERS = 32_768
 """Longest secret that is buffered; after that, everything up to the next blank counts as part of it."""
 
@@ -116,7 +116,7 @@ def is_secret_key(key: object) -> bool:
 
 
 def list_secrets(config: Any) -> list[str]:
-    """Return the secrets among the values of a parsed file, however the file spells them."""
+    """Return the values of all secret keys, such as `password`, at any depth of a parsed configuration file."""
     if isinstance(config, list):
         return [secret for entry in config for secret in list_secrets(entry)]
     if not isinstance(config, Mapping):
@@ -264,7 +264,7 @@ class StreamRedactor:
         return "".join(redacted)
 
     def _flush_long_line(self) -> str:
-        """Return the start of a long incomplete line, up to where a secret may begin."""
+        """Redact and return the start of an overlong line. Its end stays buffered, as a secret may begin there."""
         text = self._rest
         secret_matches, _ = self._secrets._find_in_line(text, self._inside_key)
         cut = len(text) - OVERLAP_CHARACTERS

@@ -1,4 +1,8 @@
-"""Complete the pghalab commands in messages and lessons, so that the user can paste them."""
+"""Rewrite the pghalab commands that messages and lessons suggest, so that the user can paste them.
+
+A suggestion such as `pghalab up` gets the program's path and the current `--lab` and `--course` where it needs them. A
+lab is a named set of containers, and some commands have a separate lab with a fixed name.
+"""
 
 from __future__ import annotations
 
@@ -14,11 +18,14 @@ from pghalab.command_table import COMMANDS
 
 DEFAULT_LAB = "pgha"
 NIGHT_LAB = "pgon"
-"""The lab of all nights, so that the user's own cluster stays as it is. Its name is as long as that in the lessons."""
+"""The lab for on-call exercises (`pghalab night`), which thus leave the user's cluster untouched.
+
+Its name has the same length as `DEFAULT_LAB`, which the lessons use.
+"""
 DRILL_LAB = "pgdr"
-"""The lab of `pghalab drill`, unless the user names another."""
+"""The default lab of `pghalab drill`, the failover test of the user's application."""
 PLAY_LAB = "pgif"
-"""The lab of `pghalab play`."""
+"""The lab of `pghalab play`, the sandbox for injecting failures."""
 REPLAY_LAB = "replay"
 """The lab name under which a recording is shown."""
 _LAB_COMMANDS = [command.name for command in COMMANDS.values() if command.uses_lab]
@@ -28,7 +35,7 @@ CONSOLE_PLACES = {
     "restart": "Restart nodes", "snapshot": "Save snapshot…", "snapshots": "Manage snapshots…",
     "restore": "Manage snapshots…",
 }  # fmt: skip
-"""The entries of the lab menu that do the same as a command."""
+"""For each command, the title of the equivalent entry in the console's lab menu."""
 _IN_CONSOLE = re.compile(
     rf"(?P<tick>`?)pghalab (?P<command>{'|'.join(sorted(CONSOLE_PLACES, reverse=True))})\b(?P=tick)(?! --?[a-z])"
 )
@@ -43,7 +50,8 @@ _has_program = True
 def use_lab(lab: str, program: str = _NAME, course: str = "", *, has_program: bool = True) -> Iterator[None]:
     """Set the lab, the program name and the course for recommended commands until the context exits.
 
-    Without `has_program`, the user has only the console, and texts name its lab menu instead.
+    `has_program` is False for a user without a command line, such as a participant in a class. Suggested commands are
+    then replaced by the equivalent entries of the console's lab menu.
     """
     global _lab, _program, _course, _has_program
     before = _lab, _program, _course, _has_program
@@ -68,7 +76,10 @@ def complete_commands(text: str) -> str:
 
 
 def get_console_command(*arguments: str) -> str:
-    """Return the command that opens this console again, ready to paste. With `arguments`, it has no lab and course."""
+    """Return the command that reopens this console with its lab and course, ready to paste.
+
+    If `arguments` are given, return the program followed by only these arguments.
+    """
     if arguments:
         return shlex.join((_program, *arguments))
     words = [_program]

@@ -1,4 +1,4 @@
-"""Clean untrusted text from nodes, lessons, files and the command line."""
+"""Sanitize untrusted text from nodes, lessons, files and the command line, and format text for messages."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def clean(text: str) -> str:
 
 
 def remove_control_characters(text: str) -> str:
-    """Remove control and invisible characters, but keep the width of the text."""
+    """Remove control and invisible characters. Unlike `clean`, it neither expands tabs nor adds line breaks."""
     return text if text.isprintable() else _SURROGATE.sub("?", _INVISIBLE.sub("", text))
 
 

@@ -1,6 +1,6 @@
 """Colours and symbols of the console.
 
-The palette offers Textual's own themes too.
+Besides these themes, the command palette offers Textual's built-in ones.
 """
 
 from __future__ import annotations
@@ -27,12 +27,12 @@ _STYLES: dict[Tone, str] = {"": "", "quiet": QUIET, "ok": OK, "warn": WARN, "bad
 
 
 def state_symbol(word: str) -> tuple[str, str]:
-    """Return the symbol and the style of a step's state."""
+    """Return the symbol and the style for the status of a lesson step, such as `done` or `skipped`."""
     return _STATES.get(word, ("•", ""))
 
 
 def cell_content(cell: Cell) -> Content:
-    """Return a cell as styled text in one line."""
+    """Return a cell of a cluster table as one line of styled text."""
     return Content.styled(format_cell(cell), f"{'bold ' if cell.bold else ''}{_STYLES[cell.tone]}".strip())
 
 
