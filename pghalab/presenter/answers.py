@@ -1,4 +1,8 @@
-"""When a presentation reveals the answer to a prediction."""
+"""When a presentation reveals the answer to a prediction.
+
+A prediction is a question to the audience about the result of a later step, its experiment. The answer stays hidden
+until the experiment has shown that result.
+"""
 
 from __future__ import annotations
 
@@ -19,9 +23,9 @@ def find_presented_experiment(playlist: Playlist, asked: Step) -> Step | None:
 
 
 def describe_kept_answer(presentation: Presentation, asked: Step) -> str:
-    """Return the text that replaces the answer to a prediction; empty once its experiment is over or skipped.
+    """Return the placeholder for the hidden answer to a prediction; empty once its experiment is over or skipped.
 
-    The progress does not count, because the presenter has done the experiment in the rehearsal.
+    The lab's saved progress is ignored, because the presenter has already done the experiment in the rehearsal.
     """
     experiment = find_presented_experiment(presentation.playlist, asked)
     if experiment is None:

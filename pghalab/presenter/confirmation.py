@@ -17,15 +17,18 @@ class Confirmation:
 
 
 class Confirmations:
-    """Asks one question at a time. The projector and the notes can both answer it."""
+    """Asks one question at a time. The presenter can answer on the projector or in the notes' terminal."""
 
     def __init__(self, show: Callable[[Confirmation | None], object]) -> None:
-        """`show` is called with each question, and with None when it is closed."""
+        """`show` is called with each question, and with None when the question is closed."""
         self._show = show
         self._then: Callable[[bool], object] | None = None
         self.current: Confirmation | None = None
         self.is_armed = False
-        """The next Back in the notes answers yes. One key of a remote must not do that."""
+        """Back was pressed once in the notes, so a second Back answers yes.
+
+        A single press on a presentation remote must not change the lab.
+        """
 
     def ask(self, confirmation: Confirmation, then: Callable[[bool], object]) -> None:
         """Open a question; `then` is called with the answer. A question that is still open gets a no."""
@@ -52,7 +55,7 @@ class Confirmations:
             then(yes)
 
     def press(self, order: str) -> None:
-        """Answer with a key of the notes: `next` is no, and `back` twice is yes."""
+        """Answer with a command that the notes' terminal has sent: `next` is no, and `back` twice is yes."""
         if order == "next":
             self.answer(False)
         elif order == "back" and self.is_armed:

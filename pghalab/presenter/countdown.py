@@ -1,4 +1,8 @@
-"""How long each phase of a step lasts in an automatic presentation."""
+"""How long each phase of a step lasts in an automatic presentation.
+
+The phases are those of `Phase`, such as showing the text, the typed command or the result. Content that does not fit on
+the screen has several pages, which share the time of its phase equally.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +39,7 @@ class Countdown:
         self.start_page()
 
     def start_page(self) -> None:
-        """Start the share of the next page."""
+        """Restart the countdown for the next page, with that page's share of the total time."""
         self._elapsed = 0.0
         self._running = True
 
@@ -44,7 +48,10 @@ class Countdown:
         self._running = False
 
     def advance(self, seconds: float, pages: Callable[[], int]) -> bool:
-        """Advance the time; return True once when the countdown ends."""
+        """Advance the time; return True once when the current page's time is up.
+
+        `pages` returns the number of pages that share the total time.
+        """
         if not self._running:
             return False
         self._elapsed += seconds
@@ -82,7 +89,7 @@ def phase_seconds(phase: Phase, step: Step, playlist: Playlist) -> float | None:
 
 
 def _time_additions(step: Step, playlist: Playlist) -> float:
-    """Return the seconds for the answers that a step reveals, and for the rule on the last page of a lesson."""
+    """Return the time to read the answers that a step reveals and, after a lesson's last step, its rule to remember."""
     texts = []
     for asked in list_tested_questions(playlist.course, step):
         if isinstance(question := asked.kind, QuestionStep):
@@ -93,5 +100,5 @@ def _time_additions(step: Step, playlist: Playlist) -> float:
 
 
 def time_rules(rules: Iterable[LessonRule]) -> float:
-    """Return how many seconds a page of rules stays."""
+    """Return how many seconds to show a closing page with these lessons' rules to remember."""
     return max(MIN_PAUSE_SECONDS, reading_time(*(f"{rule.lesson} {rule.text}" for rule in rules)))

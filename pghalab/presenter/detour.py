@@ -1,4 +1,7 @@
-"""A look at another lesson, which keeps the place in the talk and changes nothing on the lab."""
+"""A detour: the presenter shows another lesson, and can then return to the same position in the talk.
+
+Merely showing the other lesson changes nothing in the lab.
+"""
 
 from __future__ import annotations
 
@@ -11,14 +14,14 @@ from pghalab.presenter.status import Phase
 
 @dataclass(frozen=True, slots=True)
 class Detour:
-    """The place that the presenter has left. A detour ends when they return there, or run a step elsewhere."""
+    """The position that the presenter has left. A detour ends when they return there, or run a step elsewhere."""
 
     playlist: Playlist
     """The talk without the lessons that the detour adds."""
     index: int
     phase: Phase
     is_prepared: bool
-    """False if the preparation for that place has failed."""
+    """False if preparing the lab for the step to return to has failed."""
     history_length: int
 
     @property
@@ -32,7 +35,10 @@ class Detour:
         return self.playlist.course.lesson_of(self.step.id)
 
     def ends_after(self, playlist: Playlist, step: Step) -> bool:
-        """Return whether a step is the last one of the detour. After a later lesson of the talk, the talk continues."""
+        """Return whether the detour ends after this step, which is so at the end of a lesson.
+
+        If that lesson is still to come in the talk, the talk continues from there instead of returning.
+        """
         lesson = playlist.course.lesson_of(step.id)
         lessons = self.playlist.lessons
         later = lessons if self.phase == "title" else lessons[lessons.index(self.lesson) + 1 :]

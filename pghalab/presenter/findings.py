@@ -1,4 +1,7 @@
-"""The doctor's findings about a step that has failed or keeps waiting, for the presenter's notes."""
+"""Diagnose a step that has failed or keeps waiting, and collect the findings for the presenter's notes.
+
+The diagnosis is that of `pghalab doctor`, "the doctor", which checks the lab for common mistakes.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ from pghalab.session.task_runner import Background
 from pghalab.text import join_words
 
 _REPAIRED = ("paused", "etcd-ended", "patroni-ended", "node-stopped")
-"""The mistakes that the key for a repair removes."""
+"""The names of the diagnoses that the presenter's repair key can fix."""
 _log = logging.getLogger(__name__)
 
 
@@ -31,7 +34,7 @@ class FindingStatus:
     problem: str
     fix: str
     is_repairable: bool = False
-    """The key for a repair applies the fix. Other fixes are only shown."""
+    """The presenter's repair key applies the fix. Other fixes are only shown."""
 
 
 class FindingWatch:
@@ -44,14 +47,18 @@ class FindingWatch:
         self.current: tuple[FindingStatus, ...] = ()
 
     def follow(self, step: Step, *, is_waiting: bool, has_run: bool) -> None:
-        """Find out why a step has stopped, or why it `is_waiting`. `has_run`: its command was entered."""
+        """Start diagnosing a step in the background, in place of the previous step.
+
+        `is_waiting` means that the step is still running and has not failed. `has_run` means that its command was
+        entered.
+        """
         self.stop()
         backend = self._state.backend
         if backend is not None and not self._state.recorded:
             self._background.spawn(self._watch(backend.runner, step, is_waiting, has_run), "running the doctor")
 
     def stop(self) -> None:
-        """Stop looking, and forget the findings."""
+        """Stop diagnosing, and discard the findings."""
         self._background.cancel()
         self.current = ()
 
@@ -66,7 +73,7 @@ class FindingWatch:
                 # The notes already show a lab that does not answer.
                 _log.info("cannot diagnose the step %s: %s", step.id, error)
                 findings = []
-            # A cluster that is changing passes through states that look like mistakes, so only a second sight counts.
+            # A cluster that is changing passes through states that look like mistakes, so a finding must occur twice.
             self.current = tuple(finding for finding in findings if finding in earlier or not is_waiting)
             earlier = findings
             self._on_change()
@@ -81,7 +88,7 @@ async def _diagnose(runner: Runner, step: Step, is_waiting: bool, has_run: bool)
 
     causes = filter(is_cause, await runner.diagnose(step.id))
     findings = [FindingStatus(cause.problem, cause.advice, cause.name in _REPAIRED) for cause in causes]
-    # The doctor takes every stopped service for the lesson's own failure.
+    # The doctor assumes that the lesson has stopped every stopped service on purpose.
     if stopped := await find_unintended_stops(runner, step, has_run=has_run):
         problem = f"Stopped, but not by this lesson: {join_words(describe_services(stopped))}."
         findings.append(FindingStatus(problem, "", is_repairable=True))

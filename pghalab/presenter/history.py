@@ -1,4 +1,8 @@
-"""The pages of a presentation that were shown so far."""
+"""The history of a presentation, through which the presenter pages back and forward.
+
+A page is a step in one phase: its text (`say`), its command (`ready`) or its result (`seen`). For each page, the
+history stores a `PageCapture`, so that it can be shown again with the cluster as it was then.
+"""
 
 from __future__ import annotations
 
@@ -16,14 +20,17 @@ class PresentationHistory:
     """The pages shown so far: the text, the command and the result of each step."""
 
     def __init__(self, earlier: Iterable[Step] = (), has_text_page: Callable[[Step], bool] = lambda _: True) -> None:
-        """`earlier` steps were shown in another presentation."""
+        """`earlier` are the steps before the one at which this presentation starts; their pages have no capture.
+
+        `has_text_page` returns whether a step's text is a separate page.
+        """
         self._has_text_page = has_text_page
         self._pages: list[tuple[Step, Phase]] = []
         self._moments_by_index: dict[int, PageCapture] = {}
         self.back: int | None = None
         """The index of the earlier page on the screen; None if the current step is shown."""
         self.moved_backward = False
-        """The presenter has come to that page from a later one."""
+        """The presenter reached the earlier page by going back, not forward."""
         for step in earlier:
             self.at(step, "say")
             if step.kind.acts and not runs_at_once(step):
@@ -48,7 +55,7 @@ class PresentationHistory:
         return len(self._pages)
 
     def truncate(self, length: int) -> None:
-        """Forget all pages after the first ones."""
+        """Discard all pages except the first `length`."""
         del self._pages[length:]
         self._moments_by_index = {index: moment for index, moment in self._moments_by_index.items() if index < length}
 
@@ -57,7 +64,7 @@ class PresentationHistory:
         return self._pages[-1:] == [(step, "ready" if phase == "typing" else phase)]
 
     def keep_moment(self, moment: PageCapture) -> None:
-        """Keep the state that the last page shows now."""
+        """Store a capture of the last page, replacing its previous capture."""
         cluster = replace(moment.cluster, recorded=True)
         self._moments_by_index[len(self._pages) - 1] = replace(moment, cluster=cluster)
 
@@ -65,7 +72,7 @@ class PresentationHistory:
     def moment(self) -> PageCapture | None:
         """The earlier page on the screen as it was when the presenter left it.
 
-        None if the current step is shown, or a page of another presentation.
+        None if the current step is shown, or if the page has no capture because it precedes this presentation's start.
         """
         return None if self.back is None else self._moments_by_index.get(self.back)
 
@@ -84,7 +91,7 @@ class PresentationHistory:
         return {step.id for step, _ in self._pages}
 
     def backward(self, *, here: bool) -> None:
-        """Go one page back; with `here`, the last page is already on the screen."""
+        """Go one page back. `here` means that the screen already shows the history's last page, so it is skipped."""
         self.moved_backward = True
         if self.back is not None:
             self.back = max(0, self.back - 1)
@@ -92,7 +99,7 @@ class PresentationHistory:
             self.back = at
 
     def forward(self, *, here: bool) -> None:
-        """Go one page forward; after the last page, return to the current step."""
+        """Go one page forward; after the last page, return to the current step. `here` is as in `backward`."""
         self.moved_backward = False
         if self.back is not None:
             last = len(self._pages) - (2 if here else 1)

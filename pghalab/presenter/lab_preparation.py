@@ -1,4 +1,8 @@
-"""Prepare the lab for a step of a presentation."""
+"""Prepare the lab for a step of a presentation.
+
+Preparing starts stopped services and runs the earlier steps that the step depends on. It runs in the background as a
+lab command: a task that acts on the whole lab, such as saving a snapshot.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +28,7 @@ from pghalab.session.session import Session
 from pghalab.session.task_runner import LabCommand
 
 SNAPSHOT = "demo-start"
-"""The snapshot that a repeated presentation restores; each such presentation replaces it."""
+"""The snapshot that a looping presentation restores before each round; each looping presentation replaces it."""
 REPEAT_FAILURE = Confirmation(
     "The lab cannot be repaired in place for this step.\n\nContinue? That causes this lesson's failure again.",
     "Repeat the failure",
@@ -36,7 +40,7 @@ FailureCallback = Callable[[str], object]
 
 @dataclass(frozen=True, slots=True)
 class _Request:
-    """A lab command, and what follows it."""
+    """A lab command, with its callbacks for success and failure."""
 
     start: Callable[[], bool]
     then: Callback
@@ -53,14 +57,16 @@ class LabPreparation:
         on_failure: FailureCallback,
         on_repair: Callable[[str], object],
     ) -> None:
-        """`on_failure` is called with the reason if a command fails or cannot start, and `on_repair` with the reason
-        for a repair before it begins."""
+        """`on_failure` is called with the reason if a command fails or cannot start.
+
+        `on_repair` is called with the reason for a repair, before the repair begins.
+        """
         self._session = session
         self._confirmations = confirmations
         self._on_failure = on_failure
         self._on_repair = on_repair
         self.has_result = False
-        """The command that was entered for the prepared step has succeeded."""
+        """The prepared step's command was entered earlier and has succeeded, so its result can be shown at once."""
         self._running: _Request | None = None
         self._waiting: _Request | None = None
 
@@ -79,10 +85,11 @@ class LabPreparation:
         keeps_failure: bool = False,
         entered: float = 0.0,
     ) -> None:
-        """Start what has stopped, end the unfinished lesson, and run the missing steps before a step.
+        """Start stopped services, end the unfinished lesson and run the missing steps before a step; then call `then`.
 
-        `first` runs before all that, and `on_failure` replaces the usual one. With `keeps_failure`, a failure that the
-        lesson has caused stays. `entered` is as in `SavedPlace`.
+        The lab command `first` runs before all that, and `on_failure` replaces the constructor's callback. With
+        `keeps_failure`, a failure that the lesson has caused on purpose is not repaired. `entered` is when an
+        interrupted presentation entered the step's command, as `time.time`, or 0 if it did not.
         """
 
         async def command(backend: Backend, report: Report) -> None:
@@ -90,7 +97,7 @@ class LabPreparation:
                 await first(backend, report)
             runner = backend.runner
             is_done = bool(entered) and await _finish_interrupted_step(runner, step, max(0.0, time.time() - entered))
-            # The lab is prepared for the next step then, so that this one's failure counts.
+            # If the step is done, prepare for the next one, so that a failure it has caused counts as intended.
             goal = _find_following(runner, step) if is_done else step
             await prepare_lab(runner, goal.id, report, announce_repair=self._on_repair, keeps_failure=keeps_failure)
             self.has_result = is_done
@@ -100,7 +107,7 @@ class LabPreparation:
         )
 
     def offer_rollback(self, lesson: Lesson) -> LabCommand:
-        """Return the command that offers to go back to the start of a lesson, if the lab is past it."""
+        """Return a lab command that offers to roll the lab back to the start of a lesson, if the lab is past it."""
 
         async def command(backend: Backend, report: Report) -> None:
             if not await is_past_start(backend.runner, lesson):
@@ -111,9 +118,10 @@ class LabPreparation:
         return command
 
     def repair(self, step: Step, then: Callback, on_failure: FailureCallback, *, has_run: bool, is_done: bool) -> None:
-        """Repair the lab in place. If that is not enough, prepare it, but ask before a failure is repeated.
+        """Repair the lab without repeating steps, by starting stopped services and ending maintenance mode.
 
-        `has_run`: the step's command was entered. `is_done`: it has succeeded, too.
+        If that is not enough, prepare the lab for the step, but ask before the lesson's deliberate failure is caused
+        again. `has_run` means that the step's command was entered, and `is_done` that it has also succeeded.
         """
 
         async def command(backend: Backend, report: Report) -> None:
@@ -122,7 +130,7 @@ class LabPreparation:
             if changes:
                 self._on_repair(" ".join(changes))
             if has_run and not is_done:
-                # Without a change, the checks have already had their time.
+                # If the repair changed nothing, the checks have already timed out, so do not wait again.
                 self.has_result = await _finish_interrupted_step(runner, step, 0.0 if changes else step.max_wait())
                 if self.has_result:
                     return

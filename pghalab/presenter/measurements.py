@@ -1,4 +1,8 @@
-"""The figures that a step has measured, and the guesses that were made before."""
+"""The numbers that a step has measured, such as outage and lost rows, with the audience's guesses about them.
+
+Before a failure, a lesson can ask for an estimate (a number) or for a vote on several choices. The step that measures
+the failure then shows these guesses beside the result.
+"""
 
 from __future__ import annotations
 
@@ -37,9 +41,9 @@ class Guess:
     question: str
     unit: Unit = "seconds"
     estimates: tuple[ValueCount, ...] = ()
-    """The audience's estimates, with the measured value between them."""
+    """The audience's estimates in ascending order, with the measured value inserted at its position."""
     own_estimate: float | None = None
-    """The estimate that was given in the console."""
+    """The estimate that the console's user has entered, as opposed to the audience."""
     choices: tuple[str, ...] = ()
     """Empty for a question that asks for a number."""
     right: int = 0
@@ -48,12 +52,12 @@ class Guess:
     explanation: str = ""
     """Explains the measured value, or the right choice."""
     right_label: str = ""
-    """The word before the right choice."""
+    """The label that is shown before the right choice."""
 
 
 @dataclass(frozen=True, slots=True)
 class Measurement:
-    """The figures of a step, and the guesses that belong to them."""
+    """The numbers that a step has measured, and the guesses about them."""
 
     figures: tuple[Figure, ...]
     guesses: tuple[Guess, ...]
@@ -62,7 +66,7 @@ class Measurement:
 def build_measurement(
     state: SessionState, step: Step, estimates: Mapping[str, Sequence[float]], votes: Mapping[str, Sequence[int]]
 ) -> Measurement:
-    """Return the figures of a step's last run, if it measures any, with the guesses that it answers.
+    """Return the numbers that a step's last run has measured, if any, with the earlier questions that it answers.
 
     `estimates` and `votes` are the audience's, by the step that asked for them.
     """
@@ -129,7 +133,10 @@ def _build_choice_guess(
     estimates: Mapping[str, Sequence[float]],
     votes: Sequence[int],
 ) -> Guess:
-    """Return a question with its votes, and with the answers to the estimate that it repeats."""
+    """Return a multiple-choice question with its votes.
+
+    If an earlier step asked for the same quantity as a number, those estimates are included.
+    """
     guess = build_answer(asked, votes)
     repeated = find_repeated_estimate(state.course, asked)
     if repeated is None:

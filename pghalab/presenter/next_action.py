@@ -1,4 +1,4 @@
-"""The effect of the key that continues a presentation, as the notes name it."""
+"""Describe what the presenter's Continue key will do next, for the presenter's notes."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def describe_next_action(presentation: Presentation) -> str:
-    """Return the effect of that key now."""
+    """Return what the Continue key does in the presentation's current state, such as `run the command`."""
     step = presentation.step
     if presentation.confirmations.current is not None:
         return "answer no"

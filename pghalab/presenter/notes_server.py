@@ -28,7 +28,10 @@ MAX_CLIENTS = 4
 MAX_TEXT_CHARACTERS = 20_000
 """Maximum characters of a text, and items of a list, that a client accepts."""
 _FITS = ((8, 40, 8_000), (1, 8, 1_000), (0, 0, 100))
-"""Number of commands, checks and warnings, and characters of a text; reduced step by step until the line fits."""
+"""Size limits for a status: the number of commands, the number of checks or warnings, and the characters of a text.
+
+They are tried in order until the message fits into one line of the socket's protocol.
+"""
 _log = logging.getLogger(__name__)
 
 
@@ -94,7 +97,7 @@ class NotesServer:
 
 
 def _to_message(status: PresentationStatus | None) -> dict[str, Any]:
-    """Return the message with a status, shortened until it fits into a line."""
+    """Return the message with a status, shortened until its JSON is below `MAX_LINE_BYTES`."""
     message: dict[str, Any] = {}
     for commands, items, longest in _FITS:
         if status is not None:
@@ -116,11 +119,13 @@ class NotesUpdate:
     """The connection to the controlling console, and the last known status."""
 
     console: Literal["away", "idle", "shows", "strange"]
-    """`away`: no console answers; `idle`: there is no presentation; `shows`: there is one; `strange`: its messages
-    cannot be read.
+    """The state of the connection.
+
+    `away`: no console answers; `idle`: there is no presentation; `shows`: there is one; `strange`: the console's
+    messages cannot be parsed.
     """
     status: PresentationStatus | None = None
-    """The last status, also of a console that is gone."""
+    """The last status that was received; it remains after the console has disconnected."""
 
 
 class NotesClient:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 MAX_NOTICES = 3
 NOTICE_SECONDS = 60.0
-"""Seconds for which a message without a condition is shown."""
+"""Seconds for which a message is shown if it has no `applies` predicate."""
 
 
 class Notices:
@@ -16,7 +16,7 @@ class Notices:
         self._clock = clock
         self._on_change = on_change
         self._conditions_by_message: dict[str, Callable[[], bool]] = {}
-        """A message is shown while its condition holds. The oldest one comes first."""
+        """A message is shown while its predicate returns True. The oldest message comes first."""
 
     def add(self, text: str, applies: Callable[[], bool] | None = None) -> None:
         """Show a message while `applies` returns True, by default for `NOTICE_SECONDS`."""

@@ -1,4 +1,7 @@
-"""The title page of a talk, and the preparation of the lab behind it."""
+"""The title page of a talk, and the preparation of the lab that runs in the background while it is shown.
+
+Preparing brings the lab into the state that the first lesson with a command needs.
+"""
 
 from __future__ import annotations
 
@@ -11,12 +14,12 @@ from pghalab.presenter.playlist import Playlist
 from pghalab.session.session import Session
 
 MAX_LISTED_LESSONS = 12
-"""The lessons that fit on a screen of 80x24, with the credit and the address."""
+"""The lessons that fit on a screen of 80x24, with the course's credits and the URL for the audience."""
 
 
 @dataclass(frozen=True, slots=True)
 class TitlePage:
-    """The texts of a title page, with the lab's names."""
+    """The texts of a title page, with this lab's node names filled in."""
 
     title: str
     lessons: tuple[str, ...]
@@ -24,7 +27,7 @@ class TitlePage:
 
 
 def build_title_page(playlist: Playlist, text: Callable[[str], str]) -> TitlePage:
-    """Return the title page of a talk; `text` inserts the lab's names."""
+    """Return the title page of a talk; `text` fills in this lab's node names."""
     definition = playlist.course.definition
     titles = [text(lesson.title) for lesson in playlist.lessons]
     if len(titles) > MAX_LISTED_LESSONS:
@@ -38,7 +41,10 @@ def build_title_page(playlist: Playlist, text: Callable[[str], str]) -> TitlePag
 
 
 class Opening:
-    """The preparation that begins with the title page. It continues behind lessons that have no command."""
+    """The state of the background preparation, which starts with the title page.
+
+    It continues while the presenter shows lessons that have no command.
+    """
 
     def __init__(self, step: Step, session: Session, on_end: Callable[[], object]) -> None:
         """`step` is the first step of the first lesson with a command."""
@@ -47,7 +53,7 @@ class Opening:
         self._on_end = on_end
         self.state: Literal["preparing", "ready", "failed"] = "preparing"
         self.problem = ""
-        """Why it has failed."""
+        """Why the preparation has failed."""
 
     def succeed(self) -> None:
         """Note that the lab is prepared, and save the snapshot before the lesson."""
@@ -62,7 +68,7 @@ class Opening:
         self._on_end()
 
     def describe(self) -> str:
-        """Return how far it is, for the notes."""
+        """Return the progress or the result of the preparation, for the presenter's notes."""
         session = self._session
         number = session.state.course.lesson_of(self.step.id).number
         if self.state == "preparing":
@@ -74,6 +80,6 @@ class Opening:
 
 
 def find_opening_step(playlist: Playlist) -> Step | None:
-    """Return the step for which the lab is prepared behind the title page; None if no lesson has a command."""
+    """Return the step for which the lab is prepared during the title page; None if no lesson has a command."""
     steps_by_lesson = map(playlist.list_steps, playlist.lessons)
     return next((steps[0] for steps in steps_by_lesson if any(step.kind.acts for step in steps)), None)

@@ -1,4 +1,7 @@
-"""The parts of a page that change with the lab, so that an earlier page can be shown as it was."""
+"""Capture the parts of a presented page that change with the lab, so that it can be shown again as it was.
+
+These are the cluster, the command, its output, and the goals: the author's sentences that label a step's checks.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class PageCapture:
-    """A step and the cluster at one time."""
+    """The state of a step and of the cluster at one point in time."""
 
     at: float
     """As `time.time`."""
@@ -35,13 +38,13 @@ class PageCapture:
     run: LiveRun | None
     """The step's last run; None if there is none, or if its command was left out."""
     transcript: tuple[CommandWithOutput, ...]
-    """Its commands as the presentation has entered them."""
+    """The step's commands as the presentation has entered them, each with its output."""
     is_left_out: bool
-    """Its command did not run, because its goals were already reached."""
+    """The step's command did not run, because its goals were already reached."""
 
 
 def capture_moment(presentation: Presentation, step: Step) -> PageCapture:
-    """Return a step with the present state of the lab."""
+    """Return a capture of a step with the current state of the lab."""
     session = presentation.session
     state = session.state
     player = presentation.player
@@ -61,7 +64,10 @@ def capture_moment(presentation: Presentation, step: Step) -> PageCapture:
 
 
 def fill_command(presentation: Presentation, step: Step) -> StepCommand:
-    """Return a step's command as it is typed or was entered. Afterwards, another server may be the leader."""
+    """Return a step's command as it is being typed or was entered.
+
+    Filling in its placeholders again could give another text, because the leader may have changed since.
+    """
     player = presentation.player
     command = presentation.session.get_command(step)
     is_current = step is presentation.step and presentation.history.page is None
@@ -74,5 +80,5 @@ def fill_command(presentation: Presentation, step: Step) -> StepCommand:
 
 
 def find_shown_moment(presentation: Presentation, step: Step) -> PageCapture:
-    """Return the moment of the earlier page on the screen, or else the present one."""
+    """Return the stored capture if an earlier page is on the screen, or else a new capture of the step."""
     return presentation.history.moment or capture_moment(presentation, step)

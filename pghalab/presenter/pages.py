@@ -1,7 +1,9 @@
-"""How a step is divided into pages. That does not depend on the terminal, so a rehearsed talk keeps its clicks.
+"""How a presentation divides a step into pages, which the presenter turns like slides.
 
-A command has two pages: its text with the typed command, and its result with the explanation. A text that is too long
-for that gets a page of its own.
+The division does not depend on the terminal's size, so a talk takes the same key presses as its rehearsal. A step with
+a command has two pages: its text with the typed command, and its result with the explanation. A text that is too long
+for that gets a separate page. The map, a drawing of the cluster, and the measured outage and lost rows leave less room
+for text.
 """
 
 from __future__ import annotations
@@ -18,13 +20,13 @@ from pghalab.course.predictions import has_figures
 from pghalab.course.steps import EVERY_NODE, WaitStep, is_page
 
 MAP = "map"
-"""The name of the map among the live panes."""
+"""The name of the map among the panes that show the cluster's live state."""
 USUAL_COLUMNS = 96
 """The width at which the rows of a text are counted."""
 MAX_TEXT_ROWS = 14
-"""The rows of a text together with its command, or with the most important part of its output."""
+"""The maximum rows of a text together with its command, or with the most important part of its output."""
 MAX_SHORT_TEXT_ROWS = 4
-"""The rows of a text that shares its page with the map or with figures."""
+"""The maximum rows of a text that shares its page with the map or with measured numbers."""
 IMPORTANT_OUTPUT_ROWS = 6
 _CHANGING_PANES = (MAP, "etcd", "patroni")
 _STARTS_SERVICE = re.compile(r"\b(?:systemctl (?:re)?start|nohup) (?:etcd|patroni)\b")
@@ -33,7 +35,7 @@ _EMPTY_LINES = re.compile(r"\n{3,}")
 
 
 def get_caption(step: Step) -> str:
-    """Return the text that is shown above a step's command; empty if it has none, or if it needs a page.
+    """Return the text that is shown above a step's command; empty if it has none, or if the text needs a separate page.
 
     The audience must have the time to read it, and to think about an exercise before they see the solution.
     """
@@ -48,7 +50,11 @@ def get_caption(step: Step) -> str:
 
 
 def has_explanation_page(course: Course, step: Step, *, with_correction: bool) -> bool:
-    """Return whether the text after a step's command is too long for the page of its result."""
+    """Return whether the explanation after a step's command is too long for the page of its result.
+
+    With `with_correction`, a step's note about an error in the original tutorial is shown, which always needs a
+    separate page.
+    """
     if with_correction and step.correction:
         return True
     rows = _count_text_rows(split_text(step).after)
@@ -71,10 +77,11 @@ def runs_at_once(step: Step) -> bool:
 
 
 def only_reports(step: Step) -> bool:
-    """Return whether a step is stage work that reports a result, and changes nothing that the audience must expect.
+    """Return whether a step is a setup step that only reports a result, so that it need not be announced.
 
-    Stage work sets up a failure, also if it is not marked as a disruption, if its effect lasts or if it keeps a value
-    without explaining anything.
+    A setup step is a script that pghalab runs for the user. It counts as setting up a failure, and so is announced, if
+    it is marked as a disruption, if later steps need its effect, or if it captures a value from its output and has no
+    explanation.
     """
     prepares_failure = step.disrupts or bool(step.needed_until) or bool(step.keeps and not step.after)
     return step.kind.is_setup and step.reads_output and not prepares_failure
@@ -83,7 +90,7 @@ def only_reports(step: Step) -> bool:
 def is_typed(step: Step) -> bool:
     """Return whether a step's command is typed in a shell.
 
-    The console itself runs commands for every node and actions on the lab.
+    Commands that run on all nodes, and actions on the lab itself, are not typed: the console runs them directly.
     """
     card = step.kind.card
     return card is not None and card.copyable and step.kind.target.node != EVERY_NODE
@@ -111,5 +118,5 @@ def count_command_rows(command: str, width: int) -> int:
 
 
 def count_rows(lines: Sequence[str], width: int) -> int:
-    """Return the rows of lines that a terminal wraps."""
+    """Return how many rows these lines take in a terminal that wraps them at `width`."""
     return sum(max(1, math.ceil(len(line) / max(1, width))) for line in lines)

@@ -1,6 +1,7 @@
 """Run `pghalab play` in the terminal of a presentation.
 
-It is a process of its own, so the presentation keeps its shells, its running step, its notes and its audience.
+That command opens "What if?", the sandbox for injecting failures. It runs as a child process, so the presentation keeps
+its shells, its running step, its notes and its audience.
 """
 
 from __future__ import annotations
@@ -18,14 +19,17 @@ _LEFT_BY_USER = (0, 128 + signal.SIGHUP, 128 + signal.SIGINT, -signal.SIGINT)
 
 
 class PlayProcess:
-    """The child process. It sends its error over a socket, and leaves when that socket is closed."""
+    """The child process. It sends its error over a socket, and exits when that socket is closed."""
 
     def __init__(self) -> None:
         self._socket: socket.socket | None = None
         self._ended = asyncio.Event()
 
     async def run(self, background: str) -> None:
-        """Return when the user has left, and the nodes have stopped; raises LabError."""
+        """Run the sandbox until the user has quit it and its nodes have stopped; raises LabError.
+
+        `background` selects the colour theme: `dark` or `light`.
+        """
         ours, theirs = socket.socketpair()
         self._socket = ours
         self._ended.clear()

@@ -1,4 +1,8 @@
-"""The steps that a presentation shows, with their planned time."""
+"""The steps that a presentation shows, with their planned time.
+
+A page is a step that the audience sees. The other steps are setup steps without text: scripts that pghalab runs between
+the pages.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +29,7 @@ class Playlist:
     has_optional: bool = True
     """Whether optional steps are presented."""
     slot_minutes: int | None = None
-    """The time that the presenter has."""
+    """The length of the presenter's time slot; None if it was not given."""
 
     @cached_property
     def steps(self) -> tuple[Step, ...]:
@@ -33,11 +37,14 @@ class Playlist:
         return tuple(step for lesson in self.lessons for step in self.list_steps(lesson))
 
     def list_steps(self, lesson: Lesson) -> Sequence[Step]:
-        """Return the presented steps of a lesson. One that has only optional steps is presented whole."""
+        """Return the presented steps of a lesson. A lesson that has only optional steps is presented whole."""
         return [step for step in lesson.steps if self.has_optional or not step.optional] or lesson.steps
 
     def list_pages(self, lesson: Lesson) -> Sequence[Step]:
-        """Return the steps that are pages. A lesson of mere stage work shows all, for its introduction."""
+        """Return the steps of a lesson that are pages.
+
+        If it has only setup steps, all of them count as pages, so that its introduction is shown.
+        """
         steps = self.list_steps(lesson)
         return [step for step in steps if is_page(step)] or steps
 
@@ -56,7 +63,10 @@ class Playlist:
         return [text for text in (intro, prose) if text.strip()]
 
     def locate(self, step: Step) -> int:
-        """Return the index of a step of a presented lesson. For one that is left out, it is that of the next one."""
+        """Return the index of a step of a presented lesson.
+
+        For a step that is left out, return the index of the next presented step.
+        """
         lesson = self.course.lesson_of(step.id)
         presented = self.list_steps(lesson)
         earlier = sum(other in presented for other in lesson.steps[: lesson.steps.index(step)])
@@ -67,21 +77,24 @@ class Playlist:
         return frozenset(step.id for lesson in self.lessons for step in self.list_pages(lesson))
 
     def is_page(self, step: Step) -> bool:
-        """Return whether a step of the playlist has a page of its own."""
+        """Return whether a step of the playlist is a page."""
         return step.id in self._page_ids
 
     def find_page(self, at: int) -> Step | None:
-        """Return the first page from this index on; None if only stage work is left."""
+        """Return the first page from this index on; None if only setup steps are left."""
         return next(filter(self.is_page, self.steps[at:]), None)
 
     def has_text_page(self, step: Step) -> bool:
-        """Return whether a step begins with a page to read. One that would have only a title begins with its work."""
+        """Return whether a step begins with a page of text.
+
+        If that page would have only a title, the step begins with its command.
+        """
         if not step.kind.acts or step.kind.exercise or step.widget:
             return True
         return bool(self.list_texts(step))
 
     def describe_position(self, lesson: Lesson) -> str:
-        """Return the place of a lesson in the presentation, such as `2 of 3`; empty if it is the only one."""
+        """Return the position of a lesson in the presentation, such as `2 of 3`; empty if it is the only one."""
         if len(self.lessons) == 1:
             return ""
         return f"{self.lessons.index(lesson) + 1} of {len(self.lessons)}"
@@ -99,7 +112,7 @@ class Playlist:
         return sum(self._planned[step.id] for step in self.list_steps(lesson))
 
     def is_consecutive(self, at: int) -> bool:
-        """Return whether a step is in the lesson of the previous one, or in the course's next lesson."""
+        """Return whether the step at this index follows the previous step without skipping a lesson of the course."""
         if at == 0:
             return False
         previous, current = (self.course.lesson_of(step.id) for step in self.steps[at - 1 : at + 1])
@@ -114,7 +127,10 @@ class Playlist:
 def create_playlist(
     course: Course, names: Sequence[str], *, has_optional: bool = True, slot_minutes: int | None = None
 ) -> Playlist:
-    """Return the playlist of these lessons, ranges and routes, by default of all; raises LabError."""
+    """Return the playlist of the named lessons, by default of all; raises LabError.
+
+    A name can also be a range of lessons, or a route: a named selection of lessons.
+    """
     lessons = find_lessons(course, names) if names else course.lessons
     if not lessons:
         raise LabError("No lesson could be read.", fix="Run pghalab lint to see the errors.", kind="bad-value")

@@ -1,7 +1,11 @@
-"""A presentation of lessons: the current step, its phase, and the effect of each of the presenter's keys.
+"""The state machine of a presentation: the current step, its phase, and the effect of each of the presenter's keys.
 
 It types commands on a `Projector`, lets the console run steps that are not typed, and publishes `PresentationChanged`.
 Method calls control it, and `tick` advances the time.
+
+A page is a step that the audience sees; setup steps, the scripts that pghalab runs between pages, get only a line of
+progress. Preparing the lab runs the earlier steps that a step depends on. On a detour, the presenter shows another
+lesson and then returns. The recap at the end lists each lesson's rule to remember, its one-sentence takeaway.
 """
 
 from __future__ import annotations
@@ -66,9 +70,9 @@ OUTCOME_INTERVAL = 0.1
 WAIT_INTERVAL = 0.25
 """Seconds between two updates of a wait."""
 MIN_PAGE_SECONDS = 0.6
-"""A key that follows a new page sooner is a double click, or was meant for the page before."""
+"""The debounce time after a new page: an earlier key press is a double click, or was meant for the previous page."""
 RESTART_SECONDS = 30.0
-"""Seconds after which a repeated, unattended presentation restarts after a failed step."""
+"""Seconds after which a looping, unattended presentation restarts after a failed step."""
 CONTINUED = "Continued where the last presentation of these lessons ended. You can restart it."
 _AFTER_RESULT: tuple[Phase, ...] = ("seen", "recap", "over")
 AWAY = "“What if?” is on the projector. Leave it there to continue."
@@ -93,8 +97,8 @@ class Presentation(PresentationSwitches):
     ) -> None:
         """`start` is the first step, by default the step at which the last presentation of these lessons ended.
 
-        With `auto`, it continues by itself. With `loop`, it also restarts at the end, after restoring the lab.
-        Otherwise, a `titled` one has a title page before its first step.
+        With `auto`, it continues by itself. With `loop`, it also restarts at the end, after restoring the lab. With
+        `titled` and neither of these, a title page comes before the first step.
         """
         self.notices = Notices(clock, self._publish_change)
         super().__init__(typing_speed or TypingSpeed(), RecordedPlayback(clock, self.notices))
@@ -108,17 +112,17 @@ class Presentation(PresentationSwitches):
         self.index = 0
         """The index of the current step in the playlist."""
         self.recap_index = 0
-        """The index of the page of rules that is shown at the end."""
+        """The index of the current page of the recap."""
         self._start = start
         self._lessons = playlist.lessons
         self._places: SavedPlaces | None = None
-        """Where to save the current place; None if it is not saved."""
+        """The store for the current position; None if the position is not saved."""
         self._continued_step = ""
         """The step at which the last presentation ended, until the next one is shown."""
         self.stop_reason = ""
-        """Why it is stopped."""
+        """Why the presentation is in the phase `stopped`."""
         self.is_refused = False
-        """It has stopped before the command of the step ran."""
+        """The presentation has stopped before the command of the step ran."""
         self.votes_by_step: dict[str, tuple[int, ...]] = {}
         self.estimates: dict[str, tuple[float, ...]] = {}
         """The audience's estimates, by the step that asked for them."""
@@ -128,13 +132,16 @@ class Presentation(PresentationSwitches):
         self.confirmations = Confirmations(self._show_confirmation)
         self._preparation = LabPreparation(session, self.confirmations, self._stop_step, self._announce_repair)
         self._first_command: LabCommand | None = None
-        """What the last preparation began with, so that a retry does the same."""
+        """The lab command that ran first in the last preparation, so that a retry runs it too."""
         self.opening: Opening | None = None
-        """None without a title page, and from the first lesson with a command on."""
+        """The preparation that runs in the background from the title page on.
+
+        None without a title page, and once the first lesson with a command has begun.
+        """
         self.detour: Detour | None = None
         self.findings = FindingWatch(session, self._publish_change)
         self.repair_reason = ""
-        """Why the cluster is repaired for the current step, or was; empty if it is not."""
+        """Why the cluster is being repaired, or was repaired, for the current step; empty without a repair."""
         self._lost_nodes = LostNodes(session.state)
         self._rerun = False
         """Run the step although it is done."""
@@ -171,13 +178,20 @@ class Presentation(PresentationSwitches):
 
     @property
     def shown_state(self) -> SessionState:
-        """The state from which the page on the screen takes its texts."""
+        """The session's state for filling in the texts on the screen.
+
+        On an earlier page, it has the cluster as it was then.
+        """
         moment = self.history.moment
         return self.session.state if moment is None else self.session.state.with_cluster(moment.cluster)
 
     @property
     def _may_ask(self) -> bool:
-        """Whether a presenter decides about the lab. A replay cannot be changed, and a night has a fixed start."""
+        """Whether the presenter can be asked before the lab is rolled back.
+
+        An automatic presentation has no presenter, a replay cannot be changed, and a night (on-call exercise) has a
+        fixed start.
+        """
         state = self.session.state
         return not self.auto and not state.recorded and state.lab_name != NIGHT_LAB
 
@@ -194,35 +208,38 @@ class Presentation(PresentationSwitches):
 
     @property
     def recap(self) -> list[list[LessonRule]]:
-        """The pages with the rules of the lessons that were shown."""
+        """The pages of the recap, with the rules to remember of the lessons that were shown."""
         shown = self.history.step_ids
         lessons = (lesson for lesson in self.playlist.lessons if any(step.id in shown for step in lesson.steps))
         return paginate_rules(lessons, self.session.state.text)
 
     @property
     def shown_rules(self) -> list[LessonRule]:
-        """The rules on the current page; none before the end. They cover the stage work after the last step."""
+        """The rules to remember on the current page of the recap; none before the recap.
+
+        The recap is already shown while the setup steps after the last page are running.
+        """
         is_cleaning_up = self.is_staging and not self.is_preparing and self.playlist.find_page(self.index) is None
         pages = self.recap if self.phase == "recap" or is_cleaning_up else []
         return pages[self.recap_index] if self.recap_index < len(pages) else []
 
     @property
     def unfinished_lessons(self) -> tuple[Lesson, ...]:
-        """The lessons whose next presentation continues this one; none if no page is left, or if it is a loop."""
+        """The lessons, if presenting them again would resume here; none if no page is left, or in a loop."""
         is_last_result = self.phase == "seen" and self.playlist.find_page(self.index + 1) is None
         is_finished = self.has_ended or is_last_result or self.playlist.find_page(self.index) is None
         return () if is_finished or self.loop else self._lessons
 
     @property
     def is_staging(self) -> bool:
-        """Whether the current step is mere stage work: a line of progress on the page that follows it."""
+        """Whether the current step is a setup step that is shown only as a line of progress on the following page."""
         return not self.has_ended and self.phase != "title" and not self.playlist.is_page(self.step)
 
     @property
     def page(self) -> Step | None:
-        """The step whose page is due: the current one, or the one to which its stage work leads.
+        """The step whose page is to be shown: the current step or, during setup steps, the page that follows them.
 
-        None if the presentation ends after the stage work, or has to prepare the lab for another lesson first.
+        None if the presentation ends after the setup steps, or has to prepare the lab for another lesson first.
         """
         page = self.playlist.find_page(self.index)
         if page is None:
@@ -355,7 +372,7 @@ class Presentation(PresentationSwitches):
         self._publish_change()
 
     def _turn_rules(self, by: int) -> bool:
-        """Show the next page of rules, or the previous one. Return False if there is none, or no rules are shown."""
+        """Move `by` pages in the recap. Return False if there is no such page, or if the recap is not shown."""
         if self.history.back is not None or not self.shown_rules or not 0 <= self.recap_index + by < len(self.recap):
             return False
         self.recap_index += by
@@ -378,7 +395,7 @@ class Presentation(PresentationSwitches):
         return self.phase in ("say", "typing", "ready", "seen") and not self.is_staging
 
     def skip(self) -> None:
-        """Go to the next step; while it waits for missing steps or a snapshot, stop only that."""
+        """Go to the next step. While the lab is being prepared or a snapshot is being saved, cancel only that."""
         self.present()
         if (self.player.preparing or self.phase == "title") and self.session.auto_snapshots.saving is not None:
             self.session.auto_snapshots.stop()
@@ -398,7 +415,10 @@ class Presentation(PresentationSwitches):
             self.session.task_runner.stop()
 
     def again(self) -> None:
-        """Run the step on the screen again, whatever its result. After an earlier one, return to the current step."""
+        """Run the step on the screen again, whatever its result.
+
+        If it is an earlier step, return to the current step afterwards.
+        """
         if self.phase in ("title", "moving", "running"):
             return
         page = self.history.page
@@ -435,9 +455,10 @@ class Presentation(PresentationSwitches):
             self._publish_change()
 
     def return_from_shell(self, *, touched: bool) -> None:
-        """Return the keys to the presentation.
+        """Return the keyboard from a shell to the presentation.
 
-        If the presenter `touched` the presentation's shell, the command is typed again.
+        `touched` means that the presenter used the presentation's shell and not a separate one. A command that was not
+        entered yet is then typed again.
         """
         self.own_shell = False
         if touched and self.phase in ("typing", "ready"):
@@ -461,7 +482,7 @@ class Presentation(PresentationSwitches):
     def jump(self, target: str) -> None:
         """Go to a lesson or a step by its id; raises KeyError. The lab is prepared only when a step runs there.
 
-        From a detour, the lesson that was left leads back to its place.
+        During a detour, jumping to the lesson that was left returns to the saved position in it.
         """
         course = self.playlist.course
         lesson = next((lesson for lesson in course.lessons if lesson.id == target), None) or course.lesson_of(target)
@@ -493,7 +514,7 @@ class Presentation(PresentationSwitches):
             )
 
     def end_detour(self) -> bool:
-        """Return to the place that the presenter has left; return False if there is no detour."""
+        """Return to the position that the presenter has left; return False if there is no detour."""
         detour = self.detour
         if detour is None:
             return False
@@ -515,7 +536,7 @@ class Presentation(PresentationSwitches):
         return True
 
     def _work_on_detour(self) -> None:
-        """Prepare the lab for the step of a detour, and begin it. Ask first if that ends a lesson."""
+        """Prepare the lab for the step of a detour, and begin it. Ask first if that ends an unfinished lesson."""
         backend = self.session.state.backend
         unfinished = backend.runner.find_unfinished_lesson() if backend is not None else None
 
@@ -600,7 +621,11 @@ class Presentation(PresentationSwitches):
     def begin(
         self, step: Step | None = None, elapsed: float = 0.0, entered: float = 0.0, *, is_resumed: bool = False
     ) -> None:
-        """Start with a step, by default the first one, after preparing the lab; the times are as in `SavedPlace`."""
+        """Start with a step, by default the first one, after preparing the lab.
+
+        When a presentation is resumed, `elapsed` is the seconds presented so far. `entered` is when the step's command
+        was entered, as `time.time`, or 0 if it was not.
+        """
         self._last_tick = self.clock()
         self.began = self._last_tick - elapsed
         position = self._add_to_playlist(step or self._lessons[0].steps[0])
@@ -617,7 +642,10 @@ class Presentation(PresentationSwitches):
         self._prepare_step(position, first=first, keeps_failure=not self.session.state.recorded, entered=entered)
 
     def _offer_rollback(self, position: int) -> LabCommand | None:
-        """Return the command that offers to go back, if the lab is past the lessons from this index on."""
+        """Return a lab command that offers a rollback if the lab is past the lessons from this step index on.
+
+        None if these lessons do not use the nodes, or if the presenter cannot be asked.
+        """
         lessons = self.playlist.lessons
         rest = lessons[lessons.index(self.playlist.course.lesson_of(self.playlist.steps[position].id)) :]
         lesson = find_first_on_nodes(rest)
@@ -750,9 +778,9 @@ class Presentation(PresentationSwitches):
         self._set_phase(phase)
 
     def _go_on(self) -> None:
-        """Open the next step, and begin it if it has nothing to read first. A step that is only opened waits for a key.
+        """Open the next step. Begin it at once if it has no text to read first; otherwise, wait for a key.
 
-        A command or a disruption that is begun is only shown. Another key runs it.
+        Beginning a step only shows its command or announces its deliberate failure. Another key runs it.
         """
         self._advance()
         self._begin_unless_text()
@@ -858,7 +886,10 @@ class Presentation(PresentationSwitches):
             self.session.bus.publish(QuestionShown(self.step.id, text(kind.text), choices, time.time()))
 
     def _stop_step(self, reason: str, *, has_run: bool = False) -> None:
-        """Stop because of a problem; the presenter sees the reason and decides. A running step always `has_run`."""
+        """Stop because of a problem; the presenter sees the reason and decides.
+
+        `has_run` means that the step's command was entered, which is implied while the step is running.
+        """
         self.player.end()
         self.is_refused = self.phase != "running" and not has_run
         self._set_phase("stopped")

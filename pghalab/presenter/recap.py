@@ -1,4 +1,7 @@
-"""The rules with which a presentation ends, divided into pages that fit the smallest projector."""
+"""The recap with which a presentation ends, divided into pages that fit the smallest projector.
+
+It lists each lesson's rule to remember, which is the lesson's one-sentence takeaway.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ MAX_ROWS = 19
 
 @dataclass(frozen=True, slots=True)
 class LessonRule:
-    """The rule of a lesson, with the lab's names."""
+    """A lesson's rule to remember, with this lab's node names filled in."""
 
     lesson: str
     """The title of the lesson."""
@@ -25,7 +28,7 @@ class LessonRule:
 
 
 def paginate_rules(lessons: Iterable[Lesson], text: Callable[[str], str]) -> list[list[LessonRule]]:
-    """Return the pages of these lessons' rules; none if they have no rule. `text` inserts the lab's names."""
+    """Return the pages of these lessons' rules; none if they have no rule. `text` fills in this lab's node names."""
     pages: list[list[LessonRule]] = []
     free_rows = 0
     for lesson in lessons:

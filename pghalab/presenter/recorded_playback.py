@@ -1,4 +1,7 @@
-"""Show the recorded run of a slow step while the real one continues."""
+"""Show the recorded run of a slow step while the real one continues.
+
+The output comes from the recording of the built-in course that ships with pghalab.
+"""
 
 from __future__ import annotations
 

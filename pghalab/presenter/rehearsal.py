@@ -26,7 +26,7 @@ from pghalab.session.backend import SessionLab
 from pghalab.session.lab_tasks import restart_lesson
 
 RAN = "done"
-"""The outcome of a step that ran and so was measured; others were done already, or failed."""
+"""The outcome of a step that ran, and so was timed. Other steps were already done, or failed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,12 +45,12 @@ class RehearsalResult:
 
     @property
     def commands(self) -> float:
-        """Seconds until the steps that ran were confirmed."""
+        """The total seconds that the steps took to run and to pass their checks."""
         return sum(report.run.duration for report in self.reports if report.outcome == RAN)
 
     @property
     def unmeasured(self) -> tuple[str, ...]:
-        """Steps with a command that did not run because they were done."""
+        """Steps with a command that did not run, and so was not timed, because they were already done."""
         done = (report.step for report in self.reports if report.outcome == "already")
         return tuple(step.id for step in done if step.kind.acts and not isinstance(step.kind, WaitStep))
 
@@ -131,7 +131,8 @@ async def rehearse_all(
 ) -> AsyncGenerator[RehearsalResult | list[StepReport], None]:
     """Rehearse lessons in order until a step fails.
 
-    Where a lesson is left out in between, the missing steps run first and their results are yielded too.
+    Yield the result of each lesson. If earlier lessons were left out, the steps that a lesson needs from them run
+    first, and a list of their reports is yielded too.
     """
     order = runner.course.lessons
     before: Lesson | None = None
@@ -171,7 +172,7 @@ SNAPSHOT = "before-rehearsal"
 async def restored_lab(
     lab: SessionLab, reporter: Reporter, print_message: Callable[[str], object]
 ) -> AsyncGenerator[None, None]:
-    """Bring the lab back at the end, also after a failure or an interruption; raises LabError.
+    """Snapshot the lab, and restore it on exit, also after a failure or an interruption; raises LabError.
 
     A lab that does not exist yet is removed at the end.
     """
@@ -203,7 +204,7 @@ async def restored_lab(
 
 @contextmanager
 def restored_progress(path: Path) -> Generator[None, None, None]:
-    """Bring the progress in this file back at the end."""
+    """Restore the learner's progress file at `path` to its present content on exit."""
     try:
         before = files.read_text(path)
     except FileNotFoundError:
@@ -218,7 +219,7 @@ def restored_progress(path: Path) -> Generator[None, None, None]:
 
 
 async def _save(lab: SessionLab, report: Report) -> bool:
-    """Take a snapshot of the lab; false when there is none."""
+    """Take a snapshot of the lab; return False if the lab does not exist."""
     try:
         await lab.snapshot(SNAPSHOT, report)
     except LabError as error:

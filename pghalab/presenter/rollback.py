@@ -18,7 +18,7 @@ from pghalab.session.session import Session
 from pghalab.suggested_commands import complete_commands
 
 SNAPSHOT = "before-presentation"
-"""The lab as it was before a rollback. It has a name, so newer snapshots never replace it."""
+"""The name of the snapshot taken before a rollback. It is not an automatic snapshot, so newer ones never replace it."""
 
 
 def find_first_on_nodes(lessons: Sequence[Lesson]) -> Lesson | None:
@@ -31,7 +31,10 @@ def find_first_on_nodes(lessons: Sequence[Lesson]) -> Lesson | None:
 
 
 def has_progress_past_start(runner: Runner, lesson: Lesson) -> bool:
-    """Return whether the saved progress has changes of a lesson, or of those that build on it, that are not undone."""
+    """Return whether the saved progress shows that a lesson has changed the lab, and that this was not undone.
+
+    For a lesson that builds the cluster, the changes of the later building lessons count too.
+    """
     progress = runner.progress
     if lesson.end:
         return is_unfinished(progress, lesson)
@@ -48,7 +51,7 @@ async def is_past_start(runner: Runner, lesson: Lesson) -> bool:
     await runner.recognise_cluster()
     if has_progress_past_start(runner, lesson):
         return True
-    # The proof of the course shows that these checks fail at the start of their lesson. A failover can end the effect
+    # The course's tests show that these checks fail at the start of their lesson. A failover can end the effect
     # of one of them, so two are checked.
     first_changes = [step for other in _list_building_from(runner.course, lesson) for step in _list_changes(other)[:1]]
     results_by_step = await runner.check(step.id for step in first_changes[:2])
@@ -56,13 +59,13 @@ async def is_past_start(runner: Runner, lesson: Lesson) -> bool:
 
 
 def _list_building_from(course: Course, lesson: Lesson) -> Sequence[Lesson]:
-    """Return a lesson that builds the cluster, and the later ones; none for any other lesson."""
+    """If `lesson` is one of the lessons that build the cluster, return it and the later ones of these; else none."""
     building = find_building_lessons(course)
     return building[building.index(lesson) :] if lesson in building else ()
 
 
 def _list_changes(lesson: Lesson) -> list[Step]:
-    """Return the required steps of a lesson whose effect lasts."""
+    """Return the required steps of a lesson that make a lasting change, which their checks can detect later."""
     required = (step for step in lesson.steps if step.kind.acts and not step.optional)
     return [step for step in required if step.checks and not step.reads_output and not step.disrupts]
 
@@ -82,7 +85,7 @@ def describe_rollback(session: Session, lesson: Lesson) -> Confirmation:
 
 
 def describe_restart(session: Session, unfinished: Lesson) -> Confirmation:
-    """Return the question before a step of a detour ends the unfinished lesson."""
+    """Return the question whether to end the unfinished lesson, so that a step of another lesson can run."""
     question = (
         f"Lesson {unfinished.number}, “{unfinished.title}”, is unfinished. Before this step can run, that lesson's "
         "last step has to put everything back.\n\nEnd it? It will then start again from its first page."

@@ -1,4 +1,7 @@
-"""Where each presentation ended, saved in a file of the lab."""
+"""Save the position at which each presentation ended, so that the next one of the same lessons resumes there.
+
+The positions are in a JSON file in the lab's state folder.
+"""
 
 from __future__ import annotations
 
@@ -20,18 +23,18 @@ _log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class SavedPlace:
-    """The place at which a presentation ended."""
+    """The position at which a presentation ended."""
 
     step: str
     """The id of the step to continue with."""
     elapsed: float
-    """Seconds for which it was presented so far."""
+    """Seconds for which the presentation has run so far."""
     entered: float = 0.0
     """When the step's command was entered, as `time.time`; 0 if it was not."""
 
 
 class SavedPlaces:
-    """The place of each presentation, by its lessons; changes are saved at once."""
+    """The saved position of each presentation, keyed by its list of lessons; changes are written at once."""
 
     def __init__(self, folder: Path) -> None:
         """`folder` is the lab's state folder."""

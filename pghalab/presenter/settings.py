@@ -26,7 +26,7 @@ class PresenterSettings:
 def load() -> tuple[PresenterSettings, list[str]]:
     """Return the user's settings and a message for each invalid line.
 
-    Problems with the file as a whole are reported with the keymap.
+    Problems with the file as a whole are left out, because the loader of the key bindings reports them.
     """
     settings, _ = user_settings.load("")
     settings.wrong.clear()

@@ -15,7 +15,7 @@ from pghalab.lab.types import DoctorFinding, LabError
 from pghalab.out import is_terminal
 
 SETUP_CHECKS = ("engine", "image", "disk", "subnet", "terminal", "terminal size", "terminal type")
-"""The doctor's checks that are listed even if they pass."""
+"""The checks of `pghalab doctor` that are listed even if they pass."""
 _TERMINALS = Path("/dev/pts")
 
 
@@ -32,7 +32,7 @@ NODE_MEMORY_MIB = 150
 PROGRAM_MEMORY_MIB = 200
 """MiB that the console, the notes and the audience's page take."""
 PROCESSOR_CORES = 1.0
-"""Cores that all of them use in their busiest seconds."""
+"""Cores that the nodes and these programs use together at peak load."""
 _MEMINFO = Path("/proc/meminfo")
 _AVAILABLE = re.compile(r"^MemAvailable: +(\d+) kB$", re.MULTILINE)
 
@@ -59,7 +59,10 @@ def _available_memory() -> int | None:
 
 
 def check_free_memory(available: int | None, stopped: int) -> DoctorFinding:
-    """Check the available memory in MiB; `stopped` nodes will take some of it. None if it is unknown."""
+    """Check that the `available` MiB of memory suffice, also once the `stopped` nodes have started.
+
+    If `available` is None, it is unknown, and the check passes.
+    """
     needed = PROGRAM_MEMORY_MIB + stopped * NODE_MEMORY_MIB
     if available is None:
         return DoctorFinding(
@@ -72,7 +75,7 @@ def check_free_memory(available: int | None, stopped: int) -> DoctorFinding:
 
 
 def check_processor(cores: int, load: float) -> DoctorFinding:
-    """Check that enough cores are free; `load` is the average number that were in use in the last minute."""
+    """Check that enough cores are free; `load` is the one-minute load average."""
     free = max(0.0, cores - load)
     text = f"{free:.1f} of {cores} cores free in the last minute; a presentation needs {PROCESSOR_CORES:g}"
     fix = "" if free >= PROCESSOR_CORES else "Close other programs, and check again after a minute."

@@ -14,7 +14,10 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class ShownCluster:
-    """The cluster that belongs to the projector's page."""
+    """The cluster's state for the page on the projector.
+
+    `has_story` is whether to show the story, the narrated log of Patroni's decisions during a failure.
+    """
 
     cluster: ClusterState
     has_story: bool
@@ -23,7 +26,7 @@ class ShownCluster:
 def find_shown_cluster(presentation: Presentation) -> ShownCluster | None:
     """Return the cluster for the projector: that of an earlier page, or else the present one.
 
-    None for a page of another presentation, whose cluster is unknown.
+    None for a page from before this presentation's start, for which no state was captured.
     """
     history = presentation.history
     if history.back is not None and not presentation.cluster and not presentation.own_shell:
@@ -47,7 +50,7 @@ def is_bootstrapping(cluster: ClusterState) -> bool:
         return False
     if not view.system_id:
         return True
-    # Patroni publishes the identifier before it takes the key, and the nodes are read at another moment than etcd.
+    # Patroni publishes the identifier before it takes the leader key, and nodes and etcd are polled separately.
     is_first_timeline = all(member.timeline in (None, 1) for member in view.members)
     return is_first_timeline and (view.leader is None or not any(row.system_id for row in rows))
 

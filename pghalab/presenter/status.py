@@ -1,4 +1,9 @@
-"""The status of a presentation, as the presenter's notes show it."""
+"""The status of a presentation, as the presenter's notes show it in a second terminal.
+
+A page is a step that the audience sees; setup steps are the scripts that pghalab runs between pages. A goal is the
+author's sentence that labels some checks of a step. On a detour, the presenter shows another lesson and then returns.
+The recap at the end lists each lesson's rule to remember.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +43,7 @@ Phase = Literal["title", "say", "typing", "ready", "running", "seen", "stopped",
   command; `running`: its output; `seen`: the result, or the answer.
 - `stopped`: a problem; the presenter decides how to continue.
 - `moving`: missing steps are running, or a snapshot is being restored.
-- `recap`: the rules of the lessons, after the last step; `over`: the presentation is over.
+- `recap`: the lessons' rules to remember, after the last step; `over`: the presentation is over.
 """
 
 
@@ -66,7 +71,7 @@ class CheckStatus:
 
 @dataclass(frozen=True, slots=True)
 class GoalStatus:
-    """A goal of a step, with the lab's names."""
+    """A goal of a step, with this lab's node names filled in."""
 
     text: str
     reached: bool
@@ -89,11 +94,11 @@ class QuestionStatus:
 
 @dataclass(frozen=True, slots=True)
 class SlotStatus:
-    """The time that the presenter has, beside the plan."""
+    """The presenter's time slot, compared with the planned duration."""
 
     seconds: int
     spare_seconds: int
-    """What is left of it after the planned rest; negative if that does not fit."""
+    """Seconds of the slot that will be left after the remaining steps; negative if they do not fit."""
     omissions: tuple[Omission, ...]
 
 
@@ -113,7 +118,7 @@ class PresentationStatus:
     of: int
     phase: Phase
     does: str
-    """What the key for the next action does now."""
+    """What the Continue key does now, such as `run the command`."""
     command: CommandStatus | None = None
     """The step's command, with placeholders filled in as far as they are known."""
     next_step: str = ""
@@ -147,13 +152,13 @@ class PresentationStatus:
     own_shell: bool = False
     """The presenter is typing in a shell."""
     auto: bool = False
-    """It continues automatically."""
+    """The presentation continues automatically."""
     speed: float = 1.0
     """The speed of typing and pauses; 1 is normal."""
     viewers: int = 0
     """Browsers that show the audience's page."""
     page_address: str = ""
-    """The address of the audience's page; empty if it is not served."""
+    """The URL of the audience's web page; empty if it is not served."""
     for_step: float = 0.0
     """Planned seconds for the current step."""
     goals: tuple[GoalStatus, ...] = ()
@@ -161,12 +166,12 @@ class PresentationStatus:
     slot: SlotStatus | None = None
     wait: WaitStatus | None = None
     readiness: str = ""
-    """The state of the preparation that has begun with the title page; empty once its lesson has begun."""
+    """How far the lab is prepared in the background for the first lesson with a command; empty once that has begun."""
     findings: tuple[FindingStatus, ...] = ()
     confirmation: Confirmation | None = None
     """The question that the presenter has to answer first."""
     detour: str = ""
-    """The place to which a detour returns; empty if there is no detour."""
+    """The position to which a detour returns; empty if there is no detour."""
     is_left_out: bool = False
     """The step's command did not run, because its goals were already reached."""
 
@@ -257,7 +262,7 @@ def build_status(presentation: Presentation) -> PresentationStatus:
 
 
 def _show_title_page(status: PresentationStatus, presentation: Presentation) -> PresentationStatus:
-    """Return the status with the first page as the next step."""
+    """Return the status for the title page, with the first page as the next step."""
     first = presentation.playlist.find_page(0) or presentation.step
     return replace(
         status,
@@ -275,7 +280,7 @@ def _show_title_page(status: PresentationStatus, presentation: Presentation) -> 
 def _show_earlier_page(
     status: PresentationStatus, presentation: Presentation, step: Step, phase: Phase
 ) -> PresentationStatus:
-    """Return the status with the place, the notes and the goals of the earlier page on the screen."""
+    """Return the status with the position, the notes and the goals of the earlier page on the screen."""
     state = presentation.shown_state
     moment = presentation.history.moment
     lesson = presentation.playlist.course.lesson_of(step.id)
@@ -312,13 +317,13 @@ def _describe_detour(presentation: Presentation) -> str:
 
 
 def _add_recap(status: PresentationStatus, presentation: Presentation) -> PresentationStatus:
-    """Return the status with the rules that the projector shows at the end, in place of the last step."""
+    """Return the status with the recap that the projector shows at the end, in place of the last step."""
     rules = presentation.shown_rules
     if not rules:
         return status
     notes = "\n\n".join(f"{rule.lesson}: {rule.text}" for rule in rules)
     if presentation.phase != "recap":
-        # The presenter still needs the state of the stage work.
+        # The presenter still needs the state of the setup step.
         return replace(status, notes=notes)
     title = format_title(presentation.recap_index, len(presentation.recap))
     return replace(status, title=title, notes=notes, command=None, question=None, estimates=0, checks=(), goals=())
@@ -350,7 +355,7 @@ def _shows_checks(presentation: Presentation) -> bool:
 
 
 def list_shown_goals(presentation: Presentation, step: Step) -> tuple[GoalStatus, ...]:
-    """Return the goals of a step. Those of the current step are reached by this run only, not by an earlier one."""
+    """Return the goals of a step. For the current step, only this run can reach a goal; earlier runs do not count."""
     session = presentation.session
     status = session.state.statuses[step.id]
     run = session.task_runner.runs.get(step.id)
@@ -368,7 +373,7 @@ def list_shown_goals(presentation: Presentation, step: Step) -> tuple[GoalStatus
 
 
 def describe_setup_step(presentation: Presentation) -> str:
-    """Return the line of progress of the current step; empty unless it is stage work."""
+    """Return the line of progress of the current step; empty unless it is a setup step."""
     if not presentation.is_staging or presentation.is_preparing or presentation.phase == "moving":
         return ""
     title = presentation.session.state.text(presentation.step.title)
@@ -397,7 +402,7 @@ def describe_vote(presentation: Presentation) -> str:
 
 
 def cannot_write(state: SessionState) -> bool:
-    """Return whether the cluster exists and rejects the shop's writes."""
+    """Return whether the cluster exists and rejects the writes of the sample workload."""
     status = describe_writes(hide_bootstrap_alarms(state.cluster))
     return status is not None and status.tone == "bad"
 
@@ -412,9 +417,10 @@ def cluster_line(session: Session) -> str:
 def fit_bottom_line(
     state: SessionState, lesson: Lesson, step: Step, width: int, *, has_countdown: bool = True
 ) -> tuple[str, Line]:
-    """Return the place in the lesson and the cluster's state, which together have at most `width` columns.
+    """Return the position in the lesson and the cluster's state, which together have at most `width` columns.
 
-    The lesson's title yields to the problems of the cluster, and the whole place yields to a text that would be cut.
+    The lesson's title is dropped if a problem of the cluster would not fit. The whole position is dropped if the
+    cluster's state would still be cut off. `has_countdown` includes the seconds until the leader key expires.
     """
     cluster = hide_bootstrap_alarms(state.cluster)
     if not has_countdown:

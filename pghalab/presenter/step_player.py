@@ -1,4 +1,8 @@
-"""Type, run and evaluate one step of a presentation."""
+"""Type, run and evaluate one step of a presentation.
+
+The command is typed into a real shell on the projector. The console tracks it like a command that a learner has typed,
+and runs the step's checks afterwards.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +34,7 @@ from pghalab.session.task_runner import Background
 
 
 class Projector(Protocol):
-    """The audience's screen, with the shell in front on it."""
+    """The audience's screen, and the shell that is currently shown on it."""
 
     @property
     def pages(self) -> int:
@@ -48,11 +52,11 @@ class Projector(Protocol):
     async def open_shell(self, node: str, user: User) -> None:
         """Show a shell at its prompt, with the environment that a step needs.
 
-        Wait as long as its connection lives; raises LabError.
+        There is no timeout while the shell's connection is alive; raises LabError.
         """
 
     def fit_command(self, command: str) -> str:
-        """Return a command as it is to be typed, so that the shell breaks no word."""
+        """Return a command with line breaks between words, so that the terminal does not wrap it inside a word."""
 
     def type_text(self, text: str) -> None:
         """Type at the prompt; a newline does not run the command."""
@@ -73,7 +77,7 @@ class Projector(Protocol):
 
     @property
     def untracked_reason(self) -> str:
-        """Why the results of its commands cannot be followed; empty if they can."""
+        """Why the console cannot track the shell's commands and their results; empty if it can."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,7 +103,10 @@ class LostNodes:
         self._down_before = self._down()
 
     def reason(self, step: Step) -> str:
-        """Name the nodes that went down since, or that failing checks need; empty if there are none."""
+        """Return a message about the nodes that went down since `begin`, or are down but needed by a failing check.
+
+        Empty if there are none.
+        """
         if isinstance(step.kind, ActionStep):
             # The step itself may start them.
             return ""
@@ -131,7 +138,7 @@ class EnteredCommand:
         self._ended: float | None = None
         self._last_run = session.task_runner.runs.get(step.id)
         self.is_slow = False
-        """The machine was slow while it ran, so it may take longer."""
+        """The machine was slow while the command ran, so its timeout is extended."""
 
     @property
     def has_ended(self) -> bool:
@@ -158,7 +165,7 @@ class EnteredCommand:
             self.press_enter()
 
     def find_problem(self) -> str:
-        """Return why the command will have no result; empty if it can still succeed."""
+        """Return why the command has failed without a result, such as a timeout; empty if it can still succeed."""
         limit = self._step.kind.timeout + EFFECT_SECONDS
         if self.is_slow:
             limit *= SLOW_LIMIT_FACTOR
@@ -208,7 +215,7 @@ class StepPlayer:
         self.wait = Wait("", clock)
         """What the step is waiting for while it is prepared or running."""
         self.text = ""
-        """The commands that the step needs now."""
+        """The step's command text, without the commands that the cluster's current state makes unnecessary."""
         self._following: list[str] = []
         """The step's commands after the typed one."""
         self._has_unsent_text = False
@@ -238,8 +245,8 @@ class StepPlayer:
     def begin(self, step: Step, typing_speed: TypingSpeed, *, again: bool = False, printed: bool = False) -> None:
         """Prepare a step and type its command, unless the step is done and not to run `again`.
 
-        Whether it is done, the cluster decides, not the saved progress. A step that prints something runs, unless its
-        output was `printed` just now.
+        The step's checks on the live cluster decide whether it is done, not the saved progress. A step that prints
+        something runs, unless its output was `printed` just now.
         """
         self._spawn(lambda: self._prepare(step, typing_speed, again, printed))
 
@@ -294,7 +301,7 @@ class StepPlayer:
             self._on_phase("ready")
 
     def _note_left_out(self, step: Step) -> None:
-        """Note that a step needs no command, unless that is because this presentation has run it."""
+        """Record that a step's command was left out as unnecessary, unless this presentation has already run it."""
         has_run = any(command.step == step.id for command in self.commands) and step.id not in self.left_out_steps
         if step.kind.target.command and not step.kind.is_setup and not has_run:
             self.left_out_steps.add(step.id)
@@ -403,7 +410,10 @@ class StepPlayer:
         return self._entered is not None
 
     def check_command(self) -> None:
-        """Enter the step's next command when it is due. Stop and cancel a command that will have no result."""
+        """Enter the step's next command when it is due.
+
+        Stop the step if its command has timed out or its shell is lost.
+        """
         if self._entered is None:
             return
         self._entered.enter_next()
@@ -413,7 +423,7 @@ class StepPlayer:
             self._on_stop(problem)
 
     def note_output(self, run: Run) -> None:
-        """Keep the output of a command that was entered for the running step."""
+        """Add a command that was entered for the running step to the step's transcript, with its output."""
         if self._entered is not None and run.step in self.transcripts:
             self.transcripts[run.step].append(CommandWithOutput(run.command, run.output))
 

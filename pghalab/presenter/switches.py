@@ -1,4 +1,4 @@
-"""The switches of a presentation, such as pause and black screen."""
+"""The presenter's toggles and speed controls, such as pause and black screen."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pghalab.presenter.typing_simulator import TypingSpeed
 
 
 class PresentationSwitches(ABC):
-    """The switches of a presentation; every change is published."""
+    """The base class of `Presentation` with its toggles; every change is published."""
 
     def __init__(self, typing_speed: TypingSpeed, recorded_playback: RecordedPlayback) -> None:
         self.typing_speed = typing_speed
@@ -19,7 +19,7 @@ class PresentationSwitches(ABC):
         self.black = False
         """The audience sees a black screen."""
         self.cluster = False
-        """The audience sees the live panes instead of the step."""
+        """The audience sees the cluster's live map and tables instead of the step."""
         self.own_shell = False
         """The presenter is typing in a shell."""
         self.is_away = False
@@ -59,12 +59,12 @@ class PresentationSwitches(ABC):
         self._publish_change()
 
     def toggle_cluster(self) -> None:
-        """Show the live panes, or the step again."""
+        """Show the cluster's live map and tables, or the step again."""
         self.cluster = not self.cluster
         self._publish_change()
 
     def toggle_recorded(self) -> None:
-        """Show the recorded run of the current step, or the real one again."""
+        """Play the current step's output from a recording, or show the real run again."""
         self.recorded_playback.toggle()
         self._publish_change()
 

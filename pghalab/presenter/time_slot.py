@@ -21,9 +21,10 @@ class Omission:
 
 
 def suggest_omissions(playlist: Playlist, at: int, excess_seconds: float) -> tuple[Omission, ...]:
-    """Return few lessons after the step at an index that save so many planned seconds; all if that is impossible.
+    """Return later lessons that the presenter could leave out to save `excess_seconds`; all if they do not suffice.
 
-    The last lesson is what the others lead to, so it is suggested only if they do not save enough.
+    Only lessons after that of the step at index `at` count, and as few as possible are chosen. The talk builds up to
+    its last lesson, so that is suggested only if the others do not save enough.
     """
     current = playlist.course.lesson_of(playlist.steps[at].id)
     later = playlist.lessons[playlist.lessons.index(current) + 1 :]
@@ -35,7 +36,7 @@ def suggest_omissions(playlist: Playlist, at: int, excess_seconds: float) -> tup
 
 
 def _choose(playlist: Playlist, lessons: Sequence[Lesson], seconds: float) -> list[Lesson]:
-    """Take the shortest lesson that saves the seconds. While there is none, take the longest one."""
+    """Choose lessons greedily: the shortest that saves the remaining seconds or, if none does, the longest."""
     candidates = sorted(lessons, key=playlist.planned_for)
     chosen = []
     while seconds > 0 and candidates:

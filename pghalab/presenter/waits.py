@@ -17,9 +17,9 @@ class WaitStatus:
     """A wait that keeps the presenter from continuing."""
 
     text: str
-    """Its reason and its time."""
+    """The reason for the wait, and how long it has lasted."""
     skip_does: str
-    """The effect of the key that skips."""
+    """What the Skip key does during this wait."""
 
 
 def find_wait(presentation: Presentation) -> WaitStatus | None:
@@ -38,7 +38,10 @@ def find_wait(presentation: Presentation) -> WaitStatus | None:
 
 
 def _describe_step(presentation: Presentation) -> str:
-    """Return the step's wait. Once its command has ended, that is its first open goal."""
+    """Describe what the step is waiting for.
+
+    Once its command has ended, that is the first goal whose checks still fail.
+    """
     session = presentation.session
     wait = presentation.player.wait
     run = session.task_runner.runs.get(presentation.step.id)

@@ -63,7 +63,7 @@ def list_warnings(presentation: Presentation, following: Step | None) -> tuple[s
 
 
 def describe_repair(presentation: Presentation) -> str:
-    """Return that the cluster is repaired for the current step, and why; empty if it is not."""
+    """Return a message that the cluster is being repaired, or was repaired, for the current step; empty if not."""
     if not presentation.repair_reason:
         return ""
     if presentation.is_preparing or presentation.opening is not None:
@@ -79,9 +79,9 @@ def find_text_mismatches(
     nodes: Collection[str],
     text: Callable[[str], str],
 ) -> tuple[str, ...]:
-    """Return a warning for each difference between the text of a step and the cluster.
+    """Return a warning if the text of a step names another leader than the cluster has.
 
-    `which` names the step in the warning, such as `the next step`. `text` fills in the lab's names.
+    `which` names the step in the warning, such as `the next step`. `text` fills in this lab's node names.
     """
     warnings = []
     named = find_named_leader(step, nodes, text)

@@ -1,4 +1,4 @@
-"""The address of the audience's page: its secret code, port, URLs and QR code."""
+"""The address of the audience's web page: its secret code, its port and listening socket, and its URLs."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from pghalab.lab.types import DoctorFinding, LabError
 
 LOOPBACK = "127.0.0.1"
 BACKLOG = 256
-"""Connections that may wait to be accepted."""
+"""The listen backlog: connections that may wait to be accepted."""
 ADDRESS_SECONDS = 12 * 3600.0
 """Seconds for which a restarted server keeps its address."""
 CODE_LENGTH = 8
@@ -33,7 +33,7 @@ _MAX_FILE_BYTES = 4096
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """A port, and the code at the start of every path."""
+    """A port, and the secret code with which every URL path begins."""
 
     port: int
     code: str = field(repr=False)
@@ -73,7 +73,7 @@ def save_address(folder: Path, address: Address) -> Address:
 
 
 def new_code() -> str:
-    """Return a random code: one of 850 billion, which is enough because the server slows down wrong guesses."""
+    """Return a random code: one of 850 billion, which is enough because the server rate-limits wrong guesses."""
     return "".join(secrets.choice(CODE_CHARACTERS) for _ in range(CODE_LENGTH))
 
 
@@ -178,7 +178,7 @@ CHECK = "viewers' address"
 
 
 def check_address(folder: Path) -> DoctorFinding:
-    """Return where this lab's page would be, without its secret code."""
+    """Check that the audience's page could be served, and report on which address, without its secret code."""
     try:
         open_socket(LOOPBACK, 0).close()
     except LabError as error:

@@ -1,6 +1,7 @@
-"""A web server whose addresses begin with a secret code.
+"""An aiohttp server that authorizes requests by a secret code at the start of the URL path.
 
-It refuses everything else, limits guesses and connections, and adds strict headers to every answer.
+It refuses all other requests, rate-limits wrong codes, caps the connections, and adds security headers, such as a
+strict Content Security Policy, to every response.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ from aiohttp.http_exceptions import HttpProcessingError
 from pghalab.presenter.audience.address import is_code
 
 HTTP_LOG = logging.getLogger("pghalab.presenter.audience.http")
-"""For aiohttp's server."""
+"""The logger for aiohttp's server."""
 
 
 class MalformedRequestFilter(logging.Filter):
@@ -39,14 +40,14 @@ class MalformedRequestFilter(logging.Filter):
 
 
 class WordFilter(logging.Filter):
-    """Removes a word from every record, also from tracebacks."""
+    """Redacts a secret string from every log record, also from tracebacks."""
 
     def __init__(self, word: str) -> None:
         super().__init__()
         self._word = word
 
     def filter(self, record: logging.LogRecord) -> bool:
-        """Remove the word and keep the record."""
+        """Redact the secret and keep the record."""
         if self._word in (text := record.getMessage()):
             record.msg = text.replace(self._word, "…")
             record.args = None
@@ -58,7 +59,7 @@ class WordFilter(logging.Filter):
 
 
 def hide_in_log(word: str) -> None:
-    """Remove a word from everything that is logged from now on."""
+    """Redact a secret string from everything that is logged from now on."""
     for handler in logging.getLogger().handlers:
         handler.addFilter(WordFilter(word))
 
@@ -67,13 +68,13 @@ HTTP_LOG.addFilter(MalformedRequestFilter())
 
 
 MAX_WRONG_CODES = 30
-"""Wrong codes from one address within `WINDOW_SECONDS`. Then new viewers from there must wait."""
+"""The most wrong codes from one IP address within `WINDOW_SECONDS`. After that, new viewers from it get HTTP 429."""
 WINDOW_SECONDS = 60.0
 MAX_SOURCES = 10_000
 
 
 class GuessLimit:
-    """Counts wrong codes by the address that they come from."""
+    """A rate limiter that counts wrong codes by the client's IP address."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock
@@ -110,7 +111,7 @@ def _source(address: str) -> str:
 
 
 MAX_FILES = 4096
-"""Open files for all connections."""
+"""The limit on open file descriptors that the server asks for, to have enough for all connections."""
 KEEPALIVE_SECONDS = 30.0
 """Seconds for which a connection may be idle."""
 COOKIE = "viewer"
@@ -166,11 +167,14 @@ class CodeServer:
         raise NotImplementedError
 
     def had_code(self, code: str) -> bool:
-        """Return whether a page had this code before. Its open tabs are refused, but not counted as guesses."""
+        """Return whether a page had this code before.
+
+        Requests with an old code get HTTP 410, and do not count as guesses.
+        """
         return False
 
     def find_source(self, request: web.Request) -> str:
-        """Return the address from which a request comes."""
+        """Return the client's IP address."""
         return request.remote or ""
 
     async def serve(
@@ -180,7 +184,7 @@ class CodeServer:
         max_size: int,
         context: ssl.SSLContext | None = None,
     ) -> None:
-        """Serve on this socket, with HTTPS if there is a context. `max_size` limits what a browser may send."""
+        """Serve on this socket, with HTTPS if there is a TLS `context`. `max_size` limits a request body, in bytes."""
         _raise_file_limit()
         application = web.Application(middlewares=[self._authorize], client_max_size=max_size)
         application.add_routes(routes)
@@ -211,7 +215,7 @@ class CodeServer:
 
     @web.middleware
     async def _authorize(self, request: web.Request, handler: Handler) -> web.StreamResponse:
-        """Refuse requests without a code, and add the security headers to every answer."""
+        """Refuse requests without a code, and add the security headers to every response."""
         response = self._refuse(request)
         if response is None:
             try:
@@ -230,14 +234,14 @@ class CodeServer:
         given = read_code(request)
         if self.had_code(given):
             return web.Response(status=410, body=self._old_code, content_type="text/html", charset="utf-8")
-        # Viewers who are in already stay in, also while someone on their network guesses.
+        # Viewers with a valid cookie are not rate-limited, even if another client behind their address guesses.
         if self.find_viewer(request) is None and self._guesses.blocks(source):
             return web.Response(
                 status=429, text="Too many wrong addresses. Try again in a minute.", headers={"Retry-After": "60"}
             )
         if self.has_code(given):
             return None
-        # Anything else, such as an address without its end, is a mistake and no guess.
+        # Anything else, such as a truncated URL, is a mistake and does not count as a guess.
         if is_code(given):
             self._guesses.add(source)
         return web.Response(status=403, body=self._wrong_code, content_type="text/html", charset="utf-8")
@@ -246,13 +250,13 @@ class CodeServer:
         return name + hmac.new(self._secret, name.encode(), hashlib.sha256).hexdigest()[:32]
 
     def find_viewer(self, request: web.Request) -> str | None:
-        """Return the name in the cookie that `remember_viewer` set; None without a valid one."""
+        """Return the viewer's ID from the signed cookie that `remember_viewer` set; None without a valid one."""
         cookie = request.cookies.get(COOKIE, "")
         name = cookie[:32]
         return name if hmac.compare_digest(cookie.encode(errors="replace"), self._sign(name).encode()) else None
 
     def remember_viewer(self, request: web.Request, response: web.StreamResponse) -> None:
-        """Give the browser a cookie with a random name, unless it has one."""
+        """Give the browser a signed cookie with a random viewer ID, unless it has one."""
         if self.find_viewer(request) is None:
             response.set_cookie(
                 COOKIE,
@@ -265,7 +269,7 @@ class CodeServer:
 
 
 def read_code(request: web.Request) -> str:
-    """Return the part of the address that is a code, if it is complete."""
+    """Return the first segment of the URL path in lower case, which is the code in a valid URL."""
     return request.path.removeprefix("/").partition("/")[0].lower()
 
 
@@ -275,9 +279,9 @@ def is_same_code(given: str, code: str) -> bool:
 
 
 def is_from_page(request: web.Request, public_url: str = "") -> bool:
-    """Return whether a request comes from a page of this server, or from no page at all.
+    """Return whether a request is same-origin, or has no `Origin` header. This is the check against CSRF.
 
-    Behind a proxy, the page has the `public_url`.
+    Behind a reverse proxy, the origin of `public_url` is accepted too.
     """
     origin = request.headers.get("Origin")
     if origin is None or _to_origin(origin) == _to_origin(f"{request.scheme}://{request.host}"):
@@ -286,7 +290,7 @@ def is_from_page(request: web.Request, public_url: str = "") -> bool:
 
 
 def _to_origin(url: str) -> tuple[str, str, int | None]:
-    """Return scheme, host and port, for which letter case and the default port do not matter."""
+    """Return the normalized origin of a URL: scheme, lower-case host, and explicit or default port."""
     try:
         parts = urlsplit(url)
         return parts.scheme, parts.hostname or "", parts.port or {"http": 80, "https": 443}.get(parts.scheme)
@@ -304,7 +308,7 @@ def _raise_file_limit() -> None:
 
 
 class _TooManyConnections(asyncio.Protocol):
-    """Refuses a connection when there are too many."""
+    """Answers HTTP 503 and closes the connection, when there are too many."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         assert isinstance(transport, asyncio.Transport)

@@ -1,4 +1,8 @@
-"""The audience's page as values: one entry a step."""
+"""The data model of the audience's web page, which has one entry for each step.
+
+A goal is the author's sentence that labels some checks of a step. A prediction is a question whose answer a later step,
+its experiment, reveals. An estimate is a question for a number that a later step measures.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +34,7 @@ MAX_OUTPUT_CHARACTERS = 40_000
 """Characters of output in an entry. An entry must fit into one line of the control socket."""
 MAX_TEXT_CHARACTERS = 20_000
 RECAP = "_recap"
-"""The name of the entry with the rules at the end. No step can have this id."""
+"""The name of the closing entry, which lists the lessons' rules to remember. No step can have this id."""
 TITLE_ENTRY = "_title"
 """The name of the entry for the title page."""
 _FAILURES: tuple[Outcome, ...] = ("failed", "stopped", "refused")
@@ -59,7 +63,7 @@ class PageQuestion:
     votes: tuple[int, ...] = ()
     """For each option, once the vote is closed."""
     note: str = ""
-    """Replaces the answer to a prediction until its experiment."""
+    """The text that is shown instead of a prediction's answer until its experiment has run."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,7 +97,7 @@ class PageMeasurement:
     result: str
     """The value and its explanation."""
     values: tuple[ValueCount, ...]
-    """The audience's estimates, with the measured value between them."""
+    """The audience's estimates in ascending order, with the measured value inserted at its position."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,7 +106,7 @@ class PageEntry:
 
     step: str
     position: int
-    """The place of the step in the course."""
+    """The index of the step in the course."""
     lesson: str
     title: str
     text: str
@@ -143,7 +147,7 @@ def build_entry(
     course = state.course
     lesson = course.lesson_of(step.id)
     card = step.kind.card
-    # A viewer can scroll, so the side remarks stay.
+    # A viewer can scroll, so the paragraphs that the projector leaves out are included.
     intro = lesson.intro if Playlist(state.course, (lesson,)).begins_lesson(step) else ""
     text = "\n\n".join(state.text(part) for part in (intro, step.prose) if part.strip())
     output = ""
@@ -248,7 +252,7 @@ def build_recap_entry(course: Course, rules: Iterable[LessonRule]) -> PageEntry:
 
 
 def _list_checks(state: SessionState, step: Step, *, pending: bool) -> tuple[PageCheck, ...]:
-    """Return a step's goals and, unless `pending`, why they are open. A step without goals shows its checks."""
+    """Return a step's goals and, unless `pending`, the checks that fail. A step without goals shows its checks."""
     status = state.statuses[step.id]
     goals = list_goals(step, status)
     if not goals:

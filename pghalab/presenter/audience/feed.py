@@ -3,6 +3,9 @@
 `pghalab serve` connects to the control socket as `viewers`. It receives `{"page": …}` with the state of the cluster
 and the current step, and `{"entry": …}` for each step that changed. Secrets are removed before anything is sent. It may
 send `{"votes": …}`, `{"estimates": …}`, `{"viewers": NUMBER}` and `{"address": URL}`.
+
+A goal is the author's sentence that labels some checks of a step. A prediction is a question whose answer a later step
+reveals. Setup steps, the scripts that pghalab runs for the user, normally get a line of progress and no entry.
 """
 
 from __future__ import annotations
@@ -62,16 +65,16 @@ NAME = "viewers"
 MAX_SERVERS = 4
 MAX_VIEWERS = 100_000
 MAX_ADDRESS_CHARACTERS = 200
-"""Characters."""
+"""The longest URL that a page server may report."""
 MAX_ANSWERS = 2000
-"""Viewers whose answer to a question counts."""
+"""The most viewers whose answers to one question are counted."""
 UPDATE_INTERVAL = 0.2
 """Seconds between two updates of the page."""
 
 
 @dataclass(frozen=True, slots=True)
 class PageStatus:
-    """The line and the map above all entries, and the step that the presenter shows."""
+    """The page's header, with the cluster's state as a line and a map, and the step that the presenter shows."""
 
     lab: str
     cluster: str
@@ -79,10 +82,10 @@ class PageStatus:
     recording: str = ""
     """The date and versions of the recording that replaces the lab, if it is one."""
     alarm: bool = False
-    """The cluster rejects the shop's writes."""
+    """The cluster rejects the writes of the sample workload."""
     map: PageMap | None = None
     setup_progress: str = field(default="", metadata={STORED_NAME: "stage_work"})
-    """The line of progress on the way to the current step."""
+    """The progress line of the setup step before the current step; empty if there is none."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,7 +123,7 @@ class PageFeed:
         self._state = session.state
         self._tasks = session.task_runner
         self.presentation: Presentation | None = None
-        """The running presentation: the page shows no more than its screen."""
+        """The running presentation, if any. The web page reveals nothing that the projector has not shown."""
         self._servers: dict[JsonLines, ConnectedServer] = {}
         self._status: PageStatus | None = None
         self._built: dict[str, PageEntry] = {}
@@ -243,7 +246,7 @@ class PageFeed:
         return f"◐ {self._state.text(course.step(running).title)}…"
 
     def _update_redactor(self) -> None:
-        """Another lab under the same name has another password."""
+        """Rebuild the redactor if the lab's password has changed, as it does when the lab is created again."""
         backend = self._state.backend
         secrets = () if backend is None else (backend.lab.password,)
         if secrets != self._secrets:
@@ -292,7 +295,7 @@ class PageFeed:
         return replace(entry, predictions=(*entry.predictions, *answered))
 
     def _add_lesson_end(self, entry: PageEntry, step: Step) -> PageEntry:
-        """Return the entry of a lesson's last page with the conclusion, once the presenter's screen has that."""
+        """Add the lesson's conclusion to the entry of its last step, once the presenter's screen shows it."""
         presentation = self.presentation
         if presentation is None:
             return replace(entry, conclusion=find_due_conclusion(self._state, step))

@@ -15,14 +15,14 @@ from pghalab.presenter.audience.page_state import AudiencePageState, Ballot
 REPORT_INTERVAL = 0.2
 """Seconds between two reports of viewers and answers."""
 MAX_TEXT_CHARACTERS = 100_000
-"""Characters of one text that is accepted."""
+"""The longest text that is accepted in a message from the console."""
 
 
 class FeedClient:
     """Keeps a page up to date, and reports viewers and their answers to the console."""
 
     def __init__(self, folder: Path, page: AudiencePageState, address: str) -> None:
-        """`folder` is the lab's; `address` is shown to the presenter."""
+        """`folder` is the lab's state folder; `address` is the page's URL, which is shown to the presenter."""
         self._folder = folder
         self._page = page
         self._address = address

@@ -1,4 +1,4 @@
-"""The map for the audience's page: the console's drawing in two sizes, and the same facts in words."""
+"""The cluster's map for the audience's web page: the console's drawing in two sizes, and a text alternative."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def build_map(cluster: ClusterState, redactor: AudienceRedactor) -> PageMap | No
 
 
 def _cover(line: Line, redactor: AudienceRedactor) -> Line:
-    """Return a line of the same length in which private data is covered."""
+    """Return a line of the same length in which private data is masked."""
     characters = list("".join(cell.text for cell in line))
     for start, end in redactor.spans("".join(characters)):
         characters[start:end] = COVER * (end - start)
@@ -65,7 +65,7 @@ def _describe(cluster: ClusterState) -> Iterator[str]:
     for machine in (machine for row in list_rows(cluster) for machine in row):
         facts = (machine.role.text, machine.database.text, links.get(machine.name, ""))
         yield f"{machine.name}: {', '.join(filter(None, facts))}"
-    # Without room, the key has no bar.
+    # At width 0, the leader key is drawn without its countdown bar.
     for line in (legend.draw_etcd(cluster), legend.draw_key(cluster, 0), *legend.list_notes(cluster)):
         if line:
             yield " ".join("".join(map(format_cell, line)).split())

@@ -1,6 +1,6 @@
 """The content of the audience's page, and the viewers' answers.
 
-Each part of the page has a version: a viewer receives only what is new.
+The content is stored as server-sent events, each with a version number, so a viewer receives only what has changed.
 """
 
 from __future__ import annotations
@@ -32,7 +32,8 @@ class Ballot:
     def set_question(self, step: str, question: PageQuestion | PageEstimate | None) -> None:
         """Open a question, or close it.
 
-        The answers are kept while the console reconnects. A question that is asked again has another time.
+        The answers are kept while the console reconnects. A question that is asked again has a new `asked_at`, which
+        clears them.
         """
         if question is None or not question.open:
             if question is None or step == self.step:
@@ -94,10 +95,10 @@ class AudiencePageState:
         """Why nothing new is shown; empty while the console is connected."""
         self._status = PageStatus("", "", "")
         self._connected_at = 0.0
-        """When this console connected. Browsers drop the entries of an earlier one."""
+        """When the console connected. When this changes, browsers drop the entries of the previous connection."""
         self._version = 1
         self._parts: dict[str, tuple[int, bytes]] = {}
-        """Version and event of each entry, by its step. The status has the empty name."""
+        """The version and the server-sent event of each entry, by step id. The status has the empty key."""
         self._changed = asyncio.Event()
         self._put_status()
 

@@ -10,7 +10,7 @@ from pghalab.lab.types import LabError
 from pghalab.text import clean
 
 START_TIMEOUT_SECONDS = 30.0
-"""Seconds until it prints its address, on a slow machine."""
+"""The timeout for `pghalab serve` to print its URLs, long enough for a slow machine."""
 STOP_TIMEOUT_SECONDS = 5.0
 
 

@@ -12,7 +12,7 @@ from pghalab.redact import Secrets
 COVER = "•"
 """Replaces each hidden character on a projected screen."""
 MIN_NAME_CHARACTERS = 2
-"""Characters of a name. A shorter one would match inside ordinary text."""
+"""The minimum length of a redacted name. A shorter one would match inside ordinary text."""
 _COMMON = {"localhost", "/root", "/"}
 """Names and folders that every machine has, the nodes too."""
 

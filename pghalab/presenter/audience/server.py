@@ -1,4 +1,4 @@
-"""The audience's page: its files, a stream of its changes, and answers."""
+"""The web server of the audience's page: static files, changes as server-sent events, and the viewers' answers."""
 
 from __future__ import annotations
 
@@ -27,23 +27,23 @@ _log = logging.getLogger(__name__)
 
 MAX_VIEWERS = 300
 MAX_TABS = 4
-"""Open pages of one browser."""
+"""The most event streams that one browser may have open."""
 WRITE_TIMEOUT_SECONDS = 20.0
 """Seconds after which a browser that reads nothing is disconnected."""
 PING_INTERVAL = 10.0
-"""Seconds between two signs of life."""
+"""Seconds between two keepalive events on an idle stream."""
 MIN_UPDATE_INTERVAL_SECONDS = 0.2
 """Seconds between two updates of one browser."""
 MIN_ANSWER_INTERVAL_SECONDS = 0.3
 """Seconds between two answers of one browser."""
 MAX_ANSWER_BYTES = 1024
-"""Bytes."""
+"""The maximum size of a request body."""
 _FILES = {"": "index.html", **{name: name for name in ("page.css", "page.js", "map.js", "icon.svg")}}
 _ALIVE = b"event: alive\ndata: 1\n\n"
 
 
 class PageServer(CodeServer):
-    """Serves one page under one code."""
+    """Serves the audience's page under one secret code, with which each URL path begins."""
 
     def __init__(
         self,
@@ -92,7 +92,7 @@ class PageServer(CodeServer):
     # The page
 
     async def _add_slash(self, request: web.Request) -> web.StreamResponse:
-        # The page's files are relative to its address.
+        # The page's files are relative to its URL.
         raise web.HTTPFound(f"/{self._code}/")
 
     async def _file(self, request: web.Request) -> web.StreamResponse:

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 
 class PresentingApp(BaseApp):
-    """Adds presentations to the console, which does not know them."""
+    """Adds presentations to the console's app, so that `BaseApp` and its screens need not depend on them."""
 
     presentation: Presentation | None = None
     """The running presentation, if there is one."""
@@ -74,7 +74,7 @@ class PresentingApp(BaseApp):
         return PageFeed(self.session)
 
     def serve_programs(self) -> None:
-        """Accept the programs that show the presenter's notes and the audience's page."""
+        """Register the control socket's handlers for `pghalab notes` and `pghalab serve`."""
         from pghalab.presenter import notes_server
         from pghalab.presenter.audience import feed
 
@@ -97,7 +97,7 @@ class PresentingApp(BaseApp):
 
     @work(group="play", exit_on_error=False)
     async def action_present_play(self) -> None:
-        """Give the terminal to "What if?", and hold the presentation at its page meanwhile."""
+        """Suspend the presentation, and give the terminal to "What if?", the sandbox for injecting failures."""
         presentation = self.presentation
         if presentation is None or presentation.is_away:
             return
@@ -129,8 +129,10 @@ class PresentingApp(BaseApp):
         self.page_feed.presentation = presentation
 
     def hide_private_data(self) -> list[str]:
-        """Hide the user's data from the audience, and return the lab's passwords, which the audience must not see
-        either."""
+        """Switch to the presentation's theme, and mask private data on the screen.
+
+        Return the lab's passwords, so that the caller can mask them in the shells' output too.
+        """
         from pghalab.presenter.screens.redaction import RedactionFilter
 
         state = self.session.state

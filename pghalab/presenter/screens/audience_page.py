@@ -1,4 +1,4 @@
-"""Start and stop the page on which the audience follows a lesson."""
+"""Start and stop the web page on which the audience follows a lesson."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _SERVED_ELSEWHERE = "Another terminal is serving this page. To stop it, press Ct
 
 
 class PageAddress(Choose):
-    """Shows the address of the audience's page and its QR code, also on a projector."""
+    """Shows the URL of the audience's page and its QR code, also on a projector."""
 
     DEFAULT_CSS = (
         BOX_CSS
@@ -50,7 +50,7 @@ class PageAddress(Choose):
         self._can_stop = can_stop
 
     def compose(self) -> ComposeResult:
-        """Create the address at full width, then the QR code beside the choices."""
+        """Create the URL at full width, then the QR code beside the choices."""
         with Vertical(classes="box"):
             yield Static(plain(" or ".join(self._addresses), f"bold {ACCENT}"))
             is_local = is_local_url(self._addresses[0])
@@ -66,7 +66,7 @@ class PageAddress(Choose):
 
 
 async def control_page(app: PresentingApp) -> None:
-    """Start the audience's page unless one is running, show its address, and stop it on request; raises LabError."""
+    """Start the audience's page unless one is running, show its URL, and stop it on request; raises LabError."""
     process = app.page_process
     if app.session.state.read_only:
         raise LabError(
@@ -86,7 +86,7 @@ async def control_page(app: PresentingApp) -> None:
 
 
 def _find_addresses(app: PresentingApp) -> tuple[str, ...]:
-    """Return the addresses of the console's own page, or else of a connected `pghalab serve`; none without a page."""
+    """Return the URLs of the server that this console started, or else of a connected `pghalab serve`, or none."""
     if app.page_process.addresses:
         return app.page_process.addresses
     address = app.session.state.page_address
@@ -94,7 +94,7 @@ def _find_addresses(app: PresentingApp) -> tuple[str, ...]:
 
 
 async def _start_page(app: PresentingApp) -> tuple[str, ...]:
-    """Ask who can open the page, and start it. Return its addresses, or none if the presenter declines."""
+    """Ask who can open the page, and start it. Return its URLs, or none if the presenter declines."""
     choices = (
         (LOCAL, "On this machine only"),
         (NETWORK, "In the network: for anyone with the address, unencrypted"),

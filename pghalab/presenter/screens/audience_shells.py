@@ -1,4 +1,4 @@
-"""The shell on the projector."""
+"""The shells in which a presentation types its commands on the projector, and a separate one for the presenter."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from pghalab.widgets.shell.terminal import TerminalView
 _CLEAR_SCREEN = b"\x0c"
 """Ctrl+L clears the screen, so that the audience sees only this step."""
 _ERASE_HISTORY = b"\x1b[H\x1b[2J\x1b[3J"
-"""A terminal that gets more rows would fill them with the lines of earlier steps."""
+"""Erases the screen and the scrollback, or a terminal that grows would show the lines of earlier steps."""
 _CLEAR_INPUT = b"\x03"
 _ENTER = b"\r"
 _WRAP_LINES = b"\x1b[?7h"
@@ -26,7 +26,7 @@ _PIECE = re.compile(r"[^\x00-\x1f\x7f]+|[\x00-\x1f\x7f]+")
 
 
 class AudienceShells(ShellPane):
-    """Shows one shell. It gets the presenter's keys only while the presenter has taken it over."""
+    """Shows one shell at a time. It gets keyboard input only while the presenter has taken it over."""
 
     DEFAULT_CSS = """
     AudienceShells #shell-tabs { display: none; }
@@ -37,7 +37,7 @@ class AudienceShells(ShellPane):
     redactor: OutputRedactor | None = None
     """Removes private data from the output."""
     _own_number = 0
-    """The number of the presenter's own shell."""
+    """The number of the presenter's separate shell, into which the presentation never types."""
     _presented_number = 0
     """The number of the shell that the presentation types into."""
     _has_keys = False
@@ -63,7 +63,7 @@ class AudienceShells(ShellPane):
     async def prepare_shell(self, lesson: str, node: str, user: User) -> None:
         """Show a shell that waits at its prompt; raises LabError.
 
-        Each lesson gets new shells: older ones do not know what the previous lesson added to the profile.
+        Each lesson gets new shells: older ones do not know what the previous lesson added to the shell's profile.
         """
         if lesson != self._lesson:
             self._lesson = lesson
@@ -114,7 +114,7 @@ class AudienceShells(ShellPane):
             view.send_input(piece.encode() if piece.isprintable() else view.terminal.encoder.paste(piece))
 
     def enter(self, *, prints_table: bool) -> None:
-        """Press Enter. A table is cut at the edge, because it cannot be read if it wraps."""
+        """Press Enter. With `prints_table`, long lines are cut at the edge, because a wrapped table cannot be read."""
         if prints_table and (view := self._views.get(self._presented_number)) is not None:
             view.feed(_CUT_LINES)
         self._press(_ENTER)
@@ -142,7 +142,11 @@ class AudienceShells(ShellPane):
     # Controlled by the presenter
 
     async def lend_keys(self, node: str, user: User, *, own_shell: bool) -> None:
-        """Give the keys to the presenter's own shell or to the shell of the presentation; raises LabError."""
+        """Give the keyboard to the presenter's separate shell if `own_shell`, else to the presentation's shell.
+
+        If that shell is not open, the separate shell is used, which is opened as `user` on `node` if necessary. Raises
+        LabError.
+        """
         self._has_keys = True
         if not own_shell and self._presented_number in self._tabs:
             self._views[self._presented_number].feed(_WRAP_LINES)
@@ -153,7 +157,7 @@ class AudienceShells(ShellPane):
             self._own_number = (await self.open(node, user)).number
 
     def return_keys(self) -> None:
-        """Return the keys to the presentation, and show its shell."""
+        """Return the keyboard to the presentation, and show its shell."""
         self._has_keys = False
         self.select_shell(self._presented_number if self._presented_number in self._tabs else self._selected)
         screen: Screen[object] = self.screen
@@ -161,5 +165,5 @@ class AudienceShells(ShellPane):
 
     @property
     def has_keys(self) -> bool:
-        """Whether the presenter has the keys."""
+        """Whether the presenter's keystrokes go to a shell."""
         return self._has_keys

@@ -1,4 +1,8 @@
-"""The widgets that the audience of a presentation sees."""
+"""The widgets that the audience of a presentation sees.
+
+An output that does not fit is folded: lines that the step's text does not mention are collapsed. The map is the drawing
+of the cluster below these widgets.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +37,7 @@ MAX_OUTPUT_LINES = 200
 
 
 class AudienceCard(Vertical):
-    """The card of a step without the parts that only the presenter needs."""
+    """Shows the command, progress and output of a step while no live shell shows them."""
 
     DEFAULT_CSS = """
     AudienceCard { height: 1fr; padding: 0 2; }
@@ -86,14 +90,14 @@ MIN_OUTPUT_ROWS = 4
 
 
 class ExplainedOutput(Widget):
-    """Shows a step's output above its explanation. Where room is short, only the lines that the step names stay."""
+    """Shows a step's output above its explanation. If space is short, only the lines that the step mentions stay."""
 
     DEFAULT_CSS = """
     ExplainedOutput { background: $boost; padding: 0 1; margin: 0 0 1 0; text-wrap: nowrap; text-overflow: ellipsis; }
     """
 
     def __init__(self, lines: Sequence[str], words: OutputWords, *, is_wide: bool = False) -> None:
-        """`is_wide`: it has the width of the page, like the command above it."""
+        """`words` finds the lines that the step mentions. With `is_wide`, the output is as wide as the page."""
         super().__init__()
         self._lines = lines
         self._mentions = words.find(lines)
@@ -106,7 +110,7 @@ class ExplainedOutput(Widget):
         return len(lay_out(self._lines, self.content_size.width))
 
     def fit(self, rows: int) -> None:
-        """Use no more than this many rows, as far as the named lines allow it."""
+        """Use no more than this many rows, unless the mentioned lines need more."""
         if (rows := max(MIN_OUTPUT_ROWS, rows)) != self._max_rows:
             self._max_rows = rows
             self.refresh(layout=True)
@@ -164,13 +168,13 @@ class AudiencePage(VerticalScroll, can_focus=False):
     """The height at which the content needs one page, with its output unfolded and the map directly below it."""
 
     least_rows = 0
-    """That height with its output folded."""
+    """The height at which the content needs one page, with its output folded."""
     is_measured = False
-    """False while both heights are still those of the content before."""
+    """False while `preferred_rows` and `least_rows` still describe the previous content."""
     _shows_end = False
 
     class Measured(Message):
-        """The wanted rows have changed."""
+        """`preferred_rows` or `least_rows` has changed."""
 
     def expect(self, key: object) -> bool:
         """Note which content comes next; return False if it is shown already or about to be."""

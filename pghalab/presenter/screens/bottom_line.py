@@ -19,7 +19,7 @@ from pghalab.widgets.text import plain
 
 
 class BottomLine(Horizontal):
-    """Shows the place in the lesson, the state of the cluster, and signs for the presenter."""
+    """Shows the position in the lesson, the state of the cluster, and status symbols for the presenter."""
 
     def compose(self) -> ComposeResult:
         """Create the three parts."""
@@ -56,7 +56,7 @@ class BottomLine(Horizontal):
 
 
 def _shows_cluster(presentation: Presentation) -> bool:
-    """Return whether the line has the cluster's state. One that is being built would alarm the audience."""
+    """Return whether the line has the cluster's state. A cluster that is being built would alarm the audience."""
     if presentation.cluster:
         return True
     if presentation.history.page is not None:

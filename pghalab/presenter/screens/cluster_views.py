@@ -1,4 +1,8 @@
-"""The map and the tables of a presentation, around the step."""
+"""Lay out the views of the cluster around a presented step: the map, the story and the tables.
+
+The map is a drawing of the nodes as boxes, or as a compact strip if rows are short. The story is the narrated log of
+Patroni's decisions during a failure. Each table, such as Patroni's member list, is a pane with live data.
+"""
 
 from __future__ import annotations
 
@@ -29,18 +33,18 @@ from pghalab.widgets.live_pane import PANE_ORDER, STALE_AFTER_SECONDS, LivePane,
 from pghalab.widgets.story import StoryView
 
 MIN_WIDE_COLUMNS = 160
-"""The columns from which tables are beside the step."""
+"""The minimum screen width at which the tables are beside the step instead of below it."""
 SIDE_COLUMNS = 60
 """The width of the tables beside the step; see `demo.tcss`."""
 _OVERVIEW = ("patroni", "etcd", "events")
 """The tables that the view of the whole cluster has below the map."""
 _OVERVIEW_ROWS = StepRows(preferred=19, least=14)
-"""The member list and etcd's status, with and without some events."""
+"""The rows for the member list and etcd's status: preferably with some events, at least without them."""
 _MEMBER_ROWS = StepRows(preferred=7, least=7)
-"""The member list alone, which is all that must stay visible below a story."""
+"""The rows for the member list alone, which is all that must stay visible below the story."""
 _NO_ROWS = StepRows(preferred=0, least=0, grows=False)
 _MAX_EVENTS = 5
-"""The events below a step."""
+"""The most cluster events that are listed below a step."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +68,7 @@ class ClusterViews(Vertical):
     shows_countdown = False
     """Whether the map or a table shows when the leader key expires."""
     _measured: tuple[ClusterState, int, tuple[int, ...]] | None = None
-    """A state, a width, and the heights of their map."""
+    """A cache of the map's possible heights, with the cluster's state and the width for which they were measured."""
 
     def compose(self) -> ComposeResult:
         """Create the map, the story and the tables."""
@@ -153,7 +157,7 @@ class ClusterViews(Vertical):
         if story_rows:
             story.styles.height = story_rows
             story.show(cluster)
-        # A strip with two rows of machines has no room for the key.
+        # A strip with two rows of machines has no room for the leader key.
         map_has_key = map_rows > STRIP_ROWS or (map_rows > 0 and len(list_rows(cluster)) == 1)
         self.shows_countdown = map_has_key or "patroni" in tables
         panes = self.query_one(PaneColumn)

@@ -36,7 +36,7 @@ class RemoteConfirm(Confirm):
 
 
 def show_confirmation(app: App[Any], confirmations: Confirmations) -> None:
-    """Show the open question of a presentation, and remove one that the notes have answered."""
+    """Show the open question of a presentation, and close a dialog that was answered from the presenter's notes."""
     if isinstance(app.screen, _ConfirmationDialog) and app.screen.confirmation is not confirmations.current:
         app.pop_screen()
     confirmation = confirmations.current
@@ -68,7 +68,7 @@ class ChooseLesson(Choose):
     BINDINGS: ClassVar[list[BindingType]] = bindings("demo-jump")
 
     def __init__(self, lessons: Sequence[Lesson], current: Lesson, text: Callable[[str], str]) -> None:
-        """`text` fills in the lab's names."""
+        """`text` fills in this lab's node names."""
         choices = [(lesson.id, f"{lesson.number:>2}  {text(lesson.title)}") for lesson in lessons]
         super().__init__("Select a lesson, or type its number", choices)
         self._numbers = [str(lesson.number) for lesson in lessons]

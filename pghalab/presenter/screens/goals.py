@@ -1,4 +1,7 @@
-"""The goals of a step, as the projector and the notes show them."""
+"""The goals of a step, as the projector and the notes show them.
+
+A goal is the author's sentence that labels some checks of a step. It is reached when those checks pass.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from pghalab.widgets.text import paragraph
 
 
 def render_goals(goals: Iterable[GoalStatus]) -> Content:
-    """Return a line for each goal, without the reasons why one is open: the audience sees no failures."""
+    """Return a line for each goal, without the reasons why it is not reached: the audience sees no failures."""
     return Content("\n").join(
         Content.assemble(("✓ ", f"bold {OK}") if goal.reached else "○ ", paragraph(goal.text)) for goal in goals
     )

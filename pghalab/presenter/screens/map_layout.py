@@ -1,4 +1,8 @@
-"""How the step, the map and the tables share the rows of the projector."""
+"""How the step, the map and the tables share the rows of the projector.
+
+The map is a drawing of the cluster. It shows the nodes as boxes in one of several sizes, or as a compact strip if rows
+are short. The story, the narrated log of Patroni's decisions during a failure, can take rows too.
+"""
 
 from __future__ import annotations
 
@@ -11,14 +15,14 @@ from pghalab.cluster.models import ClusterState
 STRIP_ROWS = 4
 """The rows of the map as a strip. Each height of the map or a table includes an empty row above it."""
 TEXT_ROWS = 10
-"""The rows that a longer text keeps above the boxes of the map."""
+"""The rows that a long text keeps when the map is shown with boxes."""
 MIN_STEP_ROWS = 6
-"""The rows without which a step cannot be followed. The strip yields to them."""
+"""The minimum rows for a step. The strip is hidden if it would leave fewer."""
 MIN_STORY_ROWS = 4
-"""An empty row, a decision with its evidence, and the present state."""
+"""The rows for an empty row, one of Patroni's decisions with its evidence, and the present state."""
 MAX_STORY_ROWS = 12
 _FAILURE_STEP_ROWS = 16
-"""The rows that a command and its story get before the map of a failure has larger boxes."""
+"""During a failure, the rows that are reserved for the command and the story before the map may use larger boxes."""
 _USUAL_TABLE_ROWS = 8
 _ANY_HEIGHT = 1000
 _USUAL_ROWS = 14
@@ -40,11 +44,11 @@ class StepRows:
     """The rows that a step asks for."""
 
     preferred: int
-    """With these, all of it is visible."""
+    """The rows with which the whole step is visible."""
     least: int
-    """It shrinks to these before the map loses its boxes."""
+    """The rows to which the step shrinks before the map is reduced to a strip."""
     grows: bool = True
-    """Whether it has a use for more than the wanted rows."""
+    """Whether the step can use more than the `preferred` rows."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,12 +63,12 @@ class RowPlan:
 def plan_rows(height: int, step: StepRows, map_heights: Sequence[int], tables: Mapping[str, int]) -> RowPlan:
     """Divide a height between a step, the map and tables, which are given with their rows.
 
-    The map gets its boxes first. A table is shown whole or not at all.
+    The map gets the rows for its boxes before any table gets rows. A table is shown whole or not at all.
     """
     if not map_heights or height - step.least < map_heights[0]:
         return RowPlan(STRIP_ROWS if height >= STRIP_ROWS + MIN_STEP_ROWS else 0)
     free = max(height - step.preferred, map_heights[0])
-    # Only the smallest boxes lack the source and the timeline, so a table must not force the map into them.
+    # Only the smallest boxes lack the upstream and the timeline, so a table must not force the map into them.
     readable = max(_USUAL_ROWS, *map_heights[:2])
     shown = fit_tables(free - readable, tables)
     free -= sum(tables[name] for name in shown)
@@ -88,7 +92,10 @@ def plan_rows_with_story(height: int, step: StepRows, map_heights: Sequence[int]
 
 
 def choose_pinned_map_rows(height: int, map_heights: Sequence[int], table_count: int) -> int:
-    """Return the rows of the map during a failure. They do not depend on the step's phase, so it keeps its place."""
+    """Return the rows of the map during a failure.
+
+    They do not depend on the step's phase, so the map stays pinned in place.
+    """
     spare = height - _FAILURE_STEP_ROWS - table_count * _USUAL_TABLE_ROWS
     return max((rows for rows in map_heights if rows <= spare), default=min(map_heights, default=0))
 

@@ -1,4 +1,4 @@
-"""Measured figures in large digits, and the guesses that were made before."""
+"""Show measured numbers, such as outage and lost rows, in large digits, and the audience's earlier guesses."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _FONT = (
     "###|###|###|###|..#|###|###|..#|###|###|#",
 )
 _GAP = 6
-"""The columns between two figures."""
+"""The columns between two measured numbers."""
 
 
 def draw_number(number: str, scale: int) -> list[str]:
@@ -38,7 +38,7 @@ def draw_number(number: str, scale: int) -> list[str]:
 
 
 def _draw_figure(figure: Figure, scale: int) -> list[Content]:
-    """Return the label of a figure above its digits. All rows have the same width."""
+    """Return the label of a measured number above its digits. All rows have the same width."""
     rows = [plain(figure.label, "bold"), Content("")]
     if figure.value is None:
         rows.append(plain("not measured"))
@@ -52,7 +52,7 @@ def _draw_figure(figure: Figure, scale: int) -> list[Content]:
 
 
 class FiguresView(Widget):
-    """Shows figures side by side. Their digits get narrower if the width is short."""
+    """Shows measured numbers side by side. Their digits get narrower if the width is short."""
 
     DEFAULT_CSS = "FiguresView { height: auto; margin: 0 0 1 0; text-wrap: nowrap; text-overflow: clip; }"
 
@@ -77,7 +77,7 @@ class FiguresView(Widget):
 
 
 def format_guess(guess: Guess, text: Callable[[str], str]) -> Content:
-    """Return a question with the answers that it got; `text` inserts the lab's names."""
+    """Return a question with the answers that it got; `text` fills in this lab's node names."""
     lines = [paragraph(text(guess.question)).stylize("bold")]
     if guess.estimates:
         lines.append(format_estimates(guess.estimates))

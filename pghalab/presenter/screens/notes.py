@@ -1,4 +1,8 @@
-"""The presenter's notes."""
+"""The app of `pghalab notes`, which shows the presenter's notes in a second terminal and controls the presentation.
+
+It receives each status from the presenting console. The plan is the lessons' planned duration, and the slot is the time
+that the presenter has. A goal is the author's sentence that labels some checks of a step.
+"""
 
 from __future__ import annotations
 
@@ -136,7 +140,7 @@ def render_notes(status: PresentationStatus) -> Content:
 
 
 def render_findings(findings: Iterable[FindingStatus], repair_key: str) -> Content:
-    """Return the doctor's findings, each with its fix."""
+    """Return the problems that the diagnosis of the lab has found, each with its fix."""
     lines = []
     for finding in findings:
         lines.append(Content.assemble(plain("Doctor: ", f"bold {WARN}"), plain(finding.problem)))
@@ -155,7 +159,7 @@ def render_confirmation(status: PresentationStatus, next_key: str, back_key: str
 
 
 def render_lab_state(status: PresentationStatus, return_key: str) -> Content:
-    """Return how far the first preparation is, and the way back from a detour."""
+    """Return whether the lab is ready for the first lesson with a command, and how to return from another lesson."""
     lines = []
     if status.readiness:
         lines.append(paragraph(status.readiness).stylize(f"bold {OK}" if status.readiness.startswith("✓") else WARN))
@@ -321,7 +325,7 @@ class NotesScreen(Screen[None]):
 
     @property
     def active_bindings(self) -> dict[str, ActiveBinding]:
-        """The active bindings in the order of `actions`."""
+        """The active key bindings, in the order in which `pghalab.actions` defines them."""
         return sort_bindings(super().active_bindings)
 
     def _receive(self, update: NotesUpdate) -> None:

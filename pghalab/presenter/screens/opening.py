@@ -34,7 +34,7 @@ class OpeningScreen(ConsoleScreen, ModalScreen[None]):
         yield Static("", id="opening")
 
     def on_mount(self) -> None:
-        """Count the seconds."""
+        """Start the timer that shows the elapsed seconds."""
         self._timer = self.set_interval(1.0, self._show)
         self._show()
 

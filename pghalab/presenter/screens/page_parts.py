@@ -1,4 +1,8 @@
-"""The widgets that make up each kind of page on the projector."""
+"""The widgets that make up each kind of page on the projector.
+
+A lesson ends with its conclusion, and the presentation with a recap of each lesson's rule to remember. A correction is
+a step's note about an error in the original tutorial; it is shown only `with_correction`.
+"""
 
 from __future__ import annotations
 
@@ -50,7 +54,7 @@ MAX_REPEATED_COMMAND_LINES = 4
 
 
 def format_step_title(step: Step, state: SessionState) -> Content:
-    """Return the title above a step's command or its result. That of an exercise is marked as the solution."""
+    """Return the title above a step's command or its result. For an exercise, it has the badge SOLUTION."""
     title = plain(state.text(step.title), f"bold {ACCENT}")
     return _add_badge("SOLUTION", title) if step.kind.exercise else title
 
@@ -95,7 +99,7 @@ def build_text(
 
 
 def build_result(presentation: Presentation, step: Step, *, with_correction: bool) -> list[Widget]:
-    """Return what a step has measured or printed, the guesses that this answers, and a short explanation."""
+    """Return what a step has measured or printed, the audience's guesses about that, and a short explanation."""
     state = presentation.shown_state
     course = presentation.playlist.course
     moment = find_shown_moment(presentation, step)
@@ -193,7 +197,7 @@ def _build_output(state: SessionState, step: Step, moment: PageCapture) -> list[
 
 
 def build_title_parts(playlist: Playlist, state: SessionState) -> list[Widget]:
-    """Return the title page: the lessons and the credit, and the audience's address if a page is served."""
+    """Return the title page: the lessons and the credits, and the URL of the audience's web page if it is served."""
     page = build_title_page(playlist, state.text)
     address = state.page_address
     texts: list[Widget] = [
@@ -222,7 +226,7 @@ def build_waiting_page(presentation: Presentation, lesson: Lesson) -> list[Widge
 
 
 def build_lesson_end(presentation: Presentation, last_page: Step) -> list[Widget]:
-    """Return the answers that the audience is still owed, and the conclusion of the lesson."""
+    """Return the answers to predictions whose experiment failed or was skipped, and the lesson's conclusion."""
     state = presentation.shown_state
     parts: list[Widget] = []
     for asked in list_untested_questions(presentation, last_page):
@@ -234,7 +238,7 @@ def build_lesson_end(presentation: Presentation, last_page: Step) -> list[Widget
 
 
 def build_recap_page(presentation: Presentation) -> list[Widget]:
-    """Return the current page of the rules with which the presentation ends."""
+    """Return the current page of the recap."""
     title = format_title(presentation.recap_index, len(presentation.recap))
     parts: list[Widget] = [Static(plain(title, f"bold {ACCENT}"), classes="head")]
     for rule in presentation.shown_rules:

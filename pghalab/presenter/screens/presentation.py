@@ -1,4 +1,9 @@
-"""The screen that the audience sees."""
+"""The projector's screen, which shows a presentation to the audience and takes the presenter's keys.
+
+It shows a page of text, or the work area with a step's command, beside the map of the cluster and its live panes
+(tables). Setup steps, the scripts that pghalab runs between pages, get only a line of progress. On a detour, the
+presenter shows another lesson and then returns.
+"""
 
 from __future__ import annotations
 
@@ -103,7 +108,7 @@ ContentKind = Literal["title", "text", "question", "work", "result", "explanatio
 """The kind of content that fills the screen."""
 MIN_SCREEN_CELLS = (80, 24)
 _FAILURE_LINES = 3
-"""The last lines that failed stage work shows of its output."""
+"""The number of last output lines that are shown for a failed setup step."""
 
 
 class PresentationScreen(ConsoleScreen, ModalScreen[None]):
@@ -159,7 +164,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         """The last keys that the presenter pressed."""
         self._shows_keys = False
         self._has_own_shell = False
-        """Whether the presenter's own shell has the focus."""
+        """Whether the presenter is using a separate shell, and not the one into which the presentation types."""
 
     @property
     def console(self) -> PresentingApp:
@@ -284,7 +289,10 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             self.draw()
 
     def on_key(self, event: events.Key) -> None:
-        """Type the next character, if every key types. Text for a shell that is still opening controls nothing."""
+        """In the mode in which each key types one character of the command, type the next one.
+
+        Text for a shell that is still opening is dropped, so that it does not trigger key bindings.
+        """
         is_text = event.is_printable or event.key in _TYPES
         if is_text and (self.presentation.own_shell or self.presentation.keystroke()):
             event.stop()
@@ -347,24 +355,24 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     @property
     def step(self) -> Step:
-        """The step that the audience sees, which may be an earlier one, or the one after the current stage work."""
+        """The step that the audience sees, which may be an earlier one, or the one after the current setup step."""
         page = self.presentation.history.page
         return self.presentation.page or self.presentation.step if page is None else page[0]
 
     @property
     def _is_staging(self) -> bool:
-        """Whether the page on the screen waits for stage work."""
+        """Whether the page on the screen waits for a setup step."""
         presentation = self.presentation
         return presentation.history.page is None and bool(describe_setup_step(presentation))
 
     @property
     def lesson(self) -> Lesson:
-        """The lesson of that step."""
+        """The lesson of the step that the audience sees."""
         return self.presentation.playlist.course.lesson_of(self.step.id)
 
     @property
     def phase(self) -> Phase:
-        """The phase of that step."""
+        """The phase of the step that the audience sees."""
         page = self.presentation.history.page
         if page is not None:
             return page[1]
@@ -409,17 +417,23 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     @property
     def _is_refused(self) -> bool:
-        """Whether the step has stopped before its command. If shown, that would look as if it had no output."""
+        """Whether the step has stopped before its command ran.
+
+        The command is hidden then, or it would seem to have printed nothing.
+        """
         return self.phase == "stopped" and self.presentation.is_refused
 
     @property
     def _has_figures(self) -> bool:
-        """Whether the step has ended, and is one that measures."""
+        """Whether the step has ended, and shows measured numbers such as the outage."""
         return self.phase == "seen" and has_figures(self.presentation.playlist.course, self.step)
 
     @property
     def _shows_corrections(self) -> bool:
-        """Whether the audience sees where the tutorial is wrong. That helps only those who have read it."""
+        """Whether the audience sees the errors of the tutorial that the course is based on.
+
+        That helps only those who have read it.
+        """
         return self.console.pane_layout.source_text
 
     @property
@@ -509,7 +523,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     @property
     def _remark(self) -> str:
-        """The remark on the first page of a continued presentation."""
+        """The remark on the first page of a resumed presentation."""
         if not self.presentation.is_continued or self.step is not self.presentation.page:
             return ""
         remark = format_keys(self, "Continued where the last presentation ended. {demo.restart} restarts it.")
@@ -555,7 +569,11 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     @property
     def _page_key(self) -> object:
-        """The key of the current page. Its text can name a value that stage work has kept meanwhile."""
+        """The cache key of the current page, which is rebuilt when the key changes.
+
+        The key includes the values that steps have captured from their output, because the page's text can show one
+        that a setup step has captured meanwhile.
+        """
         content = self.content
         session = self.console.session
         if content == "title":
@@ -603,7 +621,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         return width - SIDE_COLUMNS if has_tables and width >= MIN_WIDE_COLUMNS else width
 
     def _list_footnote_lines(self) -> list[Content]:
-        """Return the lines above the bottom line: where to vote, or the stage work on the way to the page."""
+        """Return the lines above the bottom line: where to vote, or the progress of the current setup step."""
         presentation = self.presentation
         if presentation.cluster or presentation.own_shell or presentation.history.page is not None:
             return []
@@ -706,7 +724,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         """The page of text."""
         return self.query_one(AudiencePage)
 
-    # The board of the presentation, see `pghalab.presenter.step_player`
+    # The `Projector` protocol, see `pghalab.presenter.step_player`
 
     @property
     def pages(self) -> int:
@@ -760,7 +778,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         await self.shells.prepare_shell(self.presentation.playlist.course.lesson_of(self._typed_step).id, node, user)
 
     def fit_command(self, command: str) -> str:
-        """Return a command as it is to be typed, so that the shell breaks no word."""
+        """Return a command with line breaks between words, so that the terminal does not wrap it inside a word."""
         return self.shells.fit_command(command)
 
     def type_text(self, text: str) -> None:

@@ -1,4 +1,4 @@
-"""The app of `pghalab play` when a presentation has started it."""
+"""The app of `pghalab play`, the sandbox for injecting failures, when a presentation has started it."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from pghalab.theme import PRESENTATION_THEMES
 
 
 class PresentedPlayApp(PlayApp):
-    """Hides private data as the presentation does, and does not outlive it."""
+    """Hides private data as the presentation does, and exits when the presentation's process does."""
 
     def __init__(
         self,
@@ -40,7 +40,7 @@ class PresentedPlayApp(PlayApp):
         return [*super().get_line_filters(), self._redaction]
 
     def on_ready(self) -> None:
-        """Leave when the presentation closes its socket, which also happens if it is killed."""
+        """Exit when the presentation closes its socket, which also happens if it is killed."""
         asyncio.get_running_loop().add_reader(self._presentation, self._leave_with_presentation)
 
     def _leave_with_presentation(self) -> None:

@@ -1,4 +1,4 @@
-"""Cover private data before the audience sees it: in the output of shells, and in every painted line."""
+"""Mask private data before the audience sees it: in the output of shells, and in every painted line."""
 
 from __future__ import annotations
 
@@ -15,17 +15,17 @@ from pghalab.presenter.audience.redaction import COVER, AudienceRedactor
 PENDING_SECONDS = 0.05
 """Seconds for which the beginning of a possible secret is held back."""
 MIN_SECRET_CHARACTERS = 6
-"""The minimum length of a covered secret. A shorter one is part of many words."""
+"""The minimum length of a masked secret. A shorter one is part of many words."""
 
 
 class OutputRedactor:
-    """Covers secrets in a stream of bytes, even if they are split between pieces."""
+    """Masks secrets in a stream of bytes, even if they are split between chunks."""
 
     def __init__(self, secrets: Sequence[str]) -> None:
         self._secrets = [secret.encode() for secret in secrets if len(secret) >= MIN_SECRET_CHARACTERS]
 
     def wrap(self, draw: Listener, draw_later: Callable[[bytes], object]) -> Listener:
-        """Return a listener that covers the secrets and passes the rest to `draw`.
+        """Return a listener that masks the secrets and passes the rest to `draw`.
 
         `draw_later` gets the held back beginning of a possible secret if nothing follows it.
         """
@@ -66,14 +66,14 @@ class OutputRedactor:
 
 
 class RedactionFilter(LineFilter):
-    """Covers private data in every painted line."""
+    """Masks private data in every painted line."""
 
     def __init__(self, hidden: AudienceRedactor) -> None:
         super().__init__()
         self._hidden = hidden
 
     def apply(self, segments: list[Segment], background: Color) -> list[Segment]:
-        """Return the segments of a line with the same widths."""
+        """Return the segments of a line with private data masked, and their widths unchanged."""
         text = "".join(segment.text for segment in segments if not segment.control)
         spans = self._hidden.spans(text)
         if not spans:

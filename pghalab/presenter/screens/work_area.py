@@ -1,4 +1,8 @@
-"""The part of the projector that shows a step's command until it has a result."""
+"""The part of the projector that shows a step's command until it has a result.
+
+The command appears in a live shell, or else on a card, a static view of the command and its output. The caption is the
+step's short text above it. The goals below it are the author's sentences that label the step's checks.
+"""
 
 from __future__ import annotations
 
@@ -32,16 +36,16 @@ from pghalab.widgets.lesson.compact_text import CompactText
 from pghalab.widgets.text import plain
 
 _TITLE_ROWS = 2
-"""The title, and the row for a wait."""
+"""The row for the title, and the row that shows what the step is waiting for."""
 _RULE_ROWS = 1
 _MIN_COMMAND_ROWS = 3
 """The rows that a running command keeps for the end of its output."""
 _UNKNOWN_OUTPUT = ("", "")
-"""Stands for the output of a step that is not silent, if its author has not recorded any."""
+"""Placeholder lines for the output of a step that prints something, but has no expected output in its lesson."""
 _SIDE_PADDING = 4
 _MAX_COUNTED_LINES = 100
 MIN_PADDED_COLUMNS = 110
-"""The columns from which the shell has padding."""
+"""The minimum screen width at which the shell has padding."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +61,7 @@ class Work:
     remark: str = ""
     has_run: bool = False
     wait: str = ""
-    """What it is waiting for."""
+    """What the step is waiting for."""
 
 
 class WorkArea(Vertical):
@@ -80,7 +84,7 @@ class WorkArea(Vertical):
         yield StableStatic("", id="goals")
 
     def show(self, presentation: Presentation, work: Work, width: int) -> None:
-        """Show a step of a presentation, or the presenter's own shell alone."""
+        """Show a step of a presentation, or only the shell in which the presenter is typing."""
         session = presentation.session
         step = work.step
         moment = presentation.history.moment
@@ -122,7 +126,7 @@ def _draw_caption(presentation: Presentation, work: Work, width: int) -> list[Co
 
 
 def _find_run(presentation: Presentation, work: Work) -> LiveRun | None:
-    """Return the run to show. Before the step has run, that would be one of an earlier attempt."""
+    """Return the run to show; None before the step has run, because the last run would be an earlier attempt."""
     return presentation.session.task_runner.runs.get(work.step.id) if work.has_run else None
 
 
