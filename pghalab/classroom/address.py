@@ -1,4 +1,4 @@
-"""The addresses of a class, and the certificate for HTTPS."""
+"""The URLs of a class, and the TLS certificate for HTTPS."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def is_encrypted(classroom: Classroom) -> bool:
 
 
 def require_public_url(url: str) -> str:
-    """Return the address of a proxy if it is valid; raises LabError."""
+    """Return the URL of a reverse proxy if it is valid; raises LabError."""
     if url and not url.startswith(("https://", "http://")):
         raise LabError(
             f"{url!r} is not a URL.", fix="For example: --public-url https://class.example.com/", kind="bad-value"
@@ -53,7 +53,7 @@ def require_public_url(url: str) -> str:
 
 
 def load_certificate(cert: str, key: str) -> ssl.SSLContext | None:
-    """Return the settings for HTTPS; None without a certificate. Raises LabError."""
+    """Return the TLS context for the files `cert` and `key`; None without a certificate. Raises LabError."""
     if not cert and not key:
         return None
     if not cert or not key:
@@ -90,7 +90,7 @@ def _read_pem(path: str) -> bytes:
 
 
 def _check_certificate(cert: str, chain: bytes, key: str, secret: bytes) -> None:
-    """Raise LabError for the usual mistakes, for which OpenSSL has only a code."""
+    """Raise LabError for the usual mistakes, for which OpenSSL reports only an error code."""
     from cryptography import x509
     from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
@@ -116,7 +116,10 @@ def _unusable(reason: str, fix: str = "") -> LabError:
 
 
 def read_certificate_url(cert: str, port: int) -> str:
-    """Return the class's URL with the name in its certificate: browsers refuse the address. Empty without a name."""
+    """Return the class's URL with the DNS name from its certificate; empty without such a name.
+
+    Browsers would reject the certificate for a URL with the IP address.
+    """
     from cryptography import x509
 
     if not cert:

@@ -30,7 +30,7 @@ class ClassAudience:
     ) -> None:
         """`folder` is the folder of the instructor's lab.
 
-        `on_question` is called with the step of each question that opens, and with an empty text when it is closed.
+        `on_question` is called with the step of each question that opens, and with an empty string when it is closed.
         """
         self._folder = folder
         self._statuses = statuses

@@ -1,4 +1,7 @@
-"""The instructor's board as one value: the participants, the group's progress and the answers to questions."""
+"""The data model of the instructor's board: the participants, the group's progress and the answers to questions.
+
+The board is the dashboard of a class. The terminal, the web page and `--json` all show the same `Board`.
+"""
 
 from __future__ import annotations
 
@@ -50,13 +53,13 @@ class BoardRow:
     """Minutes since the participant asked for help; None if they need none."""
     paused: bool = False
     activity: str = ""
-    """What the server does with the lab, such as `moving to lesson 15`, or why that failed."""
+    """What the server is doing with the lab, such as `moving to lesson 15`, or why that failed."""
     in_drill: bool = False
-    """The lesson has broken the cluster on purpose. `pghalab class --json` has this name."""
+    """The lesson has broken the cluster on purpose. The field's name is a key of `pghalab class --json`."""
     failed_steps: tuple[str, ...] = ()
     """The steps of the class so far that the participant has left after a failure: `14 Restart the replicas`."""
     skipped_steps: tuple[str, ...] = ()
-    """The other steps with a command that they have passed without completing them."""
+    """The other steps with a command that the participant has moved past without completing them."""
 
     @property
     def undone(self) -> int:
@@ -93,7 +96,7 @@ class Poll:
     options: tuple[PollOption, ...] = ()
     """Empty for an estimate."""
     estimates: tuple[ValueCount, ...] = ()
-    """In ascending order, with the measured value between them if there is one."""
+    """In ascending order, with the measured value, if there is one, inserted at its position."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,25 +104,25 @@ class Board:
     """Everything that the instructor sees."""
 
     address: str = ""
-    """The address that participants open."""
+    """The URL that participants open to join."""
     free: int = 0
-    """The number of free places."""
+    """The number of labs that no participant has taken yet."""
     rows: tuple[BoardRow, ...] = ()
-    """Those who ask for help first, then those who are late, then those with undone steps, then the others."""
+    """Participants who ask for help come first, then those who are late, then those with failed or skipped steps."""
     lessons: tuple[LessonCount, ...] = ()
     """From the first to the last lesson in which there is a participant."""
     polls: tuple[Poll, ...] = ()
     """The newest lesson first."""
     activity: str = ""
-    """What the server does for the whole class."""
+    """What the server is doing for the whole class, such as creating labs."""
     problem: str = ""
     """Why the last command failed."""
     ready: int = 0
     """The number of labs that were created."""
     page: str = ""
-    """The address of the board as a web page."""
+    """The URL of the board as a web page."""
     forecast: str = ""
-    """Where the group will be at lunch; empty if that is unknown."""
+    """A sentence that predicts the lesson in which the group will be at lunch; empty if that is unknown."""
     ended: bool = False
     """The class has ended, so this is the last board."""
 
@@ -135,7 +138,7 @@ class LabState:
 
 @dataclass(frozen=True, slots=True)
 class ClassSnapshot:
-    """Everything from which the board is built. Each machine of the class has its own."""
+    """Everything from which the board is built. In a class on several machines, each machine provides one."""
 
     participants: tuple[Participant, ...] = ()
     statuses: Mapping[str, ParticipantStatus] = field(default_factory=dict)
@@ -231,7 +234,7 @@ def count_lessons(
 def merge_answers(
     earlier: Iterable[ParticipantAnswer], current: Iterable[ParticipantAnswer]
 ) -> tuple[ParticipantAnswer, ...]:
-    """Return the current answers, and the earlier ones that a lab has lost when it moved to another lesson."""
+    """Return the current answers, and the earlier ones that a lab lost when it was restored to another lesson."""
     merged = {answer.step: answer for answer in earlier}
     for answer in current:
         # A prepared lab has measured values, but no answers. A question that is answered again keeps its first vote.

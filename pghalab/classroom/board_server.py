@@ -1,4 +1,4 @@
-"""Send the board to terminals, and accept commands from them.
+"""Send the board, the instructor's dashboard of a class, to terminals, and accept commands from them.
 
 A terminal connects to the socket in the class's folder. It receives `{"board": …}` after each change, and sends
 commands such as `{"do": {"action": "notice", "text": "Lunch"}, "id": 1}`. The answer to that is
@@ -22,7 +22,7 @@ from pghalab.lab.types import LabError
 
 MAX_CLIENTS = 8
 MAX_TEXT_CHARACTERS = 10_000
-"""Characters of a text, and entries of a list, that a terminal accepts."""
+"""The most characters of a string, and items of a list, that are accepted in a message."""
 UPDATE_INTERVAL = 0.5
 """Seconds between two checks whether the board has changed."""
 PING_SECONDS = 15.0
@@ -49,11 +49,11 @@ Action = Literal[
 
 - `notice`: send a message; `helped`: take the participant off the list of those who need help.
 - `lesson`: move the lab to the start of a lesson, and keep its state as a snapshot; `restore`: go back to that state.
-- `pause`, `resume`: the lab and its console; `reset`: return to the state of the last move.
-- `remove`: delete the lab; `diagnose`: list its problems; `add`: create more places.
+- `pause`, `resume`: the lab and its console; `reset`: return the lab to the start of its current lesson.
+- `remove`: delete the lab; `diagnose`: list its problems; `add`: create more labs for participants.
 - `question`: hide the right answer to a question while it is presented; without a text, show it.
 - `end`: close all consoles and stop the server.
-- `address`: return the personal address of one participant, which opens their lab in any browser.
+- `address`: return the personal URL of one participant, which opens their lab in any browser.
 """
 
 
@@ -63,9 +63,9 @@ class BoardCommand:
 
     action: Action
     participants: tuple[int, ...] = ()
-    """Their numbers; empty for all."""
+    """The numbers of the participants whom the command concerns; empty for all."""
     text: str = ""
-    """The message, the lesson, the step of the question, or the number of places to add."""
+    """The message, the lesson, the step of the question, or the number of labs to add."""
 
 
 RunCommand = Callable[[BoardCommand], Awaitable[str]]
@@ -73,7 +73,7 @@ RunCommand = Callable[[BoardCommand], Awaitable[str]]
 
 
 async def answer_command(run: RunCommand, data: Any) -> str:
-    """Run a command of the terminal or of the page, and return the answer; raises ValueError for an invalid one."""
+    """Run a command from a terminal or a browser, and return the answer; raises ValueError for an invalid one."""
     command: BoardCommand = from_json(BoardCommand, data, MAX_TEXT_CHARACTERS)
     try:
         return await run(command)
@@ -82,7 +82,7 @@ async def answer_command(run: RunCommand, data: Any) -> str:
 
 
 async def watch_changes(read: Callable[[], T]) -> AsyncIterator[T]:
-    """Yield a value now, after each change, and now and then without one."""
+    """Poll `read`, and yield its value at once, after each change, and every `PING_SECONDS` as a keepalive."""
     last: T | None = None
     waited = 0.0
     while True:

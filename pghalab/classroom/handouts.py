@@ -1,4 +1,8 @@
-"""Handouts with the votes and estimates of the class."""
+"""Build and save the participants' handouts, with the votes and estimates of the class.
+
+A handout is an HTML page of the work done in one lab. It is made from the lab's journal, the log of its commands and
+answers.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +34,7 @@ def to_class_handout(export: JournalExport, name: str = "") -> Iterator[str]:
 
 
 def _find_answers(export: JournalExport) -> tuple[AudienceAnswers, ...]:
-    """Return the answers of the last class if the lab belongs to it, or was used meanwhile, like the instructor's."""
+    """Return the last class's answers if the lab was part of it, or was in use during it, like the instructor's."""
     last_class = load_answers()
     if last_class is None or not export.entries:
         return ()

@@ -1,4 +1,8 @@
-"""Create, move, pause and remove the participants' labs. Meanwhile, their consoles are closed."""
+"""Create, move, pause and remove the participants' labs. Meanwhile, their consoles are closed.
+
+To move a lab means to restore it to the start of a lesson, after saving its state as a snapshot. The board is the
+instructor's dashboard.
+"""
 
 from __future__ import annotations
 
@@ -54,11 +58,11 @@ class LabOperations:
         self._consoles = consoles
         self._on_removed = on_removed
         self._saved_participants = state.classroom.participants
-        """The participants as the last server left them, perhaps with unfinished changes."""
+        """The participants as the previous server process saved them, perhaps with unfinished operations."""
         self.activity = ""
-        """The current change of the whole class."""
+        """The progress of the current operation for the whole class."""
         self.activities: dict[str, str] = {}
-        """The current change of each lab, or why the last one failed."""
+        """The current operation on each lab, or why the last one failed."""
         self._locks_by_lab: dict[str, asyncio.Lock] = {}
         self._slots = asyncio.Semaphore(PARALLEL)
         self._creating = asyncio.Lock()
@@ -71,7 +75,7 @@ class LabOperations:
                 await self._consoles.close(participant.lab, reason)
 
     def start(self) -> None:
-        """Create missing labs, start stopped ones, finish the changes of the last server, and watch the disk."""
+        """Create missing labs, start stopped ones, finish the previous server's operations, and watch the disk."""
         self.remove([participant for participant in self._saved_participants if participant.removed])
         remaining = [participant for participant in self._saved_participants if not participant.removed]
         self.pause([participant for participant in remaining if participant.paused and not participant.target])
@@ -84,7 +88,7 @@ class LabOperations:
         self._spawn(self._guard_disk(), "checking the disk")
 
     async def stop(self) -> None:
-        """Interrupt all changes. The next server finishes them."""
+        """Cancel all operations. The server finishes them after its next start."""
         tasks = tuple(self._tasks)
         for task in tasks:
             task.cancel()
@@ -105,7 +109,7 @@ class LabOperations:
         task.add_done_callback(self._tasks.discard)
 
     def create_labs(self) -> None:
-        """Create the missing labs, and try again while some fail."""
+        """Create the missing labs, and retry until all exist."""
         self._spawn(self._create_missing(), "creating the labs")
 
     async def _create_missing(self) -> None:
@@ -150,7 +154,7 @@ class LabOperations:
             self.activity = ""
 
     async def _start_stopped_labs(self) -> None:
-        """Start the labs that were stopped with the machine, and resume those that the last server did not."""
+        """Start the labs that were stopped with the machine, and resume those whose resuming was interrupted."""
         participants = [
             participant
             for participant in self._state.classroom.participants
@@ -216,7 +220,7 @@ class LabOperations:
         self._spawn(self._change(participants, "removing", REMOVED, remove), "removing labs")
 
     def start_move(self, participants: Sequence[Participant], target: str) -> None:
-        """Move labs to the start of a lesson, or to their `EARLIER_STATE`."""
+        """Start moving labs to the lesson `target`, or for `EARLIER_STATE` to their state before the last move."""
         for participant in participants:
             moved = participant.moved if target == EARLIER_STATE else time.time()
             self._state.update(participant.number, target=target, moved=moved)
@@ -252,7 +256,7 @@ class LabOperations:
             await self._labs.move_back(lab, participant.moved, report)
 
     async def _prepare_move(self, participants: Sequence[Participant], lesson: str) -> LabChange:
-        """Prepare a lesson, and return the function that moves a lab there."""
+        """Get the snapshot for the start of a lesson, and return a function that moves a lab there."""
         try:
             snapshot = await self._labs.prepare(lesson, self._report)
         except Exception:
@@ -272,9 +276,10 @@ class LabOperations:
             self._state.update(participant.number, target="", **changes)
 
     async def _change(self, participants: Sequence[Participant], activity: str, reason: str, work: LabChange) -> None:
-        """Change some labs while their consoles are closed.
+        """Run `work` on the participants' labs, each while its console is closed.
 
-        Participants continue to work until it is their turn.
+        The board shows `activity`, and the browser shows `reason`. Participants continue to work until it is their
+        turn.
         """
 
         async def change(participant: Participant) -> None:

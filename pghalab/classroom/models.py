@@ -1,4 +1,9 @@
-"""A class and its participants, as the server saves them."""
+"""A class and its participants, as the server saves them.
+
+A place is a seat in the class: a lab that one participant can take. A code is the secret with which a URL path begins.
+To move a lab means to restore it to the start of a lesson. With Docker's Swarm, a class spans several machines; the
+first one is where the instructor started it.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +28,7 @@ class Participant:
     number: int
     lab: str
     code: str = field(repr=False)
-    """The secret part of the address of their console."""
+    """The secret part of the URL of the participant's console."""
     name: str = ""
     """As the participant typed it; empty while the place is free."""
     help_since: float = 0.0
@@ -66,7 +71,7 @@ class ParticipantResult:
 
     @property
     def key(self) -> tuple[int, str]:
-        """The number and the name: a new participant can get the number of one who was removed."""
+        """The number and the name. Both are needed, because a removed participant's number can be reused."""
         return self.number, self.name
 
 
@@ -88,7 +93,7 @@ def find_group(lab: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class SwarmMachine:
-    """Another machine of the class. It has a server, labs and consoles of its own."""
+    """Another machine of the class. It runs a separate server for its share of the labs and consoles."""
 
     node: str
     """Its ID in Docker's Swarm."""
@@ -112,7 +117,7 @@ class Classroom:
     join_code: str = field(repr=False)
     board_code: str = field(repr=False)
     public_url: str = ""
-    """The address of a proxy or tunnel that participants use instead; empty without one."""
+    """The URL of a reverse proxy or tunnel that participants use instead; empty without one."""
     started: float = 0.0
     """When the class began, as `time.time`."""
     cert: str = ""
@@ -122,13 +127,13 @@ class Classroom:
     course: str = ""
     """The folder of its course, or `builtin`; empty for the default course."""
     instructor_lab: str = "pgha"
-    """The lab that the instructor presents: its audience are the participants."""
+    """The lab in which the instructor presents. The participants' answers count as the votes of its audience."""
     group: str = FIRST_GROUP
     """The letter in the names of its labs."""
     machines: tuple[SwarmMachine, ...] = ()
-    """The other machines; empty on these."""
+    """The other machines of the class. Only the first machine has this list."""
     machine_code: str = field(default="", repr=False)
-    """The code with which the first machine controls the others; empty without any."""
+    """The code with which the first machine controls the others; empty for a class on one machine."""
 
     @property
     def last_number(self) -> int:

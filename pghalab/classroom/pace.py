@@ -13,17 +13,17 @@ from pghalab.course.models import Course
 from pghalab.course.parsing.step_durations import plan_times
 
 MIN_PLANNED_SECONDS = 600.0
-"""Planned seconds that the group must have worked before its pace says anything."""
+"""The planned seconds of material that the group must have covered before its pace is used for a forecast."""
 
 
 class GroupPace:
-    """Follows the middle of the group: half of the participants are further in the course."""
+    """Tracks the median position of the participants in the course, and how fast it advances."""
 
     def __init__(self, course: Course) -> None:
         self._lessons = course.teaching_order
         planned = {step: seconds for lesson in self._lessons for step, seconds in plan_times(lesson).items()}
         self._steps = dict(zip(planned, pairwise(accumulate(planned.values(), initial=0.0)), strict=True))
-        """The planned seconds from the start of the course to the begin and the end of each step."""
+        """The planned seconds from the start of the course to the start and the end of each step."""
         self._last_advance: tuple[float, float] | None = None
         """When the group has last moved on, and its position in planned seconds."""
         self._measured_seconds = 0.0
@@ -31,7 +31,7 @@ class GroupPace:
         """The time that was planned for the measured steps."""
 
     def update(self, state: ClassSnapshot, now: float) -> None:
-        """Measure how far the group is. Breaks and moves to a lesson do not count."""
+        """Measure how far the group is. Breaks, and the instructor's moves of labs to another lesson, do not count."""
         positions = list(self._find_positions(state))
         if not positions or any(participant.target for participant in state.participants):
             self._last_advance = None
@@ -45,7 +45,7 @@ class GroupPace:
             self._last_advance = now, position
 
     def _find_positions(self, state: ClassSnapshot) -> Iterable[float]:
-        """Yield the planned seconds before the first open step of each participant."""
+        """Yield the planned seconds before the first unfinished step of each participant."""
         for participant in state.participants:
             status = state.statuses.get(participant.lab)
             if not participant.free and status is not None and status.step in self._steps:

@@ -1,6 +1,6 @@
 """The console of a participant in a class: `python -m pghalab.classroom.participant LAB`.
 
-`ConsoleProcess` starts it. With `--recorded`, the recorded course takes the place of the lab.
+`ConsoleProcess` starts it. With `--recorded`, it replays a recording of the course instead of using a lab.
 """
 
 from __future__ import annotations

@@ -32,14 +32,14 @@ from pghalab.text import format_count, one_line
 MAX_QUESTIONS = 10
 """The most questions on the page."""
 _EXERCISES = ("Exercises solved alone", "With hints", "With the solution")
-"""The headings of `_count_exercises`."""
+"""The column headings for the three numbers that `_count_exercises` returns."""
 _FORMULA = ("=", "+", "-", "@")
-"""A spreadsheet runs a text that begins with one of these."""
+"""A spreadsheet evaluates a cell that begins with one of these as a formula, which allows CSV injection."""
 
 
 def measure_result(participant: Participant, export: JournalExport, progress: Progress) -> ParticipantResult:
     """Return what a participant has done, according to the journal and the progress of their lab."""
-    # It does not matter who set the stage: pghalab also ends a lesson when it prepares the next one.
+    # It does not matter who ran a setup step: pghalab also ends a lesson when it prepares the next one.
     done = {
         step
         for step, attempt in choose_attempts(export.attempts).items()
@@ -80,7 +80,7 @@ def _is_done(lesson: Lesson, done: set[str]) -> bool:
 
 
 def save_results(classroom: Classroom, course: Course, folder: Path) -> None:
-    """Save both files beside the handouts; raises LabError."""
+    """Save `results.html` and `results.csv` in `folder`, beside the participants' handouts; raises LabError."""
     empty_results = (ParticipantResult(participant.number, participant.name) for participant in classroom.participants)
     by_key = {result.key: result for result in (*empty_results, *store.load_results())}
     results = [result for _, result in sorted(by_key.items()) if result.name]
@@ -94,7 +94,7 @@ def save_results(classroom: Classroom, course: Course, folder: Path) -> None:
 
 
 def _write_table(results: Iterable[ParticipantResult]) -> str:
-    """Return the participants as CSV. Spreadsheets recognise UTF-8 by its first character."""
+    """Return the participants as CSV. It begins with a byte order mark, so that spreadsheets recognise UTF-8."""
     table = io.StringIO()
     writer = csv.writer(table)
     lessons = ("Lessons done", "Minutes", "Numbers of the lessons", "Numbers of the lessons begun")

@@ -1,4 +1,4 @@
-"""The process that holds a class: its labs, consoles, board and web pages."""
+"""The server process of a class: it runs the labs and consoles, the instructor's dashboard and the web pages."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from pghalab.presenter.audience.address import open_socket
 from pghalab.presenter.audience.code_server import hide_in_log
 
 CLOSE_SECONDS = HANDOUT_SECONDS + 80.0
-"""Seconds until the server ends although consoles are still closing."""
+"""The timeout for closing the consoles at shutdown. After it, the server exits anyway."""
 
 
 async def serve_class(

@@ -19,11 +19,10 @@ from pghalab.lab.host.paths import create_folder
 from pghalab.lab.types import LabError
 
 START_SECONDS = 60.0
-"""Seconds until the server answers, on a slow machine."""
+"""The timeout for the server to answer after its start, long enough for a slow machine."""
 COMMAND = (sys.executable, "-m", "pghalab", "class", "serve")
 END_SECONDS = 160.0
-"""Seconds until the participants have their handouts and all consoles are closed. A running command is stopped first.
-"""
+"""The timeout for the server to send the handouts and close all consoles. A console stops its running command first."""
 _LOCK = "server.lock"
 _OUTPUT = "server.txt"
 
@@ -34,7 +33,7 @@ class ServerAlreadyRunning(LabError):
 
 @contextlib.contextmanager
 def lock_server() -> Iterator[None]:
-    """Be the only server of the class until the context exits; raises LabError.
+    """Hold the file lock that allows only one server until the context exits; raises LabError if it is taken.
 
     The system releases the lock if the process is killed.
     """
@@ -60,7 +59,7 @@ def _is_running() -> bool:
 
 
 async def ensure_server() -> Board:
-    """Start the server unless it runs, and return the board once it answers; raises LabError."""
+    """Start the server unless it is running, and return its board, the instructor's dashboard; raises LabError."""
     if (board := await read_board(class_folder())) is not None:
         return board
     output = create_folder(class_folder()) / _OUTPUT
@@ -78,7 +77,7 @@ async def ensure_server() -> Board:
 
 
 def _start(output: Path) -> subprocess.Popen[bytes]:
-    """Start the server in a session of its own, so that it survives this terminal."""
+    """Start the server in a new session (setsid), so that it survives this terminal."""
     with output.open("wb") as file:
         return subprocess.Popen(
             COMMAND,

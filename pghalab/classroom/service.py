@@ -1,4 +1,8 @@
-"""The server of a class: participants join, their labs are created and changed, and the board shows all of them."""
+"""The server of a class: participants join, their labs are created and changed, and the board shows all of them.
+
+The board is the instructor's dashboard. A place is a seat in the class: a lab that one participant can take. To move a
+lab means to restore it to the start of a lesson. A handout is an HTML page of a participant's work.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +47,7 @@ MAX_NAME_CHARACTERS = 40
 SAVE_INTERVAL = 5.0
 """Seconds between two times that the participants' statuses are saved."""
 HANDOUT_SECONDS = 60.0
-"""Seconds in which the participants' browsers get their handouts at the end of the class."""
+"""The timeout for sending the handouts to the participants' browsers at the end of the class."""
 ENDED = "The class has ended. Thank you for taking part."
 
 
@@ -89,7 +93,7 @@ class ClassService:
         return self._course.definition.title
 
     async def open(self) -> None:
-        """Keep the consoles closed whose labs are paused or not created yet. Call it before the first browser comes."""
+        """Keep the consoles of paused or missing labs closed. Call this before the web server accepts connections."""
         await self._changes.close_unready()
 
     async def run(self) -> None:
@@ -145,7 +149,7 @@ class ClassService:
     def set_help(self, participant: Participant, *, needed: bool) -> None:
         """Put a participant on the list of those who need help, or take them off it, also while the console is closed.
 
-        The next console continues with the saved status.
+        When the console starts again, it gets the request from the saved status.
         """
         lab = participant.lab
         since = self._clock() if needed else 0.0
@@ -297,7 +301,7 @@ class ClassService:
         return f"Creating {format_count(int(count), 'more lab')}."
 
     def _describe_address(self, numbers: Sequence[int]) -> str:
-        """Return the personal address of a participant on any machine, with its purpose; raises LabError."""
+        """Return the personal URL of a participant on any machine, with a warning; raises LabError."""
         if len(numbers) != 1:
             raise LabError("Choose one participant.", kind="bad-value")
         for participant in self.read_state().participants:

@@ -1,4 +1,4 @@
-"""The state of a class, which a restarted server continues."""
+"""The state of a class in memory, which is saved so that a restarted server can continue the class."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ class ClassState:
         """`clock` returns the time like `time.time`."""
         self.classroom = classroom
         self.statuses = store.load_statuses()
-        """The last status of each participant, by lab. Their next console continues with it."""
-        # Statuses are saved at intervals, so after a kill the class has the newer requests for help.
+        """The last status of each participant, by lab. A restarted console is initialized from it."""
+        # Statuses are saved at intervals, so after a kill the saved participants have the newer requests for help.
         for participant in classroom.participants:
             if (status := self.statuses.get(participant.lab)) is not None:
                 self.statuses[participant.lab] = replace(status, help_since=participant.help_since)
@@ -53,7 +53,7 @@ class ClassState:
             self.statuses[f"{lab} {removed.name}"] = ParticipantStatus(answers=last.answers)
 
     def replace(self, classroom: Classroom) -> None:
-        """Change the class. If it cannot be saved, it continues, and the next `save` tries again."""
+        """Replace the class and save it. If saving fails, the class continues, and the next `save` retries."""
         self.classroom = classroom
         self._save_classroom()
 

@@ -1,4 +1,7 @@
-"""Load and save the class, so that a killed server continues it, and the answers, which remain after the class."""
+"""Load and save the files of a class: its participants, their statuses and results, and their answers.
+
+With these files, a killed server continues the class. The answers remain after the class has ended.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ from pghalab.lab.types import LabError
 
 VERSION = 1
 _saving_result = threading.Lock()
-"""Several participants can be removed at once."""
+"""Guards the file of results, because several participants can be removed in parallel."""
 _log = logging.getLogger(__name__)
 
 
@@ -103,7 +106,7 @@ def _set_aside(path: Path, reason: UnusableFile) -> LabError:
 
 
 def copy_course(classroom: Classroom) -> Classroom:
-    """Return the class with a copy of its course, which later changes do not reach; raises LabError."""
+    """Return the class with a copy of its course, so that later edits do not affect the class; raises LabError."""
     if classroom.course == BUILTIN:
         return classroom
     source = Path(classroom.course)
@@ -194,7 +197,7 @@ def _save(path: Path, name: str, value: object) -> None:
 
 
 def _load(path: Path, name: str, kind: Any) -> Any:
-    """Return a value that pghalab can do without; None if the file is missing, damaged or newer."""
+    """Return the value of an optional file; None if the file is missing, damaged or of another version."""
     try:
         data = read_json(path)
         if not isinstance(data, dict) or data.get("version") != VERSION:

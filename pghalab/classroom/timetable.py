@@ -37,7 +37,7 @@ class TimetableEntry:
 def build_timetable(lessons: Iterable[Lesson], start: int) -> Iterator[TimetableEntry]:
     """Yield lessons and breaks, from `start` in minutes after midnight.
 
-    A break begins between the two lessons that are nearest to its time.
+    A break never splits a lesson: it begins at the boundary between lessons that is nearest to its due time.
     """
     now = start
     working_since = start
@@ -61,7 +61,7 @@ def build_timetable(lessons: Iterable[Lesson], start: int) -> Iterator[Timetable
 
 
 def _is_nearer_now(now: int, minutes: int, due: int) -> bool:
-    """Return whether the beginning of a lesson is nearer to a time than its end."""
+    """Return whether the time `due` is nearer to the start of a lesson, `now`, than to its end, `minutes` later."""
     return now >= due or due - now < now + minutes - due
 
 

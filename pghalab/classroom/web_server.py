@@ -1,6 +1,8 @@
 """The web server of a class: the page to join, the participants' consoles, and the instructor's board.
 
-Every address begins with the code of the class, of a participant or of the board.
+Every URL path begins with a secret code: that for joining, of a participant, or of the board, which is the instructor's
+dashboard. In a class on several machines, the first machine has another code to control the others. A place is a seat
+in the class: a lab that one participant can take.
 """
 
 from __future__ import annotations
@@ -46,11 +48,11 @@ from pghalab.presenter.audience.code_server import (
 log = logging.getLogger(__name__)
 
 MAX_REQUEST_BYTES = 20_000
-"""Bytes of a request."""
+"""The maximum size of a request body."""
 MAX_MESSAGE_BYTES = 2_000_000
-"""Bytes of a message to a console: the longest text that can be pasted."""
+"""The maximum size of a WebSocket message to a console, which limits the text that can be pasted."""
 HEARTBEAT_SECONDS = 15.0
-"""Seconds between two signs of life."""
+"""Seconds between two WebSocket pings."""
 CLASS_FULL = (
     "The class is full. Ask the instructor for a place, or for your personal address if you have joined before."
 )
@@ -65,7 +67,7 @@ _TERMINAL_FILES = {
 }
 """xterm.js, and its font."""
 _NONCE = b"{nonce}"
-"""Where a page gets the word that allows it to add styles."""
+"""The placeholder in a page for the CSP nonce, which allows xterm.js to add its styles."""
 
 
 class ClassServer(CodeServer):
@@ -81,14 +83,14 @@ class ClassServer(CodeServer):
         self._connections: set[asyncio.Task[object]] = set()
         self._views: set[BrowserView] = set()
         self._joined: dict[tuple[str, str], str] = {}
-        """The code that each browser got for a name, for a form that is sent twice."""
+        """The participant's code by browser and name, which makes joining idempotent if the form is sent twice."""
         self._files = {
             file.name: file.read_bytes() for file in (FOLDER / "icon.svg", *_PAGE.iterdir()) if file.suffix in TYPES
         }
         self._terminal_files = _compress_terminal_files()
 
     async def start(self, listening: socket.socket, context: ssl.SSLContext | None = None) -> None:
-        """Serve on this socket, with HTTPS if there is a context."""
+        """Serve on this socket, with HTTPS if there is a TLS `context`."""
         routes = (
             web.get("/{code}", self._add_slash, allow_head=False),
             web.get("/{code}/", self._index, allow_head=False),
@@ -127,7 +129,7 @@ class ClassServer(CodeServer):
         return any([is_same_code(code, expected) for expected in codes if expected])
 
     def find_source(self, request: web.Request) -> str:
-        """Return the browser's address, also behind a proxy on this machine."""
+        """Return the browser's IP address, from `X-Forwarded-For` behind a reverse proxy on this machine."""
         source = request.remote or ""
         forwarded = request.headers.get("X-Forwarded-For", "").rpartition(",")[2].strip()
         with suppress(ValueError):
@@ -136,7 +138,7 @@ class ClassServer(CodeServer):
         return source
 
     def _find_participant(self, request: web.Request) -> Participant:
-        """Return whose page this is; raises HTTPNotFound."""
+        """Return the participant whose code is in the URL; raises HTTPNotFound."""
         participant = self._service.classroom.find(read_code(request))
         if participant is None:
             raise web.HTTPNotFound
@@ -152,14 +154,14 @@ class ClassServer(CodeServer):
             raise web.HTTPNotFound
 
     def _require_page(self, request: web.Request) -> None:
-        """Refuse requests that other sites send from a participant's browser."""
+        """Refuse cross-origin requests with HTTP 403, to prevent CSRF."""
         if not is_from_page(request, self._service.classroom.public_url):
             raise web.HTTPForbidden
 
     # Pages
 
     async def _add_slash(self, request: web.Request) -> web.StreamResponse:
-        # The pages' files are relative to their address.
+        # The pages' files are relative to their URL.
         raise web.HTTPFound(f"{read_code(request)}/")
 
     async def _index(self, request: web.Request) -> web.StreamResponse:
@@ -176,8 +178,11 @@ class ClassServer(CodeServer):
         return response
 
     def _fill_page(self, page: str) -> bytes:
-        """Return a page with the title of the course, and the key of the participant's place in localStorage."""
-        # Not the join code, which a personal address must not reveal.
+        """Return an HTML page with the course's title and a localStorage key filled in.
+
+        Under that key, the browser remembers which place it has taken.
+        """
+        # Not the join code, which a personal URL must not reveal.
         place_key = f"place in the class of {self._service.classroom.started}"
         filled = self._files[page].replace(b"{place-key}", place_key.encode())
         return filled.replace(b"{title}", escape(self._service.title).encode())
@@ -218,7 +223,7 @@ class ClassServer(CodeServer):
         return web.json_response({"code": code})
 
     async def _join_from_machine(self, request: web.Request) -> web.StreamResponse:
-        """Give a participant a place whom the first machine sends here."""
+        """Give a place on this machine to a participant whom the first machine forwards."""
         match await _read_json(request):
             case {"name": str(name)}:
                 return web.json_response({"answer": to_json(await self._service.join(name))})
@@ -236,7 +241,7 @@ class ClassServer(CodeServer):
         )
 
     async def _download(self, request: web.Request) -> web.StreamResponse:
-        """Send a file that a console delivers, once."""
+        """Stream a file that a console offers for download. Each download key works only once."""
         console = self.consoles.find(self._find_participant(request).lab)
         key = request.match_info["key"]
         try:
@@ -388,7 +393,7 @@ def _html(request: web.Request, page: bytes) -> web.Response:
 
 
 async def _read_json(request: web.Request) -> object:
-    """Return what a page has sent; raises HTTPBadRequest."""
+    """Return the request's JSON body; raises HTTPBadRequest."""
     if request.content_type != "application/json":
         raise web.HTTPBadRequest
     try:

@@ -1,4 +1,4 @@
-"""The connection of a browser that shows a participant's console."""
+"""The WebSocket connection of a browser that shows a participant's console."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pghalab.classroom.consoles.console_process import ConsoleProcess
 log = logging.getLogger(__name__)
 
 MAX_UNSENT_BYTES = 2_000_000
-"""Bytes of output that may wait for a browser. A slower one gets the whole screen again instead."""
+"""The most output that is buffered for a browser. Beyond that, the buffer is dropped and the screen is repainted."""
 WRITE_TIMEOUT_SECONDS = 20.0
 """Seconds after which a browser that reads nothing is disconnected."""
 MIN_SIZE = (20, 5)
@@ -49,7 +49,7 @@ class BrowserView:
         self._waiting = asyncio.Event()
         self._needs_repaint = False
         self._idle = asyncio.Event()
-        """Set while the browser has everything."""
+        """Set while no output or message is waiting to be sent."""
         self._idle.set()
 
     @property
@@ -68,7 +68,7 @@ class BrowserView:
         self._wake()
 
     def send(self, kind: str, value: object = None) -> None:
-        """Send a message.
+        """Queue a control message of this `kind` for the page's script.
 
         `closed` has the reason why the console is closed, `opened` follows when it runs, `ended` says that it ended
         by itself, and `moved` that another browser took over, which ends this connection. `copy` has a text for the
@@ -86,7 +86,7 @@ class BrowserView:
         self._waiting.set()
 
     async def flush(self) -> None:
-        """Wait until the browser has everything, or is disconnected."""
+        """Wait until all buffered output and messages are sent, or the browser is disconnected."""
         await self._idle.wait()
 
     async def send_output(self) -> None:
@@ -133,7 +133,7 @@ class BrowserView:
             case ["focus" | "blur" as kind]:
                 self._console.focus(self, kind == "focus")
             case ["ping", _]:
-                # Anything that waits for the browser is an answer, too.
+                # Any queued message serves as the pong, too.
                 if not self._messages:
                     self.send("pong")
             case ["open"]:
@@ -150,7 +150,7 @@ class BrowserView:
 
 
 def read_size(width: object, height: object) -> tuple[int, int] | None:
-    """Return columns and rows within the limits; None if they are no numbers."""
+    """Return columns and rows, clamped to `MIN_SIZE` and `MAX_SIZE`; None if they are not integers."""
     try:
         given = int(str(width)), int(str(height))
     except ValueError:

@@ -9,7 +9,7 @@ from pghalab.classroom.consoles.console_process import ConsoleProcess
 
 
 class ParticipantConsoles:
-    """Has one console for each lab. It starts when its participant opens the page."""
+    """Has one console for each lab. A console starts when its participant opens the page."""
 
     def __init__(self, create: Callable[[str], ConsoleProcess] = ConsoleProcess) -> None:
         """`create` returns the console of a lab."""
@@ -17,7 +17,7 @@ class ParticipantConsoles:
         self._consoles: dict[str, ConsoleProcess] = {}
 
     def find(self, lab: str) -> ConsoleProcess:
-        """Return the console of a lab, which may not run."""
+        """Return the console of a lab, whose process need not be running."""
         if lab not in self._consoles:
             self._consoles[lab] = self._create(lab)
         return self._consoles[lab]

@@ -1,6 +1,7 @@
 """A participant's console: a child process that outlives its browsers.
 
-The console draws with Textual's web driver, and this process speaks its protocol with the parts of `textual-serve`.
+The console draws with Textual's web driver, and the server reads and writes that driver's protocol with classes from
+`textual-serve`. The participant's browser is the typist; the instructor's browsers are read-only watchers.
 """
 
 from __future__ import annotations
@@ -30,14 +31,14 @@ INHERITED = (
     "DOCKER_CERT_PATH", "DOCKER_CONFIG", "DOCKER_CONTEXT", "DOCKER_HOST", "DOCKER_TLS_VERIFY", "HOME", "PATH",
     "PGHALAB_COURSE", "PGHALAB_STATE_DIR", "PYTHONPATH", "TMPDIR", "TZ", "XDG_RUNTIME_DIR", "XDG_STATE_HOME",
 )  # fmt: skip
-"""The variables that a console gets from its server: what it needs to find the engine and the lab's folder."""
+"""The environment variables that a console inherits from the server, to find the engine and the lab's folder."""
 CLOSE_SECONDS = 70.0
 """Seconds until a console that does not end is killed. It may have to stop a deployment first."""
 MAX_WAITING_BYTES = 1_000_000
-"""Bytes of input that may wait for the console. More is dropped, because the console hangs."""
+"""The most input that is buffered for the console. More is dropped, because the console is evidently hanging."""
 _MODE = re.compile(rb"\x1b\[\?(\d+)([hl])")
 _SYNCHRONIZED = b"2026"
-"""This mode begins and ends each frame."""
+"""The terminal mode for synchronized output. It is set and reset around each frame, so it is not replayed."""
 _CLIPBOARD = re.compile(rb"\x1b\]52;c;([A-Za-z0-9+/=]*)(?:\x07|\x1b\\)")
 _RESET = b"\x1bc"
 _ESCAPE_KEY = "\x1b[27u"
@@ -58,13 +59,14 @@ class ConsoleProcess:
         self._reader: asyncio.Task[None] | None = None
         self._changing = asyncio.Lock()
         self.modes: dict[bytes, bytes] = {}
-        """The modes that the console has set: `h` or `l` for each number."""
+        """The DEC private modes that the console has set (`h`) or reset (`l`), by number, to replay for a new browser.
+        """
         self._size = 120, 40
         self.typist: BrowserView | None = None
         """The participant's browser."""
         self._watchers: list[BrowserView] = []
         self._helper: BrowserView | None = None
-        """The watcher who asked to type, or who may."""
+        """The watcher who has asked for permission to type, or has got it."""
         self._shared = False
         """Whether the helper may type."""
 
@@ -159,7 +161,7 @@ class ConsoleProcess:
                 self._helper = None
 
     def ask_to_type(self, view: BrowserView) -> None:
-        """Ask the participant whether a watcher may type, too, or do so when their browser is back."""
+        """Ask the participant whether a watcher may type too. If their browser is away, it asks when it reconnects."""
         if view in self._watchers:
             self._helper = view
             self._shared = False
@@ -167,7 +169,7 @@ class ConsoleProcess:
                 self.typist.send("asked")
 
     def answer(self, view: BrowserView, allowed: bool) -> None:
-        """Allow the watcher who asked to type, or end that. Only the participant decides."""
+        """Allow the watcher who asked to type, or refuse or revoke that. Only the participant decides."""
         if view is self.typist and self._helper is not None:
             self._share(allowed)
             if not allowed:
@@ -180,7 +182,7 @@ class ConsoleProcess:
                 view.send("shared", allowed)
 
     def type(self, view: BrowserView, text: str) -> None:
-        """Pass on what a browser's terminal sent, if this one may type."""
+        """Pass on what a browser's terminal sent, if that browser may type."""
         if view is self.typist or (self._shared and view is self._helper):
             # Two keys can arrive together. An Escape before another key would count as Alt and that key.
             self._write(b"D", (_ESCAPE_KEY if text == "\x1b" else text).encode(errors="ignore"))
@@ -210,7 +212,7 @@ class ConsoleProcess:
         return [self.typist, *self._watchers]
 
     def _reset_terminal(self, view: BrowserView) -> None:
-        """Give a terminal the modes that the console has set so far."""
+        """Reset a browser's terminal, and replay the modes that the console has set so far."""
         if view is not self.typist:
             view.send("size", self._size)
         view.write(_RESET + b"".join(b"\x1b[?%s%s" % mode for mode in self.modes.items()))
@@ -316,7 +318,7 @@ async def _read_end(stream: asyncio.StreamReader, max_bytes: int = 4000) -> str:
 
 
 def build_environment(environment: Mapping[str, str], size: tuple[int, int]) -> dict[str, str]:
-    """Return the environment of a console: little of the server's, and what the web driver reads."""
+    """Return the environment of a console: the `INHERITED` variables, and the settings for Textual's web driver."""
     return {
         **{name: environment[name] for name in INHERITED if name in environment},
         "LC_ALL": "C.UTF-8",

@@ -21,7 +21,7 @@ NODE_LIMITS = NodeLimits(memory=768 * MIB, processes=512, processors=1.0, file_s
 """The limits of a node in a class, so that no participant slows the others, or reaches more than their own lab."""
 
 LAB_MEMORY = 720 * MIB
-"""Memory of a lab with a running cluster and a writer."""
+"""Memory of a lab with a running cluster and the sample workload."""
 CONSOLE_MEMORY = 150 * MIB
 """Memory of a participant's console."""
 SERVER_MEMORY = GIB

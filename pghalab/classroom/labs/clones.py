@@ -1,6 +1,6 @@
 """Create and restore the labs of a class. Each is a clone of one snapshot, so that all are ready soon.
 
-Every function can be repeated after an interruption, and continues where it ended.
+Every function can be retried after an interruption, and resumes where it stopped.
 """
 
 from __future__ import annotations
@@ -46,9 +46,9 @@ from pghalab.suggested_commands import DEFAULT_LAB
 log = logging.getLogger(__name__)
 
 CONSOLE_SECONDS = 10.0
-"""Longest wait for a console that controls the lab. Those of a killed server need a moment to end."""
+"""The timeout for a console to release the lab's lock. The consoles of a killed server need a moment to exit."""
 MAX_ATTEMPTS = 3
-"""On a machine that is busy with other labs, a step or a start may miss its time limit. The next attempt continues."""
+"""On a machine that is busy with other labs, a step or a start may time out. A retry resumes where it stopped."""
 
 
 async def create_labs(
@@ -61,8 +61,8 @@ async def create_labs(
 ) -> None:
     """Create the missing labs, as clones of a snapshot or without data; raises LabError after all were tried.
 
-    `on_ready` is called with the name of each lab that is ready. `limits` apply to each
-    node; by default, they are the limits of a class.
+    `on_ready` is called with the name of each lab that is ready. The resource `limits` apply to each node; by default,
+    they are the limits of a class.
     """
     with contextlib.closing(await asyncio.to_thread(Engine.connect)) as engine:
         survey = await planning.survey_engine(engine)
@@ -91,7 +91,7 @@ async def create_labs(
 async def create_instructor_lab(name: str, snapshot: SnapshotInfo, report: Report) -> bool:
     """Create the lab in which the instructor presents, unless it has nodes or data; raises LabError.
 
-    Return whether it was created. Its nodes have no limits.
+    Return whether it was created. Its nodes have no resource limits.
     """
     with contextlib.closing(await asyncio.to_thread(Engine.connect)) as engine:
         if (await planning.survey_engine(engine)).has_data(name):
@@ -163,9 +163,10 @@ async def restore_lab(lab: LocalLab, snapshot: SnapshotInfo, report: Report) -> 
 
 
 def _adopt_progress(lab: LocalLab, course: Course, source: SnapshotInfo) -> list[str]:
-    """Reset the progress of a lab that gets the data of another one, and return the pages that are no longer done.
+    """Adjust the learner's progress to another lab's snapshot, and return the steps that are no longer done.
 
-    Texts that the other lab's user has read and questions that they answered do not count.
+    Only steps that the learner sees are returned. Texts that the other lab's user has read and questions that they
+    answered do not count as done.
     """
     place = source.place
     progress = _load_progress(lab.name, course)
@@ -201,9 +202,10 @@ def _load_progress(lab: str, course: Course) -> Progress:
 async def open_lab(
     name: str, course: CourseDefinition | None = None, *, doing: str = "changes it for the class", link: bool = False
 ) -> AsyncGenerator[LocalLab, None]:
-    """Lock and open a lab until the context exits, with `link` also its nodes.
+    """Lock and open a lab until the context exits. With `link`, also connect to its nodes over ssh.
 
-    A new lab gets the nodes of the course. Raises LabError, also if a console controls the lab.
+    A new lab gets the nodes that `course` defines. `doing` describes the lock's holder to other processes. Raises
+    LabError, also if a console controls the lab.
     """
     lock = LabLock(name, doing=doing)
     deadline = time.monotonic() + CONSOLE_SECONDS

@@ -52,7 +52,7 @@ async def measure_labs(engine: Engine, nodes: list[FoundContainer]) -> Mapping[s
     """Return the bytes on the disk that running nodes take, by lab."""
 
     async def measure(node: FoundContainer) -> int:
-        # Participants are root on their nodes: theirs must not keep the others from being measured.
+        # Participants are root on their nodes: one broken node must not keep the others from being measured.
         try:
             return int(await run_script(engine, node.id, MEASURE))
         except (LabError, ValueError) as error:

@@ -1,4 +1,8 @@
-"""The labs of a class on this machine's container engine."""
+"""The labs of a class on this machine's container engine.
+
+To move a lab means to restore it to the start of a lesson, after saving its state as a snapshot. Each class on the
+engine has a letter, its group, which is part of its labs' names, as in `class-a1`.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,7 @@ BEFORE_RETURN = "before-return"
 
 
 class EngineLabs:
-    """Creates, changes and removes the labs; every method raises LabError, and continues after an interruption."""
+    """Creates, changes and removes the labs; every method raises LabError, and can be retried if interrupted."""
 
     def __init__(self, group: str = FIRST_GROUP) -> None:
         """`group` is the letter of the class."""
@@ -49,9 +53,10 @@ class EngineLabs:
         await create_labs(names, snapshot, report, on_ready)
 
     async def move(self, lab: str, to: SnapshotInfo, report: Report, *, save_as: str = BEFORE_MOVE) -> None:
-        """Restore a snapshot, also of another lab; the present state is saved first.
+        """Restore the snapshot `to`, which may belong to another lab, after saving the present state as `save_as`.
 
-        The copies of other snapshots are removed, and of the saved states all but the newest.
+        Copies of other labs' snapshots are removed, except the restored one. Of the automatically saved states, only
+        the newest are kept.
         """
         async with open_lab(lab) as opened:
             volumes = await (await opened.engine()).volumes()
@@ -70,7 +75,8 @@ class EngineLabs:
     async def move_back(self, lab: str, moved: float, report: Report) -> None:
         """Restore the state from before the last move; the present state is saved first.
 
-        `moved` is the time when that move began. If it was interrupted, the lab has several states from then.
+        `moved` is the time when that move began. If it was interrupted and retried, it has saved several snapshots, and
+        the first of them is restored.
         """
         async with open_lab(lab) as opened:
             saved = [snapshot for snapshot in await opened.snapshots() if _is_from_before_move(snapshot)]
@@ -139,7 +145,7 @@ async def _start_services(lab: str, report: Report) -> None:
 
 
 async def list_class_labs(classroom: Classroom | None) -> list[str]:
-    """Return the labs of the class, and what remains of earlier ones with this state folder."""
+    """Return the labs of the class, and the leftover labs of earlier classes that used this state folder."""
     names = {participant.lab for participant in classroom.participants} if classroom is not None else set()
     return _sort(names | await asyncio.to_thread(_list_folders))
 
@@ -157,7 +163,8 @@ async def list_other_labs() -> list[str]:
 async def choose_group() -> str:
     """Return the first letter that no class with another state folder uses; raises LabError.
 
-    Lessons that were prepared before the class have its letter already.
+    A letter that this state folder already uses is preferred, so that lesson snapshots that were prepared before the
+    class are found.
     """
     taken = {find_group(lab) for lab in await list_other_labs()}
     existing = {find_group(lab) for lab in await asyncio.to_thread(_list_folders)}
@@ -169,7 +176,10 @@ async def choose_group() -> str:
 
 
 def _list_folders() -> set[str]:
-    """Return the labs of classes that have a folder here. It is created before the lab, and deleted after it."""
+    """Return the labs of classes that have a folder here.
+
+    A lab's folder is created before the lab, and deleted after it.
+    """
     folder = state_root() / "labs"
     return {path.name for path in folder.iterdir() if find_group(path.name)} if folder.is_dir() else set()
 

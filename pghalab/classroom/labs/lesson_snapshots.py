@@ -1,8 +1,9 @@
 """Snapshots of labs at the start of lessons, from which the labs of a class are cloned.
 
-Each belongs to a lab of its own, such as `class-lesson-failover`, whose nodes exist only while the lesson is being
-prepared. Its progress remains: a clone takes over the outputs of the steps that are done. All lessons that begin with
-the complete cluster share the snapshot of the first one.
+To prepare a lesson means to run the steps before it and take that snapshot. This happens in a separate lab, such as
+`class-lesson-failover`, whose nodes exist only meanwhile. That lab's progress file remains: a clone takes over the
+outputs of the steps that are done. All lessons that begin with the complete cluster share the snapshot of the first
+one.
 """
 
 from __future__ import annotations
@@ -35,14 +36,15 @@ log = logging.getLogger(__name__)
 MAX_NAME_CHARACTERS = 31
 """The most characters in the name of a lab."""
 POLL_SECONDS = 0.5
-"""Seconds between two attempts to begin, while another lesson is being prepared."""
+"""Seconds between two attempts to take the lock, while another lesson is being prepared."""
 
 
 async def prepare_lesson(lesson: str, report: Report, group: str = FIRST_GROUP) -> SnapshotInfo:
-    """Return a snapshot of a lab at the start of a lesson, for the class with this letter; raises LabError.
+    """Return a snapshot of a lab at the start of a lesson, building it if necessary; raises LabError.
 
-    The first call runs everything before the lesson, which takes minutes. It begins with the nearest prepared lesson
-    before this one. After an interruption, the next call continues.
+    `group` is the letter in the names of the class's labs. The first call runs everything before the lesson, which
+    takes minutes. It begins with the nearest prepared lesson before this one. After an interruption, the next call
+    continues.
     """
     course = load_course()
     shared = find_shared(course, lesson)
@@ -63,7 +65,7 @@ async def prepare_lesson(lesson: str, report: Report, group: str = FIRST_GROUP) 
 async def _prepare(
     course: Course, lesson: Lesson, prepared: Mapping[str, SnapshotInfo], activity: str, report: Report, group: str
 ) -> None:
-    """Run everything before a lesson in a lab of its own, and save its snapshot; raises LabError."""
+    """Run everything before a lesson in a separate lab, and save its snapshot; raises LabError."""
     name = name_lab(lesson.id, group)
     start = LessonStart("lesson", course, lesson)
     await build_nodes_image(name, course, report)
@@ -103,13 +105,17 @@ async def _lock_preparation() -> AsyncGenerator[None, None]:
 
 
 def find_shared(course: Course, lesson_id: str) -> str:
-    """Return the lesson whose snapshot also serves this one: the first of all that begin with the complete cluster."""
+    """Return the id of the lesson whose snapshot is used for `lesson_id`.
+
+    Lessons that begin with the complete cluster use that of the first such lesson. Any other lesson has its own
+    snapshot.
+    """
     complete = [lesson.id for lesson in course.lessons if lesson.begins_with in ("cluster", "free")]
     return complete[0] if lesson_id in complete else lesson_id
 
 
 def _begin_at(snapshot: SnapshotInfo, course: Course, lesson_id: str) -> SnapshotInfo:
-    """Return a snapshot with the start of a lesson as the position in the course."""
+    """Return a copy of a snapshot's metadata in which the position in the course is the start of this lesson."""
     first = next(lesson.steps[0].id for lesson in course.lessons if lesson.id == lesson_id)
     return replace(snapshot, place=replace(snapshot.place, before=lesson_id, last=first))
 

@@ -1,4 +1,7 @@
-"""The instructor's board in the terminal."""
+"""The instructor's board in the terminal: a dashboard of the participants, with commands for their labs.
+
+To move a lab means to restore it to the start of a lesson, after saving its state as a snapshot.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +63,7 @@ class BoardScreen(Screen[None]):
         self._board: Board | None = None
 
     def compose(self) -> ComposeResult:
-        """Create the parts, from the address at the top to the selected participant at the bottom."""
+        """Create the parts, from the URL for joining at the top to the selected participant at the bottom."""
         yield Static("", id="class-title")
         yield StableStatic("", id="lessons")
         yield StableStatic(plain(CONNECTING, QUIET), id="problem")
@@ -76,7 +79,7 @@ class BoardScreen(Screen[None]):
 
     @property
     def active_bindings(self) -> dict[str, ActiveBinding]:
-        """The active bindings in the order of `actions`."""
+        """The active key bindings, in the order in which `pghalab.actions` defines them."""
         return sort_bindings(super().active_bindings)
 
     def _receive(self, board: Board | None) -> None:
@@ -257,7 +260,7 @@ class BoardScreen(Screen[None]):
             self._ask_and_do(f"Pause the lab of {name}? {PAUSE_WARNING}", "Pause", BoardCommand("pause", numbers))
 
     def action_reset(self) -> None:
-        """Replace the selected participant's lab by a new one, after confirmation."""
+        """Return the selected participant's lab to the start of its current lesson, after confirmation."""
         self._confirm("reset", False, "Return the lab of {} to the start of its lesson? Its state is saved.", "Reset")
 
     def action_remove(self) -> None:
@@ -285,13 +288,13 @@ class BoardScreen(Screen[None]):
         self.app.push_screen(ClassText("Votes and estimates", text))
 
     def action_address(self) -> None:
-        """Show the participants' address and its QR code."""
+        """Show the URL for joining and its QR code."""
         if self._board is not None and self._board.address:
             self.app.push_screen(JoinAddress(self._board.address))
 
     @work(exit_on_error=False)
     async def action_personal_address(self) -> None:
-        """Show the address that opens the selected participant's lab in any browser, after confirmation."""
+        """Show the URL that opens the selected participant's lab in any browser, after confirmation."""
         row = self._choose()
         if row is not None and await self._confirm_secret(f"The personal address of {row.name} opens their lab."):
             address = self._client.do(BoardCommand("address", (row.number,)))
@@ -299,14 +302,14 @@ class BoardScreen(Screen[None]):
 
     @work(exit_on_error=False)
     async def action_page(self) -> None:
-        """Show the address of the board as a web page, after confirmation."""
+        """Show the URL of the board as a web page, after confirmation."""
         page = self._board.page if self._board is not None else ""
         if page and await self._confirm_secret("The address of the board controls the class."):
             text = plain(f"{page}\n\nKeep this address to yourself: it controls the class.")
             self.app.push_screen(ClassText("This board as a web page", text))
 
     async def _confirm_secret(self, warning: str) -> bool:
-        """Ask before a secret address appears: the board is also used on a projector, where one wrong key shows it."""
+        """Ask before a secret URL appears: the board is also used on a projector, where one wrong key shows it."""
         return await self.app.push_screen_wait(Confirm(f"{warning} Do not project it. Show it now?", "Show"))
 
 

@@ -1,4 +1,4 @@
-"""The text of the board of a class, for any width."""
+"""Render the text of the board, the instructor's dashboard of a class, for any terminal width."""
 
 from __future__ import annotations
 
@@ -27,15 +27,15 @@ ON_PURPOSE = "◇ on purpose"
 NAME_WIDTHS = 14, 28
 """The least and the most columns of a name."""
 MIN_WIDE_COLUMNS = 130
-"""Columns from which a row has the cluster's state in full."""
+"""The minimum width at which a row shows the cluster's state in full."""
 MIN_CLUSTER_COLUMNS = 12
-"""The least columns for the cluster's state in one word. What the server does with a lab needs more."""
+"""The least columns for the cluster's state in one word. The text of a running operation on the lab needs more."""
 MAX_BAR_COLUMNS = 40
 """Columns of the longest bar."""
 
 
 def render_title(board: Board) -> Content:
-    """Return how many have joined, and the address that the others open."""
+    """Return how many have joined, and the URL for joining."""
     taken = len(board.rows)
     title = f"Class · {format_count(taken, 'participant')}"
     if board.free:
@@ -73,7 +73,7 @@ def render_lessons(lessons: Sequence[LessonCount], width: int, rows: int) -> Con
 
 
 def _bar(count: int, most: int, room: int) -> Content:
-    """Return a column for each participant, or fewer if the longest bar would not fit."""
+    """Return a bar with one cell for each of `count` participants, scaled down if `most` would exceed `room` cells."""
     length = count if most <= room else math.ceil(count * room / most)
     return Content.styled("█" * length, ACCENT)
 
@@ -100,7 +100,7 @@ class Columns:
 
 
 _FIXED_COLUMNS = 2 + 5 + 4 + 4 + 4 + 6 + 7
-"""Columns of the mark, the place, the four numbers, and the gaps."""
+"""The total width of the attention mark, the step's position, the four numbers, and the gaps."""
 
 
 def render_columns(columns: Columns) -> Content:
@@ -165,7 +165,7 @@ def _fit(text: str, width: int) -> str:
 
 
 def render_details(row: BoardRow) -> Content:
-    """Return more about one participant, in three lines, and a fourth for undone steps."""
+    """Return more about one participant, in three lines, and a fourth for failed or skipped steps."""
     place = f"{row.lesson} › {row.step} (step {row.place})" if row.lesson else "has not opened a step yet"
     presence = {"here": "", "away": " · no browser is open", "closed": " · the console is closed"}[row.presence]
     facts = []

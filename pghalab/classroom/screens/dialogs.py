@@ -1,4 +1,4 @@
-"""The dialogs of the board of a class."""
+"""The dialogs of the board, the instructor's dashboard of a class."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ class ClassText(ModalScreen[None]):
 
 
 class JoinAddress(ModalScreen[None]):
-    """Shows the address that participants open and its QR code, also on a projector."""
+    """Shows the URL that participants open and its QR code, also on a projector."""
 
     DEFAULT_CSS = (
         BOX_CSS
@@ -75,7 +75,7 @@ class JoinAddress(ModalScreen[None]):
         self._address = address
 
     def compose(self) -> ComposeResult:
-        """Create the address at full width, then the QR code."""
+        """Create the URL at full width, then the QR code."""
         with Vertical(classes="box"):
             yield Static(plain(self._address, f"bold {ACCENT}"))
             with Horizontal():

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 class ParticipantHelpScreen(HelpScreen):
-    """Puts the participant on the instructor's list, or takes them off it."""
+    """Puts the participant on the instructor's list of those who need help, or takes them off it."""
 
     DEFAULT_CSS = """
     ParticipantHelpScreen .ask { height: auto; margin: 0 0 1 0; }

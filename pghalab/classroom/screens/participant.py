@@ -77,11 +77,11 @@ PARTICIPANT = ConsolePolicy(
     own_machine=False,
     has_instructor=True,
 )
-"""The policy of a participant's console."""
+"""The allowlist of the actions, menu entries and palette commands that a participant may use."""
 
 
 class ParticipantApp(PghalabApp):
-    """Adds the instructor to a console: its status is reported, and its help screen asks for help."""
+    """A restricted console that reports its status to the instructor, and whose help screen can ask them for help."""
 
     def __init__(
         self,

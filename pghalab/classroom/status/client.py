@@ -13,9 +13,9 @@ from pghalab.lab.host.json_lines import JsonLines, keep_connected
 from pghalab.lab.types import LabError
 
 LATE_SECONDS = 900.0
-"""Seconds for which a message waits for a console that is closed."""
+"""Seconds for which the instructor's message is queued for a console that is closed."""
 DIAGNOSIS_SECONDS = 30.0
-"""Seconds until a console has diagnosed its lab, on a busy machine."""
+"""The timeout for a console to diagnose its lab, long enough for a busy machine."""
 
 
 class StatusClient:
@@ -29,7 +29,7 @@ class StatusClient:
     ) -> None:
         """`folder` is the folder of the participant's lab.
 
-        `read_last` returns the last status that the server knows; a new console continues with it.
+        `read_last` returns the last status that the server knows; a restarted console is initialized from it.
         """
         self._folder = folder
         self._on_status = on_status
@@ -81,7 +81,7 @@ class StatusClient:
             self._late_notice = time.monotonic(), text
 
     def set_question(self, step: str) -> None:
-        """Let the console hide the right answer to this question; an empty id ends that."""
+        """Let the console hide the right answer to this step's question; an empty id shows it again."""
         self._question = step
         if self._console is not None:
             self._console.send({"question": step})

@@ -1,9 +1,9 @@
 """What a participant's console reports to the server of the class, and the notices that it receives.
 
 The server connects to the console's control socket as `class` and sends `{"last": …}`, the last status that it knows,
-or null. It then receives `{"status": …}` after each change. It may send `{"notice": TEXT}`, `{"helped": true}`,
-`{"question": STEP}` while the instructor presents this question, and `{"diagnose": true}`, which the console answers
-with `{"problems": …}`.
+or null. It then receives `{"status": …}` after each change. It may send `{"notice": TEXT}`, `{"help": true}` or
+`{"helped": true}` to set or clear the request for help, `{"question": STEP}` while the instructor presents this
+question, and `{"diagnose": true}`, which the console answers with `{"problems": …}`.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from pghalab.codec import STORED_NAME
 NAME = "class"
 """The server's name at the control socket."""
 MAX_TEXT_CHARACTERS = 5000
-"""Characters of a text, and entries of a list, that both ends accept."""
+"""The most characters of a string, and items of a list, that both ends accept."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +49,7 @@ class UndoneStep:
     title: str
     """With the number of its lesson: `14 Restart the replicas`."""
     failed: bool = False
-    """It has failed, or was refused or interrupted. Otherwise, it was skipped."""
+    """The step has failed, or was refused or interrupted. Otherwise, it was skipped."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,7 +74,7 @@ class ParticipantStatus:
     failures: int = 0
     """How often the step has failed since it was opened."""
     hints: int = 0
-    """The number of its hints that were shown."""
+    """The number of the step's hints that were shown."""
     headline: str = ""
     """The cluster's state in one line."""
     health: Health = "unknown"
@@ -83,6 +83,6 @@ class ParticipantStatus:
     help_since: float = 0.0
     """When the participant asked for help, as `time.time`; 0 if they need none."""
     answers: tuple[ParticipantAnswer, ...] = ()
-    """To all questions so far, in the order of the course."""
+    """The participant's answers to all questions so far, in the order of the course."""
     undone: tuple[UndoneStep, ...] = ()
-    """In the class so far, in the order of the course, without the open step."""
+    """The steps that failed or were skipped during the class, in the order of the course, without the open step."""

@@ -37,7 +37,7 @@ UPDATE_INTERVAL = 1.0
 NOTICE_SECONDS = 60.0
 """Seconds for which a message from the instructor is shown."""
 MAX_NOTICE_CHARACTERS = 1000
-"""Characters of a message."""
+"""The maximum length of a message from the instructor."""
 _log = logging.getLogger(__name__)
 
 
@@ -66,20 +66,23 @@ class StatusReporter:
         self._answers: dict[str, ParticipantAnswer] = {}
         self._all_answers_read = False
         self._opened_lessons: list[str] = []
-        """The first one is the lesson to which the class has brought the participant."""
+        """The ids of the lessons opened so far.
+
+        The first is the lesson at which the class has started this participant.
+        """
         self._failed: set[str] = set()
         self._attempts: list[tuple[str, float]] = []
-        """The typed attempts that may still succeed, each as its step and its deadline."""
+        """The step and the deadline of each typed command whose step's checks may still pass."""
         self._skipped_before: set[str] = set()
         """The steps that were skipped in the consoles that this one replaces."""
         self._undone: tuple[UndoneStep, ...] = ()
-        """As last reported, also by the console that this one replaces."""
+        """The failed and skipped steps as last reported, by this console or by the one that it replaces."""
         self._has_served = False
-        """A server was connected, so this console knows more than the server."""
+        """A server has connected before, so this console's state is newer than the status that a server sends."""
         session.bus.listen(self._on_event)
 
     def ask_for_help(self) -> None:
-        """Put the participant on the instructor's list."""
+        """Put the participant on the instructor's list of those who need help."""
         self.help_since = self.help_since or self._clock()
 
     def end_help(self) -> None:
@@ -202,7 +205,7 @@ class StatusReporter:
             self._visits[step].failures += 1
 
     def _settle_attempts(self) -> None:
-        """Count each typed attempt whose step was not done in time."""
+        """Count a failure for each typed command whose step was not done by its deadline."""
         waiting = []
         for step, deadline in self._attempts:
             if self._session.state.is_done(step):

@@ -40,7 +40,7 @@ class SwarmNode:
     name: str
     address: str
     info: Mapping[str, Any]
-    """Its memory and processors, named as in the engine's information."""
+    """Its memory and processors, under the keys that `docker info` uses."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,7 +101,10 @@ async def find_other_nodes(engine: Engine) -> list[SwarmNode]:
 
 
 def share_places(places: Sequence[Participant], capacities: Sequence[int]) -> list[tuple[Participant, ...]]:
-    """Return the places for each machine, whose capacity is the given number of labs. The emptiest gets the next."""
+    """Distribute the participants' seats over machines that have room for `capacities` labs, and return each share.
+
+    Each seat goes to the machine with the most remaining capacity.
+    """
     shares: list[list[Participant]] = [[] for _ in capacities]
     for place in places:
         emptiest = max(range(len(capacities)), key=lambda index: capacities[index] - len(shares[index]))
@@ -112,7 +115,7 @@ def share_places(places: Sequence[Participant], capacities: Sequence[int]) -> li
 async def create_service(engine: Engine, classroom: Classroom, image: str, nodes: str) -> None:
     """Start a server on each of the other machines; raises LabError.
 
-    `image` is the ID of its image, `nodes` the name of the nodes' image.
+    `image` is the ID of the server's image, `nodes` the name of the nodes' image.
     """
     await remove_service(engine)
     await engine.call("Starting the other machines", _create, engine.api, classroom, image, nodes)
@@ -233,7 +236,8 @@ def explain_task(machine: SwarmMachine, task: ServerTask | None, port: int) -> L
 async def release_labs(engine: Engine) -> None:
     """Remove the locks that a killed server and its consoles left on the labs of this machine; raises LabError.
 
-    They ended with their container. From another one, their processes cannot be checked, so they count as running.
+    The holders ended with their container. A new container has another PID namespace and cannot check their processes,
+    so the locks would seem to be held.
     """
     answer = await engine.query("Listing the locks", engine.api.volumes, {"label": RIGHT_LABEL})
     for volume in answer["Volumes"] or ():
@@ -242,7 +246,10 @@ async def release_labs(engine: Engine) -> None:
 
 
 async def load_assignment(engine: Engine) -> Classroom | None:
-    """Return the part of the class for this machine; None if it has none. Raises LabError, OSError, ValueError."""
+    """Return this machine's share of the class from the Swarm secret; None without one.
+
+    Raises LabError, OSError, ValueError.
+    """
     whole: Classroom = from_json(Classroom, json.loads(await asyncio.to_thread(SECRET_FILE.read_bytes)))
     node = read_node_id(await engine.info())
     machine = next((machine for machine in whole.machines if machine.node == node), None)

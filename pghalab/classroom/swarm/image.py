@@ -1,6 +1,7 @@
 """The image with which Docker's Swarm runs the servers of a class on other machines.
 
-It is a layer over the nodes' image, so that one copy brings both, and it contains this pghalab and the class's course.
+It is a layer over the nodes' image, so that copying it to a machine transfers both. It contains this pghalab and the
+class's course.
 """
 
 from __future__ import annotations

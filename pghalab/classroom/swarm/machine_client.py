@@ -1,4 +1,7 @@
-"""The connection of the first machine of a class to the server on another one."""
+"""The HTTP client with which the first machine of a class follows and controls the server on another machine.
+
+A place is a seat in the class: a lab that one participant can take. A handout is an HTML page of a participant's work.
+"""
 
 from __future__ import annotations
 
@@ -22,9 +25,9 @@ RETRY_SECONDS = 2.0
 SILENT_SECONDS = 40.0
 """Seconds without any event after which the connection is lost: the other machine sends one every 15 s."""
 ANSWER_SECONDS = 60.0
-"""Seconds for the answer to a command. A diagnosis takes longest."""
+"""The timeout for the answer to a command. A diagnosis takes longest."""
 MAX_EVENT_BYTES = 16 * 1024**2
-"""Bytes of an event."""
+"""The maximum size of a server-sent event."""
 log = logging.getLogger(__name__)
 
 

@@ -1,4 +1,7 @@
-"""`pghalab class start --swarm`: start, serve and end a class on the other machines of Docker's Swarm."""
+"""`pghalab class start --swarm`: start, serve and end a class on the other machines of Docker's Swarm.
+
+A place is a seat in the class: a lab that one participant can take. A handout is an HTML page of a participant's work.
+"""
 
 from __future__ import annotations
 
@@ -31,15 +34,15 @@ from pghalab.presenter.audience.address import new_code
 from pghalab.text import one_line
 
 START_SECONDS = 20.0
-"""Seconds in which the servers on the other machines start, or fail."""
+"""How long to wait for the servers on the other machines to start or fail."""
 RETRY_SECONDS = 5.0
 """Seconds until a machine tries again to delete its labs."""
 END_SECONDS = 600.0
-"""Seconds in which the other machines delete their labs."""
+"""The timeout for the other machines to delete their labs."""
 
 
 async def share_places(classroom: Classroom, *, force: bool) -> Classroom:
-    """Return the class with its places shared between all machines of the swarm; raises LabError."""
+    """Return the class with its places distributed over all machines of the swarm; raises LabError."""
     with closing(await asyncio.to_thread(Engine.connect)) as engine:
         nodes = await global_service.find_other_nodes(engine)
         local = measure_capacity(await engine.info()).labs
@@ -130,7 +133,7 @@ async def _serve(assigned: Classroom) -> int:
         save_classroom(assigned)
         saved = assigned
     if not await serve_class(saved, load_course(), EngineLabs(saved.group)):
-        # The engine stops this server. As a failure, the Swarm starts it again with the engine.
+        # The engine stops this server. Exit with a failure, so that the Swarm restarts it with the engine.
         return 1
     # The first machine waits for the end of this server.
     while failed := await remove_labs(await list_class_labs(saved)):

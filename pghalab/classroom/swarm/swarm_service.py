@@ -1,4 +1,8 @@
-"""A class on several machines, as its first machine sees it."""
+"""A class on several machines, as its first machine sees it.
+
+The first machine is the one on which the instructor started the class; it shows the board, the instructor's dashboard.
+A place is a seat in the class: a lab that one participant can take.
+"""
 
 from __future__ import annotations
 
