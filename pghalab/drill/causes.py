@@ -1,4 +1,7 @@
-"""Explain from the evidence why a program was not back after a failure."""
+"""Diagnose why the user's program recovered late, or not at all, after a failure in a drill (a failover test).
+
+The evidence is the program's TCP connections, exit status and output, and the errors in the servers' logs.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ _ERROR = re.compile(r"error\b|exception\b|fatal|panic", re.IGNORECASE)
 
 
 def find_cause(evidence: RecoveryEvidence) -> DelayCause | None:
-    """Return the cause and its remedies; None if the program is back and nothing is to be explained."""
+    """Return the cause of the delay with its remedies; None if the program has recovered without any problem."""
     work = evidence.work
     cause = _explain_passed(evidence, work) if work and work.is_back else _explain_failed(evidence)
     if cause is None:
@@ -124,7 +127,10 @@ def _explain_probe(evidence: RecoveryEvidence) -> DelayCause | None:
 
 
 def _list_stranded(evidence: RecoveryEvidence) -> list[Socket]:
-    """Return the connections to a server that cannot answer. After other failures, it closes them or is back."""
+    """Return the program's direct connections to the old leader, if a power cut or a freeze has silenced it.
+
+    After other failures, the old leader closes its connections or answers again.
+    """
     if evidence.via != "direct" or not FAILURES[evidence.failure].is_silent:
         return []
     return [socket for socket in evidence.sockets if socket.address == evidence.failed != evidence.leader]
@@ -144,7 +150,7 @@ def _quote_all(evidence: RecoveryEvidence) -> list[str]:
 
 
 def _quote_output(output: Sequence[str]) -> Sequence[str]:
-    """Return the last lines. Some runtimes print a stack after the error, so an earlier error comes first."""
+    """Return the last lines of the output, after the last error line if a stack trace has pushed that out."""
     last = output[-MAX_QUOTED_LINES:]
     errors = [line for line in output if _ERROR.search(line)]
     if errors and errors[-1] not in last:

@@ -1,4 +1,7 @@
-"""The cluster of a drill: its configuration, its logs, and its repair between two failures."""
+"""The cluster of a drill: its configuration, its logs, and its repair between two failures.
+
+A drill is a failover test of the user's application ("the program"). Each failure hits the first server.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ from pghalab.text import clean, one_line
 NAME = "drill"
 """The name of the program's database and of its user."""
 HEALTHY_WITHIN_SECONDS = 240.0
-"""Seconds that a repair may take, in addition to a few of Patroni's cycles."""
+"""The timeout of a repair, to which a few of Patroni's cycles are added."""
 POLL_EVERY = 0.5
 READ_ONLY = "in a read-only transaction"
 """The end of a replica's error for a write."""
@@ -42,7 +45,7 @@ async def run(node: Node, command: str, *, user: User = "postgres", stdin: str =
 
 
 def _omit_times(config: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a configuration without the values that Patroni corrects by itself."""
+    """Return a configuration without `ttl`, `loop_wait` and `retry_timeout`, which Patroni may adjust itself."""
     return {key: value for key, value in config.items() if key not in ("ttl", "loop_wait", "retry_timeout")}
 
 
@@ -53,7 +56,7 @@ class DrillCluster:
         self.nodes = list(lab.nodes.values())
         self.servers = self.nodes[:DATA_NODES]
         self.first = self.servers[0]
-        """The first address of the program. It leads before each failure."""
+        """The server that is the leader before each failure. Without a proxy, it is the program's first host."""
         self.password = secrets.token_hex(16)
         """The password of the program's user."""
         self.config: dict[str, Any] = {}
@@ -69,13 +72,16 @@ class DrillCluster:
         return next(node for node in self.nodes if node.name == name)
 
     async def ask(self, node: Node, path: str, body: Mapping[str, object] | None = None, method: str = "POST") -> str:
-        """Send a request to a server's Patroni, and return its answer."""
+        """Call the REST API of a server's Patroni, and return the response. Without a body, the request is a GET."""
         body_options = "" if body is None else f"-X {method} -d @-"
         command = f"curl -sS --fail-with-body {body_options} http://localhost:8008/{path} 2>&1"
         return await run(node, command, stdin=json.dumps(body), timeout=60 + self.cycle)
 
     async def wait_for(self, condition: Callable[[], Awaitable[object]], goal: str) -> None:
-        """Repeat a question until its answer is true. Errors are expected meanwhile, and the last one is reported."""
+        """Poll `condition` until it is true; `goal` names it in the timeout error.
+
+        A LabError is expected meanwhile and is retried. The timeout error includes the last one.
+        """
         until = time.monotonic() + HEALTHY_WITHIN_SECONDS + 2 * self.cycle
         reason = ""
         while time.monotonic() < until:
@@ -88,11 +94,14 @@ class DrillCluster:
         raise LabError(f"The drill timed out while it waited for {goal}.{reason}", fix="Try again: pghalab drill")
 
     async def configure(self, patch: Mapping[str, Any], clients: Sequence[str]) -> None:
-        """Apply settings and let some addresses log in to the program's database. Wait until each server has both."""
+        """Patch the dynamic configuration, add pg_hba rules for `clients`, and wait until all servers apply both.
+
+        `clients` are the IP addresses from which the program logs in to its database.
+        """
         rules = json.loads(await self.ask(self.first, "config"))["postgresql"]["pg_hba"]
         rules = [*(f"host {NAME} {NAME} {address}/32 scram-sha-256" for address in clients), *rules]
         patch = {**patch, "postgresql": {**patch.get("postgresql", {}), "pg_hba": rules}}
-        # The last address takes over, so that a program cannot find the leader by luck.
+        # The last server gets the highest failover priority, so that a program cannot find the new leader by luck.
         prefer = "sed -i 's/nofailover: false/failover_priority: 2/' /pgha/config/patroni.yaml && pkill -HUP -x patroni"
         await run(self.servers[-1], prefer)
         self.config = json.loads(await self.ask(self.first, "config", patch, "PATCH"))
@@ -121,13 +130,16 @@ class DrillCluster:
         return int(streaming), int(synchronous)
 
     async def revive_first(self, *, is_replaced: bool) -> None:
-        """Start the first server after its failure. If another one leads, it gets a new copy of the data."""
+        """Start the first server after its failure. If another server has replaced it as leader, it is recloned."""
         # A copy works with any settings, and a lab's data is small.
         wipe = f"rm -rf {PGDATA}" if is_replaced else ""
         await run(self.first, f"set -e\n{KILL}\n{wipe}\n{build_undo_script(DRILL_FAILURES)}", user="root")
 
     async def make_healthy(self, *, synchronous: bool) -> None:
-        """Wait until the first server leads with two replicas, and hand the lead to it if needed."""
+        """Wait until the first server is the leader with two replicas, and fail over to it if needed.
+
+        With `synchronous`, also wait for a synchronous replica.
+        """
 
         async def is_healthy() -> bool:
             leader = await self.find_leader()
@@ -148,17 +160,17 @@ class DrillCluster:
         await self.wait_for(is_healthy, f"{self.first.name} to lead with two replicas")
 
     async def read_errors(self, clients: Sequence[str], since: float) -> dict[str, list[str]]:
-        """Return the last errors that each server has logged for some addresses, and those of PgBouncer."""
+        """Return the last errors that each server has logged for these client addresses, and PgBouncer's errors."""
         return await self._search_logs(f"host=({'|'.join(clients)}) (ERROR|FATAL):|\\] (WARNING|ERROR) C-", since)
 
     async def list_refusing(self, clients: Sequence[str], since: float, leader: str) -> list[str]:
-        """Return the replicas that have refused a write from some addresses."""
+        """Return the replicas that have refused a write from these client addresses."""
         refusals = await self._search_logs(f"host=({'|'.join(clients)}) ERROR:.* {READ_ONLY}", since)
         return [name for name in refusals if name != leader]
 
     async def _search_logs(self, pattern: str, since: float) -> dict[str, list[str]]:
         start = datetime.fromtimestamp(since, UTC).isoformat(" ", "milliseconds").removesuffix("+00:00")
-        # The drill itself refuses logins, when it checks the probe.
+        # Refused logins are left out, because the drill itself causes them when it checks the probe.
         command = (
             f"cat {PGDATA}/log/*.log /tmp/pgbouncer.log 2> /dev/null | grep -aE {shlex.quote(pattern)}"
             " | grep -av 'is not permitted to log in' | sort"

@@ -1,4 +1,8 @@
-"""What the servers have written during a drill, as `watch-commits` on each of them reports it."""
+"""Collect the commits on all servers during a drill (a failover test), to measure outages and lost commits.
+
+The node program `watch-commits` reports them. It reads the commits of the user's program from the WAL, and makes five
+heartbeat commits a second, which show when the cluster accepts writes.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ from pghalab.lab.types import LabError, Node, Output
 from pghalab.text import one_line
 
 SLACK_SECONDS = 1.0
-"""Seconds by which a commit of the program may precede the cluster's first confirmed one, or follow its last."""
+"""The margin at both ends of the cluster's outage, within which the program's commits still count as writes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +42,7 @@ class Commit:
     """A commit in the WAL of a server."""
 
     at: float
-    """By the clock of the nodes."""
+    """The time of the commit, by the clock of the nodes."""
     node: str
     timeline: int
     lsn: int
@@ -50,11 +54,11 @@ class CommitLog:
 
     def __init__(self) -> None:
         self.beats: list[Commit] = []
-        """The drill's own commits, each after the server has confirmed it."""
+        """The drill's heartbeat commits, each added after the server has confirmed it."""
         self.commits: list[Commit] = []
         """The program's commits. The WAL does not show whether they were confirmed."""
         self._fork_lsn_by_timeline: dict[int, int] = {}
-        """Where the next leader has ended each timeline."""
+        """The LSN at which the next leader has forked off each timeline."""
         self._delay = math.inf
 
     def now(self) -> float:
@@ -63,7 +67,7 @@ class CommitLog:
 
     @property
     def leader(self) -> str:
-        """The server that has confirmed the last beat."""
+        """The server that has confirmed the last heartbeat."""
         return self.beats[-1].node
 
     def add(self, node: str, line: str) -> None:
@@ -79,7 +83,7 @@ class CommitLog:
             self.commits.append(commit)
 
     def forget(self) -> None:
-        """Forget all commits except the last beat."""
+        """Forget all commits except the last heartbeat."""
         del self.beats[:-1]
         self.commits.clear()
 
@@ -88,13 +92,19 @@ class CommitLog:
         return sum(commit.lsn >= self._fork_lsn_by_timeline.get(commit.timeline, math.inf) for commit in commits)
 
     def list_writes(self) -> list[Commit]:
-        """Return the program's commits in their order, without those that still waited for a synchronous replica."""
+        """Return the program's commits in time order, without those made during the cluster's outage.
+
+        Those are in the WAL, but were still waiting for a synchronous replica.
+        """
         begin, end = find_longest_gap([beat.at for beat in self.beats])
         writes = [commit for commit in self.commits if not begin + SLACK_SECONDS < commit.at < end - SLACK_SECONDS]
         return sorted(writes, key=lambda commit: commit.at)
 
     async def follow(self, node: Node, database: int) -> NoReturn:
-        """Add the commits of a server until cancelled; raises LabError if they can no longer be seen."""
+        """Add the commits of a server until cancelled; raises LabError if they can no longer be seen.
+
+        `database` is the OID of the program's database.
+        """
         text = errors = ""
         async with aclosing(node.stream(f"exec watch-commits {database}")) as pieces:
             async for piece in pieces:
@@ -114,7 +124,7 @@ def find_longest_gap(times: Sequence[float]) -> tuple[float, float]:
 
 
 def measure_outage(times: Sequence[float], since: float) -> float:
-    """Return the seconds of the longest gap that ends after `since`."""
+    """Return the length in seconds of the longest gap between `times` that ends after `since`."""
     last_before = max((at for at in times if at <= since), default=since)
     begin, end = find_longest_gap([last_before, *(at for at in times if at > since)])
     return end - begin

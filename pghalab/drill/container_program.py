@@ -1,4 +1,7 @@
-"""Run the user's image on the lab's network."""
+"""Run the user's application for a drill (a failover test) in a container on the lab's network.
+
+A second container, the holder, owns the network namespace. The probe's requests and the socket listing run in it.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +50,7 @@ class ContainerProgram:
         self._exit_status: int | None = None
 
     async def start(self, target: ConnectionTarget, title: str, command: Sequence[str] = ()) -> None:
-        """Start it in a new container."""
+        """Start the program, or `command` instead, in a new container. `title` heads its output in the output file."""
         await self.stop()
         self._output = ()
         self._exit_status = None
@@ -62,22 +65,22 @@ class ContainerProgram:
         self._run = _Run(holder, container, target, variables)
 
     async def restart(self) -> None:
-        """Start its container again."""
+        """Start the program's container again."""
         if self._run:
             await self._engine.call("Restarting your program", self._engine.api.start, self._run.container)
 
     async def stop(self) -> None:
-        """End it and remove its containers, even if the caller is cancelled."""
+        """Stop the program and remove its containers, even if the caller is cancelled."""
         await finish_uncancelled(self._stop())
 
     async def fetch_exit_status(self) -> int | None:
-        """Return its exit status; None while it runs."""
+        """Return the program's exit status; None while it runs."""
         if self._run:
             self._exit_status = await drill_containers.fetch_exit_status(self._engine, self._run.container)
         return self._exit_status
 
     async def read_output(self) -> Sequence[str]:
-        """Return the last lines of its output."""
+        """Return the last lines of the program's output."""
         if self._run:
             output = ProgramOutput(self._run.target.password)
             output.add((await self._engine.last_log(self._run.container, LOG_LINES)).encode())
@@ -85,7 +88,7 @@ class ContainerProgram:
         return self._output
 
     async def list_sockets(self) -> Sequence[Socket]:
-        """Return its connections to the target."""
+        """Return the program's connections to its database."""
         if not (run := self._run):
             return []
         ipv4, ipv6 = TABLES
@@ -93,7 +96,7 @@ class ContainerProgram:
         return parse_sockets(await self._engine.run_in(run.holder, command), run.target)
 
     async def probe(self, probe: Probe) -> str:
-        """Send a request in its network, where `localhost` is the program; return why it failed, or nothing."""
+        """Send the probe's request from the program's network namespace; return why it failed, or an empty string."""
         if not (run := self._run):
             return "the program is not running"
         if probe.url:
@@ -104,7 +107,7 @@ class ContainerProgram:
         return parse_shell_output(output, probe.timeout, run.target.password)
 
     async def describe(self) -> str:
-        """Return lines with its command and its settings, also those of its image."""
+        """Return lines with the container's command and connection settings, including those from its image."""
         if not (run := self._run):
             return ""
         command, variables = await drill_containers.read_command(self._engine, run.container)

@@ -1,4 +1,7 @@
-"""The program's database and its user. Functions raise LabError."""
+"""Create and query the database and the role of the user's program in a drill (a failover test).
+
+Functions raise LabError.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words, one_line
 
 MAX_SCRIPT_SECONDS = 600.0
-"""Seconds for a file of the user."""
+"""The timeout for an SQL file of the user."""
 _PSQL = "psql -qAtX -v ON_ERROR_STOP=1"
 _AS_OWNER = f"{_PSQL} -d {NAME} -c 'set role {NAME}'"
 _EXTENSION = re.compile(r'^\s*create\s+extension\s+(?:if\s+not\s+exists\s+)?"?([\w-]{1,63})', re.I | re.M)
@@ -34,7 +37,7 @@ async def create_database(cluster: DrillCluster) -> int:
 
 
 async def load_schema(leader: Node, script: str) -> None:
-    """Run the file of `--init`. The program's user owns all that it creates."""
+    """Run the SQL script of `--init`. The program's role owns all objects that the script creates."""
     # Most extensions need a superuser, and a dump also comments on them as their owner.
     await run(leader, _PSQL, stdin=f"alter role {NAME} superuser")
     output = await leader.run(
@@ -55,7 +58,7 @@ async def load_schema(leader: Node, script: str) -> None:
 
 
 async def run_check(leader: Node, script: str) -> list[str]:
-    """Run the file of `--check` without the right to write, and return the rows of its queries."""
+    """Run the file of `--check` in read-only transactions, and return the rows of its queries."""
     command = f"{_AS_OWNER} -c 'set default_transaction_read_only = on' -0 -F ' | ' -P null=NULL -f -"
     output = await leader.run(command, user="postgres", stdin=script, timeout=MAX_SCRIPT_SECONDS)
     if output.exit_status:
@@ -72,7 +75,10 @@ async def fetch_table_names(leader: Node) -> dict[int, str]:
 
 @asynccontextmanager
 async def lock_out(cluster: DrillCluster) -> AsyncGenerator[None]:
-    """End the program's sessions on all servers, and refuse new ones until the block has ended without an error."""
+    """Terminate the program's sessions on all servers, and refuse its logins during the `with` block.
+
+    If the block raises an exception, logins stay refused.
+    """
     await _allow_login(cluster, allowed=False)
     end_sessions = f"select pg_terminate_backend(pid) from pg_stat_activity where usename = '{NAME}'"
     await asyncio.gather(*(run(node, _PSQL, stdin=end_sessions) for node in cluster.servers))

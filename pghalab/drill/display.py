@@ -1,4 +1,8 @@
-"""Show a drill while it runs: on a terminal a cell for each second, otherwise a line for each change."""
+"""Show the progress of a drill (a failover test): live on a terminal, otherwise as a line for each change.
+
+A trial is one failure of the drill. It is drawn as strips: rows with a cell for each second, green if a write succeeded
+in that second and red if none did.
+"""
 
 from __future__ import annotations
 
@@ -18,12 +22,15 @@ from pghalab.text import one_line
 SECONDS_BEFORE_FAILURE = 3
 """Seconds before the failure that a strip shows."""
 DELAY_SECONDS = 1.0
-"""Seconds until a write is known."""
+"""Writes are reported late, so a strip ends this many seconds before the present."""
 LABEL_WIDTH = 11
 
 
 def draw_strip(times: Sequence[float], begin: float, end: float, width: int) -> Text:
-    """Return a cell for each second, or for several if they would not fit, that shows whether it had a write."""
+    """Return a strip from `begin` to `end` that marks the `times` of writes.
+
+    A cell stands for one second, or for several if the strip would be wider than `width`.
+    """
     step = max(1, math.ceil((end - begin) / width))
     written = {math.floor((at - begin) / step) for at in times}
     full = "█" if supports_utf8() else "#"
@@ -67,7 +74,7 @@ class DrillDisplay:
         """Enter this context while the drill runs."""
 
     def report(self, line: ReportLine) -> None:
-        """Show the progress of a lab command."""
+        """Show a progress line of the lab command that prepares the cluster."""
         is_due = self.lines.is_shown or time.monotonic() - self._since > REPEAT_SECONDS
         if isinstance(line, CauseLine):
             self.show_activity(
@@ -86,7 +93,7 @@ class DrillDisplay:
         self._trial = None
 
     def show_trial(self, trial: Trial) -> None:
-        """Follow a trial until its outcome."""
+        """Show a trial live until it ends."""
         self.show_activity(f"Trying: {trial.failure}")
         self._trial = trial
 

@@ -1,4 +1,7 @@
-"""A whole drill on a running cluster: set it up, and try each failure."""
+"""Run a whole drill, a failover test of the user's program: set up the cluster, then try each failure.
+
+A trial causes one failure and measures it. The cluster is repaired between two trials.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ class Display(Protocol):
         """Show what the drill does between two trials."""
 
     def show_trial(self, trial: Trial) -> None:
-        """Follow a trial until its outcome."""
+        """Show a trial live until it ends."""
 
     def show_outcome(self, outcome: Outcome) -> None:
         """Show that a trial has ended."""
@@ -44,7 +47,8 @@ async def run_drill(
 ) -> DrillResult:
     """Try each failure of a plan on a lab with a new, healthy cluster; raises LabError.
 
-    `on_result` gets the result before the first trial and after each, so that it outlasts an error in a later one.
+    The callback `on_result` gets the result so far, before the first trial and after each. The caller therefore has a
+    partial result if a later trial raises an error.
     """
     cluster = DrillCluster(lab)
     log = CommitLog()
@@ -102,7 +106,7 @@ async def _prepare_program(setup: Setup, program: Program, display: Display) -> 
 
 
 async def _repair_cluster(setup: Setup, display: Display, earlier: Sequence[Outcome], *, synchronous: bool) -> None:
-    """Undo the last failure, and wait until the first server leads again."""
+    """Undo the last failure, and wait until the first server is the leader again."""
     cluster = setup.cluster
 
     async def has_beat() -> bool:

@@ -1,4 +1,4 @@
-"""Cause each failure of a drill on the first server, which leads."""
+"""Cause each failure of a drill (a failover test) on the first server, which is the leader."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ LAG_SECONDS = 3.0
 
 
 async def switch_over(cluster: DrillCluster) -> None:
-    """Hand the lead to the last server, or in synchronous mode to the replica that Patroni allows."""
+    """Switch over to the last server, or in synchronous mode to the replica that Patroni allows."""
     # This is the request that patronictl sends. The start of that program would blur the time of the failure.
     request = {"leader": cluster.first.name}
     _, synchronous_replicas = await cluster.count_replicas(cluster.first)
@@ -25,7 +25,7 @@ async def switch_over(cluster: DrillCluster) -> None:
 
 
 async def cause(failure: Failure, cluster: DrillCluster) -> None:
-    """Run the command of a failure for the first server."""
+    """Run the shell command that causes a failure of the first server."""
     kind = FAILURES[failure]
     node = cluster.nodes[-1] if kind.runs_elsewhere else cluster.first
     replicas = [server.address for server in cluster.servers[1:]]
@@ -33,7 +33,10 @@ async def cause(failure: Failure, cluster: DrillCluster) -> None:
 
 
 async def lose_etcd(cluster: DrillCluster) -> None:
-    """Stop a majority of etcd until the leader is read-only, or until it has outlasted its key."""
+    """Stop a majority of the etcd members, and start them again once the leader has become read-only.
+
+    If the leader stays writable, as in failsafe mode, they are started after the TTL of the leader key has passed.
+    """
     majority = cluster.nodes[len(cluster.nodes) // 2 :]
     await asyncio.gather(*(run(node, FAILURES["stop-etcd"].command, user="root") for node in majority))
     until = time.monotonic() + cluster.cycle

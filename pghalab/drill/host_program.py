@@ -1,4 +1,4 @@
-"""Run the user's program on this Linux machine."""
+"""Run the user's program for a drill (a failover test) as a child process on this Linux machine."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ from pghalab.lab.types import LabError
 log = logging.getLogger(__name__)
 
 RECORD_NAME = "drill-program.json"
-"""In the lab's state folder: the running program, for the next start if pghalab is killed."""
+"""The file in the lab's state directory that identifies the program's processes.
+
+If pghalab is killed, the next drill reads it and ends them.
+"""
 
 
 class HostProgram:
@@ -47,54 +50,54 @@ class HostProgram:
         self._exit_status: int | None = None
 
     async def start(self, target: ConnectionTarget, title: str, command: Sequence[str] = ()) -> None:
-        """Start it in a session of its own, so that it neither reads the terminal nor gets its signals."""
+        """Start the program in a new session (setsid), so that it neither reads the terminal nor gets its signals."""
         await self.stop()
         self._output = ProgramOutput(target.password)
         await self._start(target, title, command)
 
     async def restart(self) -> None:
-        """End what is left of its processes, and start it again."""
+        """End the program's remaining processes, and start the program again."""
         if self._running:
             _, _, target = self._running
             await self.stop()
             await self._start(target, "restart")
 
     async def stop(self) -> None:
-        """End it and all its processes, even if the caller is cancelled."""
+        """End all processes of the program, even if the caller is cancelled."""
         await finish_uncancelled(self._stop())
 
     async def fetch_exit_status(self) -> int | None:
-        """Return its exit status, which is 128 plus the number for a signal; None while it runs."""
+        """Return the program's exit status (128 plus the signal number if it was killed); None while it runs."""
         if self._running:
             process, _, _ = self._running
             self._exit_status = _peek_exit_status(process.pid)
         return self._exit_status
 
     async def read_output(self) -> Sequence[str]:
-        """Return the last lines of its output."""
+        """Return the last lines of the program's output."""
         self._read_pipe()
         return self._output.read_lines()
 
     async def list_sockets(self) -> Sequence[Socket]:
-        """Return the connections of all its processes to the target."""
+        """Return the connections of all of the program's processes to its database."""
         if not self._running:
             return []
         _, tree, target = self._running
         return await asyncio.to_thread(_read_sockets, tree, target)
 
     async def probe(self, probe: Probe) -> str:
-        """Send a request, and return why it failed; empty if it succeeded."""
+        """Send the probe's test request, and return why it failed; empty if it succeeded."""
         if probe.url:
             return await request(probe.url, probe.timeout)
         if not self._running:
             return "the program is not running"
         _, _, target = self._running
-        # The command has the program's marker, so it is ended with the program.
+        # The command inherits the program's marker variable, so it is ended with the program.
         output = await run_on_host(build_shell_command(expand(probe.command, target), probe.timeout), self._variables)
         return parse_shell_output(output, probe.timeout, target.password)
 
     async def describe(self) -> str:
-        """Return lines with its command, its settings and its libraries."""
+        """Return lines with the program's command, its connection settings and its loaded libraries."""
         libraries: set[str] = set()
         if self._running:
             _, tree, _ = self._running
@@ -167,7 +170,7 @@ class HostProgram:
 
 
 async def end_leftover(lab: str) -> None:
-    """End the program of an earlier drill that was killed; raises LabError."""
+    """End the program that an earlier drill left running when pghalab was killed; raises LabError."""
     record = paths.lab_folder(lab) / RECORD_NAME
     try:
         tree: ProcessTree = codec.from_json(ProcessTree, files.read_json(record))

@@ -1,4 +1,4 @@
-"""The lab of a drill."""
+"""The disposable lab in which `pghalab drill` runs its failover test. Its data is replaced at every start."""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""The values of a drill: what is tested, what was observed, and the result."""
+"""The data types of a drill: what is tested, what was observed, and the result.
+
+A drill is a failover test of the user's application ("the program"), and a trial is one of its failures. The probe is
+an optional test request that the drill sends to the program again and again. The program's "work" is its writes and its
+answers to the probe; it is "back" when it has recovered from a failure.
+"""
 
 from __future__ import annotations
 
@@ -12,11 +17,11 @@ Via = Literal["direct", "haproxy", "pgbouncer"]
 PROXY_NAMES: Mapping[Via, str] = {"haproxy": "HAProxy", "pgbouncer": "PgBouncer"}
 WRITES = "writes"
 ANSWERS = "answers"
-"""Kinds of work. The writes to each table are one, too, and so are its inserts, updates and deletes."""
+"""The names of two kinds of work. Each table's writes, inserts, updates and deletes are further kinds."""
 SLOW_AFTER_SECONDS = 2.0
 """Seconds after which an answer is late."""
 SLOW_SHARE = 0.6
-"""A share of an earlier rate. Less than this is slow, and fails if a connection hangs."""
+"""Work below this share of its earlier rate counts as slow, or as not recovered if a connection also hangs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +48,7 @@ class Socket:
     keepalive: float | None
     """Seconds until the next keepalive probe; None without such a timer."""
     local_port: int = 0
-    """It tells a connection from the next one to the same node."""
+    """The program's port, which distinguishes this connection from a later one to the same node."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +58,7 @@ class Probe:
     url: str = field(default="", repr=False)
     command: str = field(default="", repr=False)
     timeout: int = 10
-    """Seconds after which a request is given up."""
+    """The timeout of a request, in seconds."""
 
 
 class Program(Protocol):
@@ -65,36 +70,36 @@ class Program(Protocol):
 
     @property
     def address(self) -> str:
-        """The address from which it connects to the nodes."""
+        """The IP address from which the program connects to the nodes."""
 
     async def start(self, target: ConnectionTarget, title: str, command: Sequence[str] = ()) -> None:
-        """Start it, or another command in its place, without waiting. `title` heads its output in the file."""
+        """Start the program, or `command` instead, without waiting. `title` heads its output in the output file."""
 
     async def restart(self) -> None:
-        """Start it again after it has ended, as a supervisor does."""
+        """Start the program again after it has exited, as a supervisor does."""
 
     async def stop(self) -> None:
-        """End it and all its processes, if it runs."""
+        """End all processes of the program, if it is running."""
 
     async def fetch_exit_status(self) -> int | None:
-        """Return its exit status; None while it runs."""
+        """Return the program's exit status; None while it runs."""
 
     async def read_output(self) -> Sequence[str]:
-        """Return the last lines of its output since its start, as clean text without passwords."""
+        """Return the last lines of the program's output since its start, as clean text without passwords."""
 
     async def list_sockets(self) -> Sequence[Socket]:
-        """Return its connections to the target."""
+        """Return the program's connections to its database."""
 
     async def probe(self, probe: Probe) -> str:
-        """Send a request as from the program's own machine, and return why it failed; empty if it succeeded."""
+        """Send the probe's request as if from the program's machine; return why it failed, or an empty string."""
 
     async def describe(self) -> str:
-        """Return lines with its command, its settings and the libraries that it has loaded. They contain secrets."""
+        """Return lines with the program's command, settings and loaded libraries. They can contain secrets."""
 
 
 @dataclass(frozen=True, slots=True)
 class Rate:
-    """How often a second the program did one kind of work."""
+    """The rate per second of one kind of the program's work, before and after a failure."""
 
     work: str
     """Such as `writes to orders`."""
@@ -113,19 +118,19 @@ class Rate:
 
 @dataclass(frozen=True, slots=True)
 class WorkloadComparison:
-    """The program's work at the end of a trial, beside its work before the failure."""
+    """The program's work at the end of a trial, compared with its work before the failure."""
 
     rates: tuple[Rate, ...]
     refused_by: tuple[str, ...] = ()
-    """The replicas that still refuse its writes."""
+    """The replicas that still refuse the program's writes."""
     failed_requests: int = 0
     """The probe's failed requests in the last seconds, if they are more than before."""
     answer_time: float | None = None
-    """The median seconds of the last requests; None without a probe."""
+    """The median response time of the probe's last requests, in seconds; None without a probe."""
     connections: tuple[int, int] = (0, 0)
-    """Before and after."""
+    """The number of the program's open connections before and after the failure."""
     irregular_tables: tuple[str, ...] = ()
-    """Those that it wrote too rarely for a comparison."""
+    """The tables that the program wrote to too rarely for a comparison."""
     irregular_operations: tuple[str, ...] = ()
     """The operations on the other tables that were too rare, such as `deletes from orders`."""
 
@@ -136,7 +141,7 @@ class WorkloadComparison:
 
     @property
     def is_slow(self) -> bool:
-        """Whether its answers are late, or some work is much rarer than before."""
+        """Whether the program's answers are late, or some work is much rarer than before."""
         return any(rate.has_fallen for rate in self.rates) or (self.answer_time or 0) > SLOW_AFTER_SECONDS
 
     @property
@@ -147,7 +152,7 @@ class WorkloadComparison:
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """The rows that the file of `--check` has returned."""
+    """The result of the user's `--check` queries, which return rows only if the data is wrong."""
 
     rows: int
     rows_before: int
@@ -163,9 +168,9 @@ class RecoveryEvidence:
     work: WorkloadComparison | None
     """None if the program has ended, or does nothing."""
     failed: str
-    """The address of the server that led before the failure."""
+    """The address of the server that was the leader before the failure."""
     leader: str
-    """The address of the server that leads now."""
+    """The address of the server that is the leader now."""
     names: Mapping[str, str]
     """The names of the nodes by address."""
     sockets: Sequence[Socket]
@@ -175,7 +180,7 @@ class RecoveryEvidence:
     """By node: the last errors that its server or proxy has logged for the program since the failure."""
     probe_error: str = ""
     description: str = field(default="", repr=False)
-    """From `Program.describe`."""
+    """The program's command, settings and libraries, from `Program.describe`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -183,12 +188,12 @@ class DelayCause:
     """Why the program was not back in time."""
 
     code: str
-    """For programs, such as `waits-for-dead-server`."""
+    """A machine-readable identifier, such as `waits-for-dead-server`."""
     text: str
     quotes: tuple[str, ...] = ()
     """Lines of the program's output or of a server's log."""
     remedies: tuple[tuple[str, str], ...] = ()
-    """A driver or a setup, and what a test has proven for it."""
+    """Pairs of a driver or another component, such as HAProxy, and the fix for it that a test has proven."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -199,19 +204,22 @@ class Outcome:
     cluster_outage: float | None
     """None if no server accepted writes at the end."""
     program_outage: float | None
-    """None if the program was not back at the end, or if there is none."""
+    """None if the program was not back at the end, or if the drill has no program."""
     waited: float
     """Seconds from the start of the outage to the end of the measurement."""
     lost: int | None
-    """Commits that only the old leader has: the program's, or without one the drill's own. None if unknown."""
+    """The number of commits that only the old leader has; None if unknown.
+
+    These are the program's commits, or the drill's heartbeat commits if there is no program.
+    """
     leader: str
-    """The name of the server that leads afterwards; empty if none does."""
+    """The name of the leader afterwards; empty if there is none."""
     unconfirmed: int = 0
     """Commits that only the old leader has, but that probably waited for a synchronous replica. They are not lost."""
     cause: DelayCause | None = None
     """Set if the program was not back, was back much later than the cluster, or has connections that still wait."""
     work: WorkloadComparison | None = None
-    """None if `program_outage` is."""
+    """The program's work before and after the failure; None if `program_outage` is None."""
     restarts: int = 0
     """The restarts of the program since the failure."""
     check: Check | None = None
@@ -224,7 +232,7 @@ class Outcome:
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """What a failure may cost. Without limits, the program only has to come back."""
+    """The most outage seconds and lost commits that a failure may cost. Without limits, recovery is enough."""
 
     outage: float | None = None
     lost: int | None = None
@@ -237,23 +245,23 @@ class Plan:
     failures: tuple[Failure, ...] = DEFAULT_DRILL_FAILURES
     via: Via = "direct"
     probe: Probe | None = None
-    """Its answers decide the program's outage, instead of the writes."""
+    """If set, the program's outage is measured by the probe's answers instead of the writes."""
     schema: str = ""
     """SQL that runs before the program starts."""
     limits: Limits = Limits()
     setup: tuple[str, ...] = field(default=(), repr=False)
-    """A command that runs once in place of the program."""
+    """The command of `--setup`, such as a migration. It runs once before the trials, in the program's environment."""
     check: str = ""
     """SQL that must return no row after a failure."""
     restarts: bool = False
     """The program is started again when it ends."""
     start_timeout: int = 90
-    """Seconds until the program's first write or answer."""
+    """The timeout in seconds for the program's first write or answer."""
 
 
 @dataclass(frozen=True, slots=True)
 class SettingsResult:
-    """What became of the user's settings. No text has a command, path or password of their file."""
+    """How the drill has used the user's Patroni settings. No text quotes a command, path or password of their file."""
 
     applied: tuple[str, ...] = ()
     """Such as `ttl: 20`."""
@@ -272,16 +280,16 @@ class DrillResult:
     """The result of a drill, as far as it has got."""
 
     program: str
-    """Its name; empty if only the cluster was tested."""
+    """The program's name; empty if only the cluster was tested."""
     via: Via
     probed: bool
-    """The program's outage is the longest time without a successful request."""
+    """A probe was used, so the program's outage is the longest time without a successful request."""
     limits: Limits
     outcomes: tuple[Outcome, ...]
     usual_pause: float
     """The longest time between two of the program's writes before a failure. Outages can be off by this much."""
     settings: SettingsResult | None
-    """None without a file of the user."""
+    """None if the user has given no file with Patroni settings."""
     effective: Mapping[str, object]
     """The settings that decide outage and loss, as the cluster had them: `ttl`, `synchronous_mode`, and so on."""
     versions: Mapping[str, str]

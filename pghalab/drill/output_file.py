@@ -1,4 +1,4 @@
-"""The file with the whole output of the user's program."""
+"""The log file with the whole output of the user's program during a drill (a failover test)."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pghalab.lab.host import files
 from pghalab.redact import MARK
 
 MAX_RUN_BYTES = 100_000_000
-"""Bytes for each run of the program."""
+"""The most bytes that are stored for one run of the program."""
 
 
 class OutputFile:
@@ -31,7 +31,7 @@ class OutputFile:
         self._append(f"--- pghalab: {title} ---\n".encode())
 
     def add(self, chunk: bytes) -> None:
-        """Append output. An error is raised by `end`, because this is called from the event loop."""
+        """Append output. This is an event loop callback, so a write error is only raised later, by `end`."""
         text = (self._held_back + chunk).replace(self._password, MARK.encode())
         # The end can be the beginning of the password.
         self._held_back = text[-len(self._password) :]
@@ -45,7 +45,7 @@ class OutputFile:
         self._bytes_left -= len(text)
 
     def end(self) -> None:
-        """Write the rest of a run; raises LabError if any of it could not be written."""
+        """Flush the buffered output of a run; raises LabError if any of its output could not be written."""
         rest = self._held_back if self._bytes_left >= 0 else b""
         self._held_back = b""
         self._append(rest if rest.endswith(b"\n") else rest + b"\n")

@@ -1,4 +1,4 @@
-"""Let the user's program through the nodes' packet filter."""
+"""Let the user's program through the nodes' firewall (nftables or iptables) during a drill."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pghalab.lab.types import LabError
 
 
 async def admit(lab: LocalLab, address: str, ports_by_node: Mapping[str, Sequence[int]]) -> None:
-    """Admit an address to these TCP ports, until a node restarts or applies its filter again; raises LabError."""
+    """Allow an IP address to reach these TCP ports, until a node restarts or reloads its firewall; raises LabError."""
 
     async def admit_on(name: str, ports: Sequence[int]) -> None:
         output = await lab.nodes[name].run(build_script(address, ports))
@@ -23,7 +23,10 @@ async def admit(lab: LocalLab, address: str, ports_by_node: Mapping[str, Sequenc
 
 
 def build_script(address: str, ports: Sequence[int]) -> str:
-    """Return a script that adds a rule to the chain of `node-filter`. A node without a filter needs none."""
+    """Return a script that adds an accept rule to the firewall that the node's `node-filter` script has set up.
+
+    On a node without that firewall, the script does nothing.
+    """
     source = IPv4Address(address)
     numbers = ",".join(f"{port:d}" for port in ports)
     return f"""\

@@ -1,4 +1,7 @@
-"""Send a request of the probe: a URL, without a proxy and without following redirects, or a command."""
+"""Send the probe: the request with which a drill (a failover test) checks that the user's program answers.
+
+A probe is either an HTTP GET, which uses no proxy and follows no redirects, or a shell command.
+"""
 
 from __future__ import annotations
 
@@ -67,7 +70,10 @@ def parse_curl_output(output: str, timeout: float) -> str:
 
 
 def build_shell_command(command: str, timeout: float) -> list[str]:
-    """Return a command that runs that of the user, prints a text for `parse_shell_output`, and exits with 0."""
+    """Return a wrapper that runs the user's command with a timeout, and always exits with 0.
+
+    It prints the command's output and exit status, for `parse_shell_output`.
+    """
     return ["sh", "-c", _RUN_COMMAND, "sh", f"{timeout:g}", command]
 
 

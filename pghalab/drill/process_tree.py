@@ -32,18 +32,18 @@ class _Process:
 
 @dataclass(frozen=True, slots=True)
 class ProcessTree:
-    """A process that leads a session of its own, and all processes that it has started."""
+    """A session leader (setsid) and all its descendants."""
 
     pid: int
     started: int
-    """In ticks since the boot. Process IDs are reused."""
+    """The start time of the process, in clock ticks since boot. It guards against a reused PID."""
     machine: str
     marker: str
     """The random value of `MARKER_VARIABLE`. It identifies children that have left the session, or outlived it."""
 
     @classmethod
     def from_child(cls, pid: int, marker: str) -> ProcessTree:
-        """Return the tree of a child that has not been waited for."""
+        """Return the tree of a child process that has not been reaped yet."""
         return cls(pid, _read_process(pid).started, machine(), marker)
 
     def list_socket_inodes(self) -> set[str]:

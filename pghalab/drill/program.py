@@ -1,4 +1,4 @@
-"""Check, open and clean up the user's program, in a container or on this machine."""
+"""Validate, open and clean up the user's program for a drill (a failover test), in a container or on the host."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ CONNECT_SECONDS = 5
 
 
 async def check_program(spec: ProgramSpec, engine: Engine) -> None:
-    """Raise LabError if the program is missing, or could not reach a lab. It needs no lab."""
+    """Raise LabError if the program is missing, or could not reach a lab. No lab has to exist yet."""
     if any(not entry.partition("=")[0] for entry in spec.env):
         raise LabError("A value of `--env` has no name.", fix="Use `--env NAME=VALUE`.", kind="bad-value")
     if spec.image:
@@ -73,7 +73,7 @@ async def open_program(spec: ProgramSpec, lab: LocalLab, file: OutputFile) -> As
 
 
 async def remove_leftovers(lab: LocalLab) -> None:
-    """End the program of an earlier drill that was killed; raises LabError. The caller has the lab's lock."""
+    """End the program that a killed drill has left running; raises LabError. The caller holds the lab's lock."""
     await end_leftover(lab.name)
     await drill_containers.remove_all(await lab.engine(), lab.name)
 

@@ -1,4 +1,7 @@
-"""The user's program as it was named on the command line, and how it learns the address of its database."""
+"""The user's program as it was given to `pghalab drill`, and how it gets its connection settings.
+
+It gets them in libpq's environment variables, in `DATABASE_URL`, and through placeholders such as `{url}`.
+"""
 
 from __future__ import annotations
 
@@ -35,11 +38,11 @@ class ProgramSpec:
     image: str = ""
     """Empty for a program on this machine."""
     command: tuple[str, ...] = field(default=(), repr=False)
-    """With an image it is optional, and replaces the image's CMD."""
+    """The command and its arguments. With an image they are optional, and replace the image's CMD."""
     env: tuple[str, ...] = field(default=(), repr=False)
-    """`NAME=VALUE`, or `NAME` for a variable of the user."""
+    """The values of `--env`: `NAME=VALUE`, or `NAME` to pass on a variable from the user's environment."""
     networks: tuple[str, ...] = ()
-    """The networks of the user that its container joins, besides that of the lab."""
+    """The user's container networks that the program joins, in addition to the lab's network."""
 
     @property
     def name(self) -> str:
@@ -47,17 +50,17 @@ class ProgramSpec:
         return self.image or self.command[0]
 
     def build_command(self, target: ConnectionTarget, command: Sequence[str] = ()) -> list[str]:
-        """Return the program's command, or another one, with its placeholders replaced."""
+        """Return the program's command, or `command` if it is given, with its placeholders replaced."""
         return [expand(word, target) for word in command or self.command]
 
     def describe(self, variables: Mapping[str, str]) -> list[str]:
-        """Return lines with the command, and with those of its variables that can hold settings of a connection."""
+        """Return lines with the command, and with the environment variables that can hold connection settings."""
         named = {entry.partition("=")[0] for entry in self.env}
         settings = [f"{name}={value}" for name, value in variables.items() if name in named or name.startswith("PG")]
         return [" ".join(self.command), *settings]
 
     def build_environment(self, target: ConnectionTarget, user_variables: Mapping[str, str]) -> dict[str, str]:
-        """Return the program's variables. Only a program on this machine inherits those of the user."""
+        """Return the program's environment. A program in a container does not inherit `user_variables`."""
         values = list_placeholders(target)
         connection = {
             "PGHOST": values["hosts"],
@@ -84,7 +87,7 @@ class ProgramSpec:
 
 
 def list_placeholders(target: ConnectionTarget) -> dict[str, str]:
-    """Return the values of the placeholders by name. The URLs have no query, so the user can append one."""
+    """Return the values of the placeholders by name. The URLs have no query string, so the user can append one."""
     hostports = ",".join(f"{host}:{target.port}" for host in target.hosts)
     user, password, database = (quote(text, safe="") for text in (target.user, target.password, target.database))
     return {
@@ -106,6 +109,6 @@ def split_command(text: str) -> tuple[str, ...]:
 
 
 def expand(text: str, target: ConnectionTarget) -> str:
-    """Replace the placeholders in a text."""
+    """Replace placeholders such as `{url}` in a text with the target's connection settings."""
     values = list_placeholders(target)
     return _PLACEHOLDER.sub(lambda match: values.get(match[1], match[0]), text)

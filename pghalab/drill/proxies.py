@@ -1,4 +1,7 @@
-"""Start HAProxy, and PgBouncer in front of it, with the settings of the lesson on clients."""
+"""Start HAProxy, and optionally PgBouncer in front of it, for a drill (a failover test) with `--via`.
+
+Their settings are those of the course's lesson on clients.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +42,7 @@ pidfile = /tmp/pgbouncer.pid
 
 
 async def open_route(cluster: DrillCluster, via: Via) -> ConnectionTarget:
-    """Start the proxies of a route on the last node, and return where the program connects; raises LabError."""
+    """Start the proxies that `via` needs on the last node, and return where the program connects; raises LabError."""
     password = cluster.password
     if via == "direct":
         return ConnectionTarget(tuple(node.address for node in cluster.servers), POSTGRES_PORT, NAME, NAME, password)

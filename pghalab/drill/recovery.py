@@ -1,4 +1,8 @@
-"""After a failure: wait until the program does its work again, and collect the evidence if it does not."""
+"""After a failure in a drill: wait until the user's program recovers, and collect evidence if it does not.
+
+A drill is a failover test, and a trial is one of its failures. The program's "work" is its writes and its answers to
+the probe, an optional test request. It has recovered when its work is comparable to that before the failure.
+"""
 
 from __future__ import annotations
 
@@ -16,25 +20,25 @@ from pghalab.drill.workload import MIN_LASTING_SECONDS, Workload, compare_work
 from pghalab.failures import FAILURES, Failure
 
 MAX_RECOVERY_SECONDS = 60.0
-"""Seconds that the program has after the cluster is back, unless the user sets a limit."""
+"""The timeout for the program's recovery after the cluster is back, unless the user sets an outage limit."""
 LATE_AFTER_SECONDS = 15.0
-"""Seconds after the cluster at which the program's connections are examined."""
+"""If the program is not back this many seconds after the cluster, its connections are examined for the cause."""
 
 
 @dataclass(frozen=True, slots=True)
 class Baseline:
-    """The program before the failure."""
+    """The program's behaviour before the failure."""
 
     workload: Workload
     connections: int
     was_refused: bool
-    """A replica has refused its writes even then."""
+    """A replica refused the program's writes even before the failure."""
     failed_requests: int
 
 
 @dataclass(frozen=True, slots=True)
 class Recovery:
-    """The program at the end of a trial."""
+    """The program's state at the end of a trial."""
 
     ended: float
     work: WorkloadComparison | None
@@ -43,7 +47,7 @@ class Recovery:
 
 
 async def measure_baseline(monitor: ProgramSupervisor) -> Baseline:
-    """Wait until the program works regularly, and describe it; raises LabError."""
+    """Wait until the program works regularly, and return its baseline; raises LabError."""
     setup = monitor.setup
     workload = await watch_start(monitor)
     begin = setup.log.now() - workload.window
@@ -63,14 +67,17 @@ async def count_connections(monitor: ProgramSupervisor) -> int:
 async def wait_for_recovery(
     monitor: ProgramSupervisor, baseline: Baseline, failure: Failure, began: float, cluster_back: float
 ) -> Recovery:
-    """Watch the program until it works as before, or until its time is over; raises LabError."""
+    """Wait until the program works as before, exits or times out; raises LabError.
+
+    `began` is the start of the outage, and `cluster_back` is when the cluster accepted writes again.
+    """
     log = monitor.setup.log
     limit = monitor.setup.plan.limits.outage
     workload = baseline.workload
     allowed = cluster_back + MAX_RECOVERY_SECONDS + workload.pause if limit is None else began + limit
     deadline = max(cluster_back + LATE_AFTER_SECONDS, allowed)
     cause_of_delay = None
-    # A program with time limits also tries the silent server, but with a new connection each time.
+    # A program with timeouts also retries the silent server, but with a new connection each time.
     waiting_ports = await _list_waiting_ports(monitor) if FAILURES[failure].is_silent else set()
     while True:
         now = log.now()
@@ -94,7 +101,11 @@ async def wait_for_recovery(
 async def _compare(
     monitor: ProgramSupervisor, baseline: Baseline, since: float, waiting_ports: set[int], *, is_final: bool
 ) -> WorkloadComparison | None:
-    """Return the program's work beside its earlier work; None if it is not back, and there is still time."""
+    """Compare the program's work after `since` with the baseline; None if it is not back, unless `is_final`.
+
+    `waiting_ports` are the local ports of its connections to the silent old leader. While one of them is still open,
+    work whose rate has fallen does not count as back.
+    """
     setup = monitor.setup
     workload = baseline.workload
     activity = await monitor.read_activity()
@@ -113,7 +124,7 @@ async def _compare(
         irregular_tables=workload.irregular,
         irregular_operations=workload.irregular_operations,
     )
-    # The servers' logs are read only when they decide.
+    # The servers' logs are read only when they can decide the result.
     if not (work.is_back or is_final):
         return None
     refusing: Sequence[str] = ()

@@ -1,6 +1,6 @@
-"""The remedy for a cause, in the words of the program's driver.
+"""Recommend driver settings for the cause of a slow recovery that a drill (a failover test) has found.
 
-Each needs two cases in tests/live/drill_cases.py: a client that fails without it, and one that passes with it.
+Each remedy needs two cases in tests/live/drill_cases.py: a client that fails without it, and one that passes with it.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from typing import Literal
 from pghalab.text import join_words
 
 Need = Literal["leader", "timeouts", "deadline", "errors"]
-"""To find the leader, to notice a dead server, to leave a frozen one, or to outlive a closed connection."""
+"""What a client must be able to do: find the leader, notice a dead server, leave a frozen one, or handle errors."""
 NEEDS: Mapping[str, Need] = {
     "read-only-server": "leader",
     "connected-to-replica": "leader",
@@ -23,7 +23,7 @@ NEEDS: Mapping[str, Need] = {
     "waits-for-frozen-server": "deadline",
     "program-ended": "errors",
 }
-"""By the code of a cause."""
+"""The missing ability for each `DelayCause.code`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,10 +32,10 @@ class Driver:
 
     name: str
     sign: str
-    """A pattern for the driver's own names and messages. It also applies to the output, so it has no common word."""
+    """A regex that detects the driver by its names and messages. It also runs on the output, so avoid common words."""
     settings: Mapping[Need, tuple[str, ...]]
     programs: str = ""
-    """A pattern for the names of the programs that use it. They count only where a command runs them."""
+    """A regex for the executables that imply this driver, such as `java`. They count only in command position."""
 
 
 _RUBY = "Ruby's pg"
@@ -94,7 +94,7 @@ _PRICES = {
     r"tcp_user_timeout": "a bulk load that waits for a lock",
     r"socketTimeout|WithTimeout|deadline": "any longer query",
 }
-"""The healthy work that a limit also ends."""
+"""For each timeout setting, the healthy operation that it can also abort."""
 _PRINCIPLES: Mapping[Need, str] = {
     "leader": "Let it accept only a server that allows writes. Many drivers take target_session_attrs=read-write.",
     "timeouts": "Give it a time limit for connecting, and one for a server that has fallen silent.",
@@ -110,7 +110,11 @@ _COMMAND_START = r"(?:^|[;&|] *|(?: -\w?c| --|\bexec|\.sh|entrypoint) +)"
 
 
 def list_remedies(code: str, description: str, output: str) -> tuple[tuple[str, str], ...]:
-    """Return a driver or a setup, and its remedy. A setting that the program's description has is left out."""
+    """Return the remedies for a cause's code, each as a pair of a driver or component and the advice for it.
+
+    The driver is detected in the program's `output` and `description`, which has its command, settings and libraries. A
+    setting that the program already has is not advised.
+    """
     if (need := NEEDS.get(code)) is None:
         return ()
     drivers = [driver for driver in DRIVERS if _is_used(driver, description, output)]
@@ -154,7 +158,7 @@ def _advise(driver: Driver, need: Need, description: str) -> str:
 
 
 def _find_values(name: str, description: str) -> list[str]:
-    """Return the values that the program gives a setting. As in libpq, a variable is only the default."""
+    """Return the values that the program gives a setting. As in libpq, an environment variable is only the default."""
     values = re.findall(rf"""\b{re.escape(name)} *= *['"]?([\w-]+)""", description)
     if not values and name in _VARIABLES_BY_SETTING:
         return _find_values(_VARIABLES_BY_SETTING[name], description)
@@ -166,5 +170,5 @@ def _is_sufficient(name: str, advised: str, description: str) -> bool:
     values = _find_values(name, description)
     if advised in values or _ALTERNATIVES_BY_SETTING.get(name) in values:
         return True
-    # Zero turns a limit off.
+    # Zero disables a timeout.
     return advised.isdecimal() and any(value.isdecimal() and 0 < int(value) < int(advised) for value in values)

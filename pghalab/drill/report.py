@@ -1,4 +1,4 @@
-"""Report the result of a drill as text, JSON and JUnit."""
+"""Format the result of a drill (a failover test of the user's program) as text, JSON and JUnit XML."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def describe_output_file(result: DrillResult) -> str:
 
 
 def to_json(result: DrillResult) -> dict[str, Any]:
-    """Return the result for programs. Times are seconds, and null means not back, unknown or not set."""
+    """Return the result as JSON data. Times are seconds, and null means not back, unknown or not set."""
     return {
         "passed": passes_all(result),
         "program": _sanitize(result.program) or None,
@@ -146,7 +146,10 @@ def _explain_rows(result: DrillResult) -> Iterator[list[str]]:
 
 
 def _explain_row(outcome: Outcome, result: DrillResult, earlier: Sequence[Outcome]) -> list[str]:
-    """Return the faults, cause and remedies of a row. Remedies that an earlier row has are not repeated."""
+    """Return the lines that explain a row of the table: why it failed, the cause and the remedies.
+
+    Remedies that an earlier row has are not repeated.
+    """
     cause = outcome.cause or DelayCause("", "")
     sentences = [*list_faults(outcome, result), *list_remarks(outcome), _sanitize(cause.text)]
     lines = _wrap(" ".join([f"{outcome.label}:", *sentences]))

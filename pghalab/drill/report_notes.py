@@ -1,4 +1,4 @@
-"""The sentences of a report that help to read its figures, and that state their limits."""
+"""The notes in the report of a drill (a failover test), which explain and qualify the outages and lost commits."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ NOT_PRODUCTION = (
 
 
 def list_remarks(outcome: Outcome) -> list[str]:
-    """Return what is worth knowing about a row, but does not fail it."""
+    """Return remarks on one failure that do not make it fail, such as restarts or a slow recovery."""
     remarks = []
     if outcome.restarts:
         remarks.append(f"Your program had {format_count(outcome.restarts, 'restart')}.")
@@ -82,7 +82,7 @@ def _list_notes_on_writes(result: DrillResult) -> Iterator[str]:
 
 
 def _join_common(names_by_trial: Sequence[Sequence[str]], noun: str) -> str:
-    """Return the names that every trial has. The end of a long list is counted with the noun."""
+    """Join the names that occur in every trial (failure). A long list ends with a count, such as `3 other tables`."""
     if not names_by_trial:
         return ""
     names = sorted(set(names_by_trial[0]).intersection(*names_by_trial))

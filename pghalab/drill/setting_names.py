@@ -1,4 +1,4 @@
-"""Recognize settings that have no effect on any cluster, because they are misspelled or in the wrong section."""
+"""Recognize Patroni settings that have no effect, because they are misspelled or in the wrong section."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _KEYS_BY_SECTION = {
         "hot_standby",
     },
 }
-"""Not complete, so a key that resembles none of these is not judged."""
+"""The known keys of each section. The list is incomplete, so a key that resembles none of them is accepted."""
 _SECTIONS_BY_KEY = {key: section for section, keys in _KEYS_BY_SECTION.items() for key in keys}
 _ALSO_VALID = ("bootstrap.pg_hba", "postgresql.pg_rewind")
 _MIN_SIMILARITY = 0.85

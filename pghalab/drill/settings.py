@@ -1,4 +1,4 @@
-"""Choose the user's settings that a lab can reproduce, and find out what Patroni has made of them."""
+"""Select the user's Patroni settings that a drill (a failover test) can apply, and find Patroni's corrections."""
 
 from __future__ import annotations
 
@@ -103,10 +103,10 @@ _REDUCED = re.compile(r"\b(loop_wait|retry_timeout) from (\d+) to (\d+)")
 
 @dataclass(frozen=True, slots=True)
 class PatroniSettings:
-    """The user's settings, without any free text of their file."""
+    """The settings from the user's file. They quote no free text of that file, which can contain secrets."""
 
     patch: dict[str, Any]
-    """For a PATCH of Patroni's /config. It has all known settings, so that none keeps the lab's value."""
+    """The body for a PATCH of Patroni's /config. It has all known settings, so that none keeps the lab's value."""
     applied: tuple[str, ...]
     ignored: tuple[str, ...]
     notes: tuple[str, ...]
@@ -121,7 +121,7 @@ def read_user_settings(name: str) -> PatroniSettings:
 
 
 def describe_settings(user: PatroniSettings, patroni_log: str, failures: Collection[Failure]) -> SettingsResult:
-    """Return what became of the user's settings, with the corrections that Patroni has logged."""
+    """Return which settings were applied, ignored or not tested, and the corrections that Patroni has logged."""
     changed = tuple(
         f"Patroni changed {name} from {old} to {new}, because {reason}."
         for name, old, new, reason in _find_corrections(patroni_log)
@@ -205,7 +205,7 @@ def _explain_mistakes(values: Mapping[str, SettingValue]) -> list[str]:
 
 
 def _collect(root: Mapping[str, SettingValue]) -> tuple[dict[str, SettingValue], list[str]]:
-    """Return the values that count by their dotted names, and notes about their origin."""
+    """Return the values that Patroni would use, by dotted name, and notes on the section that they come from."""
     parent = _get_section(root, "bootstrap") or root
     if dcs := _get_section(parent, "dcs"):
         values = dict(_flatten(dcs))

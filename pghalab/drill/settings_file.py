@@ -22,9 +22,9 @@ from pghalab.lab.types import LabError
 from pghalab.text import SEQUENCE, one_line, remove_control_characters
 
 MAX_FILE_BYTES = 1_000_000
-"""Bytes of a file."""
+"""The maximum size of the file."""
 MAX_VALUES = 20_000
-"""Values of a file. An alias counts with all that it stands for."""
+"""The maximum number of values in the file, with all YAML aliases expanded."""
 MAX_NESTING_LEVELS = 20
 """Levels of nested lists and mappings."""
 USE_SHOW_CONFIG = "Save the output of `patronictl show-config` to a file, and use that."
@@ -94,7 +94,7 @@ def _read(name: str) -> str:
 
 
 def _remove_surroundings(text: str) -> str:
-    """Remove Markdown and prompts around the settings. All lines keep their numbers."""
+    """Remove Markdown fences and shell prompts around pasted settings. All lines keep their numbers."""
     lines = [remove_control_characters(line).rstrip() for line in normalize_spaces(SEQUENCE.sub("", text)).splitlines()]
     if any(map(_FENCE.match, lines)):
         inside = False

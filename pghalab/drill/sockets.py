@@ -17,7 +17,7 @@ _TICKS_PER_SECOND = 100
 
 
 def parse_sockets(tables: str, target: ConnectionTarget, inodes: Container[str] | None = None) -> list[Socket]:
-    """Return the open and opening connections to the target; with `inodes`, only these sockets."""
+    """Return the open and opening connections to the target database; with `inodes`, only these sockets."""
     sockets = []
     for line in tables.splitlines():
         match line.split():

@@ -1,4 +1,4 @@
-"""Read the user's files of SQL, and explain how to convert a dump of another format."""
+"""Read the SQL files for `pghalab drill`, and explain how to convert a dump that is not plain SQL."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _COMPRESSORS_BY_HEADER = {
 
 
 def read_sql(name: str | None, fix: str) -> str:
-    """Return the text of a file, or no text without a name; raises LabError with the advice `fix`."""
+    """Return the text of a file, or an empty string if `name` is None; raises LabError with the advice `fix`."""
     try:
         return read_text(Path(name), MAX_SQL_BYTES) if name else ""
     except (OSError, UnusableFile) as error:
@@ -32,7 +32,7 @@ def read_sql(name: str | None, fix: str) -> str:
 
 
 def read_schema(name: str | None) -> str:
-    """Return the text of the file of `--init`, or no text without a name; raises LabError."""
+    """Return the text of the file of `--init`, or an empty string if `name` is None; raises LabError."""
     # The format comes first, because an archive can be too large, or valid UTF-8 by chance.
     if name:
         _refuse_other_formats(name)

@@ -1,4 +1,8 @@
-"""Before a failure: run the setup, wait until the program works, and explain why it cannot be tested."""
+"""Before a failure in a drill: run the setup command, wait for the user's program, and explain start errors.
+
+A drill is a failover test. The program "works" when it writes to its database, or when it answers the probe, an
+optional test request that the drill sends to it.
+"""
 
 from __future__ import annotations
 
@@ -13,9 +17,9 @@ from pghalab.drill.workload import MAX_PERIOD_SECONDS, Workload, learn_workload
 from pghalab.lab.types import LabError
 
 MAX_REFUSED_SECONDS = 15.0
-"""Seconds after which a program that has only been refused is given up."""
+"""A program whose logins have all been refused is given up after this many seconds."""
 MAX_CACHED_SECONDS = 15.0
-"""Seconds for which a probe may still be answered without the database."""
+"""Seconds for which the program may still answer the probe without its database, as from a cache."""
 LAST_LINES = 10
 _THREE_HOSTS = (
     "DATABASE_URL and PGHOST name three hosts. If your program cannot parse that, add --via haproxy for one host, "
@@ -41,7 +45,7 @@ async def run_setup(setup: Setup, program: Program) -> None:
 
 
 async def check_probe(setup: Setup, program: Program) -> None:
-    """Cut the program off from all servers; raises LabError if its probe is still answered."""
+    """Verify that the probe depends on the database; raises LabError if it is answered while logins are refused."""
     monitor = ProgramSupervisor(setup, program)
     async with monitor.run("without the database"):
         await _wait_for_first_work(monitor)
@@ -65,7 +69,7 @@ async def check_probe(setup: Setup, program: Program) -> None:
 
 
 async def watch_start(monitor: ProgramSupervisor) -> Workload:
-    """Wait until the program works regularly, and return that work; raises LabError."""
+    """Wait until the program works regularly, and return its workload; raises LabError."""
     await _wait_for_first_work(monitor)
     while (workload := learn_workload(await monitor.read_activity(), monitor.setup.log.now())) is None:
         await _check_running(monitor)

@@ -1,4 +1,8 @@
-"""Run the user's program for one trial: start it, probe it, restart it if asked to, and record its work."""
+"""Run the user's program for one trial: start it, probe it, restart it if asked to, and record its work.
+
+A trial is one failure of a drill (a failover test). The probe is an optional test request, which is sent again and
+again. The program's "work" is its writes and its answers to the probe.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ from pghalab.lab.background import run_beside
 RESTART_AFTER_SECONDS = 1.0
 """Seconds between the end of a program and its restart."""
 MAX_OPEN_REQUESTS = 3
-"""With more, a program that answers slowly and in turn would never catch up."""
+"""The most concurrent requests of the probe. With more, a slow program that answers serially would never catch up."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +46,7 @@ class Request:
     began: float
     ended: float
     error: str
-    """Empty if it was answered."""
+    """Why the request failed; empty if it succeeded."""
 
 
 class ProgramSupervisor:
@@ -53,24 +57,24 @@ class ProgramSupervisor:
         self.program = program
         self.started = setup.log.now()
         self.requests: list[Request] = []
-        """In the order of their end."""
+        """The probe's finished requests, in the order in which they ended."""
         self.restarts = 0
         self._tables_by_file: dict[int, str] = {}
-        """The name is empty for TOAST, and if the table was dropped before it was looked up."""
+        """Table names by relfilenode. A name is empty for TOAST, and if the table was dropped before the lookup."""
 
     @property
     def answers(self) -> list[float]:
-        """When a request of the probe has succeeded."""
+        """The times at which requests of the probe have succeeded."""
         return [request.ended for request in self.requests if not request.error]
 
     @property
     def work_times(self) -> list[float]:
-        """When the program has written, or with a probe when it has answered."""
+        """The times of the probe's answers, or without a probe the times of the program's writes."""
         return self.answers if self.setup.plan.probe else [commit.at for commit in self._list_writes()]
 
     @asynccontextmanager
     async def run(self, title: str) -> AsyncGenerator[None]:
-        """Start the program, and stop it if the block ends without an error. `title` heads its output in the file."""
+        """Start the program, and stop it if the block ends without an error. `title` heads its output in the log."""
         await self.program.start(self.setup.target, title)
         plan = self.setup.plan
         background = []
@@ -88,7 +92,7 @@ class ProgramSupervisor:
         return None if self.setup.plan.restarts else await self.program.fetch_exit_status()
 
     async def read_activity(self) -> Activity:
-        """Return the work since the start. The server of the last beat must answer."""
+        """Return the program's work since its start. This queries the last known leader, which must be reachable."""
         log = self.setup.log
         writes = self._list_writes()
         changed_files = {change.file for commit in writes for change in commit.changes}
@@ -120,7 +124,7 @@ class ProgramSupervisor:
                 self.restarts += 1
 
     async def _send_requests(self, probe: Probe) -> None:
-        """Send one request after the other. A late one stays open, but does not hold back the next."""
+        """Send the probe's requests in a loop. A slow request stays open, but does not delay the next one."""
         slots = asyncio.Semaphore(MAX_OPEN_REQUESTS)
 
         async def send() -> None:

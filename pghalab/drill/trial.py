@@ -1,4 +1,4 @@
-"""One failure under the program: wait until it works, cause the failure, and measure until it is back."""
+"""One trial of a drill (a failover test): start the user's program, cause a failure, and measure the recovery."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class Trial:
 
     @property
     def cluster_writes(self) -> list[float]:
-        """When a server has confirmed a write of the drill."""
+        """The times at which a server has confirmed a heartbeat commit of the drill."""
         return [beat.at for beat in self.setup.log.beats]
 
     async def run(self) -> Outcome:
@@ -71,7 +71,7 @@ class Trial:
         began = self._find_begin(failed_at)
         recovery = await wait_for_recovery(monitor, baseline, self.failure, began, cluster_back)
         missing = log.count_missing(log.commits)
-        # A connection has at most one commit that waits. If the drill's own are missing, no commit has waited.
+        # A connection has at most one commit that waits for a replica. If heartbeats are lost, commits did not wait.
         unconfirmed = min(missing, connections) if setup.waits_for_replica and not outcome.lost else 0
         rows = await self._run_check()
         return replace(

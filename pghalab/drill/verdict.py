@@ -1,4 +1,4 @@
-"""Decide whether a failure of a drill is passed, and give the reasons."""
+"""Decide whether each failure of a drill (a failover test) has passed, and give the reasons if it has not."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def passes_all(result: DrillResult) -> bool:
 
 
 def list_faults(outcome: Outcome, result: DrillResult) -> list[str]:
-    """Return a sentence for each reason why a row fails."""
+    """Return a sentence for each reason why the outcome of a failure does not pass."""
     faults = []
     limits = result.limits
     if outcome.cluster_outage is None:
@@ -47,7 +47,7 @@ def list_faults(outcome: Outcome, result: DrillResult) -> list[str]:
 
 
 def describe_rate(rate: Rate) -> str:
-    """Return a sentence on work that has become rarer."""
+    """Return a sentence about a kind of work, such as the writes to a table, whose rate has fallen."""
     if not rate.after:
         return f"Its {rate.work} have stopped."
     if rate.after >= rate.before:
@@ -76,7 +76,7 @@ def round_seconds(seconds: float | None) -> float | None:
 
 def _explain_work(work: WorkloadComparison) -> Iterator[str]:
     missing = [rate for rate in work.rates if not rate.is_back]
-    # The parts explain their sum.
+    # A total, such as all writes, is left out if one of its parts is named.
     sums = {rate.part_of for rate in missing}
     missing = [rate for rate in missing if rate.work not in sums]
     yield from map(describe_rate, missing[:MAX_NAMED_RATES])

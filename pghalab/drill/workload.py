@@ -1,7 +1,8 @@
-"""Learn what a program does before a failure, and compare it with what the program does afterwards.
+"""Learn the workload of the user's program before a failure, and compare it with the workload afterwards.
 
-Each kind of work that it did regularly has to return at a third of its rate: its writes, its writes to each table, its
-inserts, updates and deletes in each table, and the answers of its probe.
+The kinds of "work" are the program's writes, its writes to each table, its inserts, updates and deletes in each table,
+and its answers to the probe (a test request that the drill sends). The program has recovered when each kind that it did
+regularly has returned to a third of its rate.
 """
 
 from __future__ import annotations
@@ -20,25 +21,28 @@ MIN_REGULAR_PERIODS = 3
 """Work is regular if it occurs in each of so many periods in a row."""
 MIN_PERIOD_SECONDS = 6
 MAX_PERIOD_SECONDS = 90
-"""Seconds. The period of a program is its longest pause."""
+"""The range of a program's period: the shortest time that is longer than each of its pauses."""
 MAX_STARTUP_SECONDS = 60.0
 """Seconds after the first work in which a write to another table shows that the program is still starting."""
 MIN_LASTING_SECONDS = 12.0
 """Seconds for which work has to continue after a failure."""
 CHANCES = 20
-"""Rare work may be random, so it is waited for until it was due this many times."""
+"""Rare work may occur at random, so the drill waits for this many of its usual intervals."""
 MAX_WAIT_SECONDS = 60.0
 """The most seconds to wait for rare work."""
 MIN_UNEVEN_COMMITS = 10
-"""Fewer commits of an operation can fill each period by chance, so they are regular only at even intervals."""
+"""With fewer commits, an operation can occur in each period by chance, so it is regular only at even intervals."""
 MAX_EVEN_RATIO = 1.1
-"""The longest of some even intervals, divided by the shortest."""
+"""Intervals count as even if the longest is at most this many times the shortest."""
 _LABELS_BY_VERB = {"insert": "inserts into", "update": "updates of", "delete": "deletes from"}
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class Operation:
-    """The inserts, the updates or the deletes of a table. They tell the worker of a queue from its producer."""
+    """The inserts, the updates or the deletes of one table.
+
+    They are counted separately, so that a queue's running producer does not hide its stalled worker.
+    """
 
     verb: str
     table: str
@@ -51,7 +55,7 @@ class Operation:
 
 @dataclass(frozen=True, slots=True)
 class Activity:
-    """When a program has worked since its start. All times are in ascending order."""
+    """The times of a program's work since its start, each list in ascending order."""
 
     writes: Sequence[float]
     tables: Mapping[str, Sequence[float]]
@@ -74,13 +78,13 @@ class Workload:
     counts: Mapping[str, Sequence[int]]
     """By the name of the work: how often it occurred in each period."""
     requests: int
-    """The requests of the probe in all periods."""
+    """The number of the probe's requests in all periods."""
     pause: float
     """The longest time between two answers, or without a probe between two writes."""
     irregular: tuple[str, ...]
     """The tables that were written, but not in each period."""
     counts_by_operation: Mapping[Operation, Sequence[int]]
-    """Like `counts`, for the regular operations of the tables that have several."""
+    """Like `counts`, for the regular operations of the tables that have more than one kind of operation."""
     irregular_operations: tuple[str, ...]
     """The names of the other operations of those tables."""
 
@@ -91,7 +95,7 @@ class Workload:
 
     @property
     def patience(self) -> float:
-        """The seconds that a comparison can need after the program has begun to work again."""
+        """The longest time in seconds that the comparison can need once the program works again."""
         rarest = min(map(min, [*self.counts.values(), *self.counts_by_operation.values()]))
         return max(self.window, min(CHANCES * self.period / rarest, MAX_WAIT_SECONDS))
 
@@ -125,7 +129,7 @@ def compare_work(workload: Workload, activity: Activity, since: float, now: floa
     pace = min(1.0, len(_select(activity.requests, begin, now)) / expected_requests) if expected_requests else 1.0
 
     def count_required(counts: Sequence[int]) -> int:
-        # The count of one period, within three periods, is a third of the rate.
+        # Requiring one period's count within three periods means requiring a third of the rate.
         return max(1, math.floor(min(counts) * pace))
 
     def measure(name: str, counts: Sequence[int], times: Sequence[float], part_of: str) -> Rate:
