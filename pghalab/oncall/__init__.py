@@ -1,1 +1,8 @@
-"""Nights on call: their lab, the play, the debrief and the best results. Their screens are in `screens/oncall`."""
+"""On-call incident exercises, called nights (`pghalab night`): their lab, phases, debrief and best results.
+
+The player gets an alert and a shell, and repairs the cluster. Then the night's ending tests the repair, for example by
+killing the leader. Start with `night.py` for the five steps of a night, and `phases.py`, which runs them and records
+the state in a `NightAttempt`. Nights run in a lab of their own. A night whose ending or final count could not run is
+never won, and only won nights are saved as results. The screens are in `screens/oncall/`; this package does not import
+Textual.
+"""

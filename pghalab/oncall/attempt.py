@@ -1,4 +1,8 @@
-"""One attempt at a night: what has happened so far, and its result."""
+"""The state and the result of one attempt at a night (an on-call exercise).
+
+The player gets an alert, and repairs the cluster until they "go to bed" or time runs out. Then the ending, a scripted
+failure, tests the repair, and the last step counts the damage. The shop is the sample workload, which inserts orders.
+"""
 
 from __future__ import annotations
 
@@ -12,12 +16,15 @@ from pghalab.course.run import Run
 from pghalab.oncall.night import Night
 
 Phase = Literal["evening", "awake", "ending", "counting", "over"]
-"""After `ending`, the player is `awake` once more if the phone rings again."""
+"""`evening` is the time before the alert, and `awake` is the player's time to work.
+
+After `ending`, the phase is `awake` a second time if the shop does not recover.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Mark:
-    """An event on the timeline."""
+    """An event on the timeline that the debrief shows."""
 
     at: float
     text: str
@@ -36,9 +43,9 @@ class NightAttempt:
     deadline: float = 0.0
     """When the player's time is over."""
     time_ran_out: bool = False
-    """The player was still awake at the last deadline."""
+    """The player was still working when the last deadline passed."""
     rang_again: bool = False
-    """The shop did not sell after the ending, so the player had to get up again."""
+    """The shop took no orders after the ending, so the player was alerted a second time."""
     hints: int = 0
     """How many hints the player has asked for."""
     shop: WriterStatus | None = None
@@ -48,17 +55,17 @@ class NightAttempt:
     commands: list[Run] = field(default_factory=list)
     """What the player typed."""
     marks: list[Mark] = field(default_factory=list)
-    """What happened meanwhile. The marks can show the cause, so they are for the debrief."""
+    """The events during the night. They can reveal the cause, so only the debrief shows them."""
     safe: bool = False
     report: str = ""
     """The output of the last step."""
     figures: Figures = field(default_factory=Figures)
-    """The lost orders and the seconds of that output, if they are from `shop count`."""
+    """The lost orders and the outage that the last step has measured, if it runs `shop count`."""
     error: str = ""
     """Why the night could not be judged; empty if it was."""
     still_broken: list[str] = field(default_factory=list)
     unchecked: list[str] = field(default_factory=list)
-    """The questions about the cluster that had no answer, each with the reason."""
+    """The checks of the cluster that got no answer, each with the reason."""
 
     @property
     def summary(self) -> str:
@@ -67,12 +74,12 @@ class NightAttempt:
 
     @property
     def seconds(self) -> int | None:
-        """The seconds without the shop that count against the player; None if the night does not count them."""
+        """The shop's outage in seconds that counts against the player; None if the night does not measure it."""
         return None if self.figures.outage is None else round(self.figures.outage)
 
     @property
     def is_clean(self) -> bool:
-        """Whether the night is won, and every question about the cluster had a good answer."""
+        """Whether the night is won, nothing is still broken, and every check of the cluster got an answer."""
         return self.safe and not self.still_broken and not self.unchecked
 
     def mark(self, text: str) -> None:
@@ -80,7 +87,7 @@ class NightAttempt:
         self.marks.append(Mark(time.time(), text))
 
     def take_hint(self) -> bool:
-        """Count the next of the solution's hints, and return whether one was left."""
+        """Use up the next hint and add that to the timeline; return False if no hint is left."""
         total = len(self.night.solution.hints)
         if self.hints >= total:
             return False

@@ -1,4 +1,4 @@
-"""The measured part of a night's debrief: the result, what is still broken, and the timeline."""
+"""Format the debrief after a night (an on-call exercise): the result, what is still broken, and the timeline."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ class TimelineEntry:
     """A line of the timeline: a command of the player, or an event."""
 
     seconds: int
-    """Since the alert."""
+    """The seconds since the alert."""
     text: str
     """The command, or the event as a line of Markdown."""
     node: str = ""
@@ -24,7 +24,7 @@ class TimelineEntry:
     problem: str = ""
     """How the command failed."""
     comment: str = ""
-    """What the night says about the command, as a line of Markdown."""
+    """The author's comment on the command, as a line of Markdown."""
 
     @property
     def clock(self) -> str:
@@ -47,7 +47,7 @@ def describe_result(attempt: NightAttempt) -> str:
 
 
 def format_report(attempt: NightAttempt) -> list[str]:
-    """Return the result, the other lines of the count, and what is still broken."""
+    """Return the lines of the debrief: the result, the rest of the last step's output, and what is still broken."""
     report_lines = attempt.report.splitlines()
     lines = [describe_result(attempt)]
     if not attempt.error:
@@ -64,7 +64,11 @@ def format_report(attempt: NightAttempt) -> list[str]:
 
 
 def build_timeline(attempt: NightAttempt, adapt: Callable[[str], str]) -> list[TimelineEntry]:
-    """Return commands and events in order. A comment follows the first command of its kind that succeeded."""
+    """Return the player's commands and the night's events in time order.
+
+    The night's `moments` map regexes to comments. Each comment is attached to the first matching command that
+    succeeded. `adapt` fills in the lab's node names.
+    """
     moments = {adapt(pattern): adapt(text) for pattern, text in attempt.night.lesson.moments.items()}
 
     def since_alert(at: float) -> int:

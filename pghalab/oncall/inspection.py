@@ -1,4 +1,8 @@
-"""Find what a player has left broken: the leader and the replicas in every night, then the night's own faults."""
+"""Find what the player of a night (an on-call exercise) has left broken.
+
+Every night needs one leader and streaming replicas, and a night's file can add checks under `still_broken`. Bedtime is
+when the player stops working. The ending is the scripted failure that then tests the cluster.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +24,9 @@ from pghalab.oncall.attempt import NightAttempt
 from pghalab.text import join_words
 
 MAX_RECOVERY_SECONDS = 60.0
-"""Seconds that a server whose Patroni runs has to come back."""
+"""The timeout for the recovery of a server whose Patroni is running."""
 ANSWERS_WITHIN_SECONDS = 15.0
-"""Seconds for which a server that gives no answer is asked again."""
+"""Seconds for which a query is retried if the server does not answer."""
 CHECK_EVERY = 1.0
 POWER_OFF_RULE = "OUTPUT ! -p tcp ! -o lo -j DROP"
 """`power-off` leaves this firewall rule on a dead node."""
@@ -33,13 +37,13 @@ class _Server:
     """The state of a database server."""
 
     state: Literal["leads", "streams", "waits", "stopped", "unknown"]
-    """`waits` is a running Patroni that neither leads nor streams, and `stopped` is no Patroni."""
+    """`waits`: Patroni is running, but the server is neither the leader nor streaming. `stopped`: no Patroni."""
     reason: str = ""
 
 
 @dataclass(frozen=True, slots=True)
 class _Fault:
-    """A sentence for the debrief."""
+    """A remaining problem, or a check without an answer, as a sentence for the debrief."""
 
     text: str
     is_known: bool = True
@@ -54,7 +58,8 @@ _LEADER = ""
 class Inspection:
     """Fills `still_broken` and `unchecked` of an attempt.
 
-    The servers are asked at bedtime, because the ending may kill them. Those that survive it can still recover.
+    The servers are queried at bedtime, because the ending may kill them. Those that survive the ending can still
+    recover.
     """
 
     def __init__(self, runner: Runner, attempt: NightAttempt) -> None:
@@ -67,12 +72,12 @@ class Inspection:
         self._faults_of_dead: list[_Fault] = []
 
     async def note_alert(self) -> None:
-        """Leave out the servers that are dead before the player wakes up."""
+        """Exclude the servers that are already powered off or unreachable at the alert."""
         are_dead = await asyncio.gather(*map(_is_dead, self._living))
         self._living = [node for node, is_dead in zip(self._living, are_dead, strict=True) if not is_dead]
 
     async def note_bedtime(self) -> None:
-        """Ask whether one server leads and all others stream."""
+        """Check whether one server is the leader and all others are streaming."""
         self._servers = await self._ask_servers()
         self._faults_by_server = _find_faults(self._servers)
 
@@ -87,7 +92,10 @@ class Inspection:
         self._faults_by_server = {name: fault for name, fault in self._faults_by_server.items() if name not in dead}
 
     async def finish(self, patience: float) -> None:
-        """Give the faults from bedtime some seconds to pass, then list those that are left and the night's own."""
+        """Wait up to `patience` seconds for the faults from bedtime to clear, then fill in the attempt.
+
+        The attempt gets the remaining faults, and those that the night's `still_broken` checks find.
+        """
         deadline = time.monotonic() + patience
         while self._faults_by_server:
             began = time.monotonic()
@@ -116,7 +124,7 @@ class Inspection:
             await rest_after(began, CHECK_EVERY)
 
     async def _check_chains(self, servers: dict[str, _Server]) -> dict[str, _Server]:
-        """Return the streaming replicas that are not known to receive the leader's WAL."""
+        """Return a corrected state for each streaming replica whose upstream chain is not known to reach the leader."""
         leaders = [name for name, server in servers.items() if server.state == "leads"]
         replicas = [name for name, server in servers.items() if server.state == "streams"]
         if len(leaders) != 1 or not replicas:
@@ -130,7 +138,7 @@ class Inspection:
         return corrected
 
     async def _find_own_faults(self) -> list[_Fault]:
-        """Return each entry of the night's `still_broken` whose check passes or has no answer."""
+        """Return a fault for each `still_broken` check of the night that detects its problem or gets no answer."""
         findings = self._attempt.night.lesson.still_broken
         faults = []
         groups = await self._runner.evaluator.wait_for_checks([finding.check for finding in findings])
@@ -177,7 +185,7 @@ async def _ask_server(probe: ClusterProbe, node: Node) -> _Server:
 
 
 def _find_faults(servers: dict[str, _Server], *, is_past: bool = False) -> dict[str, _Fault]:
-    """Return the faults by server. `is_past` words them for servers that have died since bedtime."""
+    """Return the faults by server. `is_past` uses the past tense, for servers that have died since bedtime."""
     faults = {}
     leaders = [name for name, server in servers.items() if server.state == "leads"]
     if not leaders and any(server.state == "unknown" for server in servers.values()):

@@ -1,4 +1,4 @@
-"""The lab in which nights are played."""
+"""Put the lab of the nights (on-call exercises) into the initial state of one night."""
 
 from __future__ import annotations
 
@@ -21,16 +21,17 @@ def find_initial_state(runner: Runner, night: Night) -> LessonStart:
 
 
 async def has_initial_snapshot(lab: LocalLab, runner: Runner, night: Night) -> bool:
-    """Return whether the lab has a snapshot of a night's evening; raises LabError."""
+    """Return whether the lab has a snapshot of a night's initial state; raises LabError."""
     return find_initial_state(runner, night).snapshot in [snapshot.name for snapshot in await lab.snapshots()]
 
 
 async def restore_initial_state(
     lab: LocalLab, runner: Runner, night: Night, report: Report = lambda _: None, *, wipe: bool = False
 ) -> None:
-    """Restore the snapshot of a night's evening, or prepare the lab and save one; raises LabError.
+    """Restore the snapshot of a night's initial state, or prepare the lab and save one; raises LabError.
 
-    The preparation uses the lab's cluster, unless `wipe` is set or a night has changed it. Then its data is deleted.
+    The lab's existing cluster is reused, unless `wipe` is set or a night has changed it. In those cases, its data is
+    deleted.
     """
     played = any(has_begun(runner.progress, other.lesson) for other in list_nights(runner.course))
     has_snapshot = await has_initial_snapshot(lab, runner, night)

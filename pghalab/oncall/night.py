@@ -1,6 +1,7 @@
-"""Nights: incidents that the user ends without a list of steps.
+"""Nights: on-call exercises in which the player resolves an incident without instructions.
 
-A night is a lesson with `moments` and five steps, in this order.
+A night is a lesson with exactly five steps, which are the fields of `Night` in order. It is recognized by its key
+`moments`, which holds the debrief's comments on the player's commands. The shop is the sample workload.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from pghalab.course.definition import to_local_id
 from pghalab.course.models import Course, Lesson, Step
 
 MAX_SHORT_NIGHT_MINUTES = 5
-"""The most minutes of a short night, unless all nights are longer."""
+"""The longest time limit that still counts as a short night, unless all nights are longer."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,19 +23,19 @@ class Night:
 
     lesson: Lesson
     prepare: Step
-    """Brings the cluster into the state of the evening. A snapshot keeps the result."""
+    """Brings the cluster into its initial state, before the alert. The result is saved as a snapshot."""
     begin: Step
     """Its title and text are the alert."""
     solution: Step
-    """One way to end the night well. Its hints are the advice of a colleague on the phone."""
+    """A reference solution. Its hints are shown as the advice of a colleague on the phone."""
     ending: Step
-    """The test of the cluster, such as the death of the leader's machine. It succeeds if the shop sells afterwards."""
+    """Tests the repair, as by killing the leader's machine. It succeeds if the shop takes orders afterwards."""
     debrief: Step
-    """Prints what was lost, the result in its first line. Its checks say whether the night ended well."""
+    """Prints what was lost, with a summary in its first line. Its checks decide whether the night is won."""
 
     @property
     def name(self) -> str:
-        """The name by which it is played."""
+        """The name that the user passes to `pghalab night`."""
         return to_local_id(self.lesson.id)
 
 

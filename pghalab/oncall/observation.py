@@ -1,4 +1,9 @@
-"""Observe the lab during a night: the shop's orders, and the marks of the timeline."""
+"""Watch the lab during a night (an on-call exercise), and add events to the timeline of its debrief.
+
+Such an event is a mark. It comes from the shop, the sample workload that inserts orders, or from the `marks` in the
+night's file, each a check with a sentence. Bedtime is when the player stops working, and the ending is the scripted
+failure that follows.
+"""
 
 from __future__ import annotations
 
@@ -26,24 +31,24 @@ _SELLS = "The shop is taking orders on {}."
 
 
 class NightObserver:
-    """Adds observations to an attempt. A text of the night's file is added only if its check passes."""
+    """Adds marks and the shop's status to an attempt. A mark from the night's file is added when its check passes."""
 
     def __init__(self, runner: Runner, attempt: NightAttempt) -> None:
         self._runner = runner
         self._attempt = attempt
         self._reached: dict[int, int] = {}
-        """For the number of each of the night's marks that has passed, its place in the attempt's marks."""
+        """Maps the index of each mark in the night's file that has passed to its index in `NightAttempt.marks`."""
         self._seller: str | None = None
         """The server that stores the orders; empty while the shop is closed, None before its first status."""
         self._shop_marks: list[Mark] = []
-        """The marks from its status, which is seconds late. They stay only if the night is not counted by `shop`."""
+        """The marks from the shop's status, which lags by seconds. The outages of `shop count` replace them."""
         self._shows_orders = asyncio.Event()
         """Set unless the last whole second of a running shop is known to have had no order."""
         self._shows_orders.set()
 
     @asynccontextmanager
     async def watch(self) -> AsyncGenerator[None]:
-        """Follow the shop, and check the marks while the player is awake, until the context exits."""
+        """Follow the shop, and check the marks while the player is working, until the context exits."""
         node = find_writer_node(self._runner.lab.nodes, self._runner.course.definition.data_nodes)
         writers = WriterWatch(node, self.note_writers)
 
@@ -78,7 +83,7 @@ class NightObserver:
                 self._attempt.marks.append(Mark(at, self._runner.names.adapt_text(mark.text)))
 
     async def review_marks(self) -> None:
-        """Add a sentence to each mark on the timeline whose check fails at bedtime."""
+        """Check the reached marks again at bedtime, and note on the timeline which of them are no longer true."""
         marks = {place: self._attempt.night.lesson.marks[number] for number, place in self._reached.items()}
         groups = await self._runner.evaluator.run_checks([mark.check for mark in marks.values()])
         for (place, mark), results in zip(marks.items(), groups, strict=True):
@@ -88,7 +93,7 @@ class NightObserver:
             self._attempt.marks[place] = Mark(self._attempt.marks[place].at, text)
 
     def note_writers(self, writes: Writes) -> None:
-        """Take the shop's status, and mark when it stops or another server stores its orders."""
+        """Store the shop's status, and add a mark when its orders stop or go to another server."""
         writers = () if writes.error else writes.value or ()
         # The shop was there before any writer of the player.
         shop = min(writers, key=lambda writer: writer.started, default=None)
@@ -112,7 +117,7 @@ class NightObserver:
         self._attempt.marks.append(mark)
 
     def note_figures(self, figures: Figures | None) -> None:
-        """Take the figures of the count, and put its outages on the timeline in place of the observed ones."""
+        """Store the final measurement of outage and lost orders. Its outages replace the observed ones in the marks."""
         attempt = self._attempt
         attempt.figures = figures or Figures()
         if attempt.figures.outages is not None:
@@ -121,7 +126,10 @@ class NightObserver:
 
 
 def _mark_outage(outage: ShopOutage, alert: float) -> Iterator[Mark]:
-    """Yield the marks of an outage after the alert, as many whole seconds apart as the result counts."""
+    """Yield marks for the start and the end of an outage, if they come after the alert.
+
+    They are as many whole seconds apart as the result reports.
+    """
     begin = alert + max(0.0, outage.begin)
     if outage.begin > 0 and outage.seconds:
         yield Mark(begin, _STOPS)

@@ -1,4 +1,8 @@
-"""The phases of a night: the alert, the player's time, the ending, and the count."""
+"""Run the phases of a night (an on-call exercise): the alert, the player's time, the ending, and the count.
+
+The player works until they "go to bed". The ending is a scripted failure that tests the repair, and the count measures
+the outage and the lost orders of the shop, the sample workload.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ from pghalab.oncall.observation import NightObserver
 from pghalab.text import Cleaner
 
 Act = Callable[[NightAttempt], Awaitable[object]]
-"""The player works until they go to bed. At the deadline, this is cancelled."""
+"""A callback that returns when the player goes to bed. It is cancelled at the deadline."""
 SELLS_WITHIN_SECONDS = 3
 """The shop is open if it had an order in this many seconds."""
 _NOT_STARTED = (126, 127)

@@ -1,4 +1,4 @@
-"""A program as the player of a night: its commands come from standard input."""
+"""Play a night (an on-call exercise) without a screen: the player's commands come from standard input."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ async def run_standard_input(runner: Runner, attempt: NightAttempt, *, to_stderr
 
 
 async def _read_standard_input() -> str:
-    """Read until the end of the input, while signals and the deadline still work."""
+    """Read standard input until EOF in a thread, so that signals and the night's deadline still work."""
     text: Future[str] = Future()
     text.set_running_or_notify_cancel()
 
     def read() -> None:
         try:
-            # Without a buffer, because Python cannot exit while a thread holds the lock of its own.
+            # Unbuffered, because Python cannot exit while a thread holds the lock of the buffer of `sys.stdin`.
             with open(sys.stdin.fileno(), "rb", buffering=0, closefd=False) as source:
                 text.set_result(source.readall().decode(errors="replace"))
         except OSError as error:

@@ -1,4 +1,4 @@
-"""Test a night: a player who does nothing loses, and the written solution wins."""
+"""Test a night (an on-call exercise): doing nothing must lose, and the author's solution must win."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ from pghalab.oncall.phases import play, run_night_step
 
 
 def list_proven_steps(night: Night) -> tuple[Step, Step]:
-    """Return the steps that stand for the two proofs of a night in reports."""
+    """Return the steps under which a test report lists the two runs: doing nothing, and the solution."""
     return night.debrief, night.solution
 
 
 async def prove_night(
     runner: Runner, night: Night, restore_initial_state: Callable[[], Awaitable[object]]
 ) -> AsyncGenerator[Proof, None]:
-    """Play a night twice, each time from its evening, and yield the results. An error of the lab ends the test."""
+    """Play a night twice, each time from its initial state, and yield the results. A LabError ends the test."""
 
     async def do_nothing(attempt: NightAttempt) -> None:
         return

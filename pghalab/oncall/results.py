@@ -1,4 +1,4 @@
-"""The best result of each night, in the folder of the lab that all nights share."""
+"""Save the best result of each night (on-call exercise), in the state directory of the nights' lab."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class NightResult:
-    """The figures of an attempt. As a text, it is the result in one line."""
+    """The score of an attempt. `str` returns it as one line."""
 
     summary: str
-    """The first line of the count, which is only shown."""
+    """The first line that the night's last step has printed. It is shown, but not used for ranking."""
     seconds: int | None = None
-    """Without the shop; None if the night does not count them."""
+    """The outage of the shop (the sample workload); None if the night does not measure it."""
     broken: int = 0
     unchecked: int = 0
     hints: int = 0
@@ -35,7 +35,7 @@ class NightResult:
 
     @classmethod
     def of(cls, attempt: NightAttempt) -> NightResult:
-        """Return the figures of a finished attempt."""
+        """Return the score of a finished attempt."""
         return cls(
             summary=attempt.summary,
             seconds=attempt.seconds,
@@ -59,11 +59,11 @@ class NightResult:
 
 
 SavedResult = NightResult | str
-"""Earlier releases saved only a sentence, and did not ask whether the cluster was whole."""
+"""A result, or the plain sentence that earlier releases saved without checking for remaining faults."""
 
 
 def read_results() -> dict[str, SavedResult]:
-    """Return the best results: of a built-in night by its name, of others by `course/name`."""
+    """Return the best results. The key is the name of a built-in night, or `course/name` for another course's."""
     try:
         entries = read_json(_file())
     except (OSError, UnusableFile):

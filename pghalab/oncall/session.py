@@ -1,4 +1,7 @@
-"""One attempt at a night for a screen: the lab is prepared, the player works, and the nodes stop."""
+"""Run one attempt at a night (an on-call exercise) for a screen, from preparing the lab to stopping its nodes.
+
+The player works in a shell until they "go to bed". Then the ending, a scripted failure, tests the repair.
+"""
 
 from __future__ import annotations
 
@@ -27,9 +30,9 @@ OpenLab = Callable[[], AbstractAsyncContextManager[tuple[LocalLab, Runner]]]
 FILES = ("note", "runbook")
 """The files in the home of postgres that are shown with the alert, if they exist."""
 MAX_FILE_BYTES = 20_000
-"""Bytes of such a file that are shown."""
+"""The most bytes that are shown of each file in `FILES`."""
 READ_SECONDS = 5.0
-"""The time limit for reading a file, and for asking the cluster for its leader."""
+"""The timeout for reading a file, and for asking the cluster for its leader."""
 
 
 class NightSession:
@@ -40,16 +43,16 @@ class NightSession:
         self._open_lab = open_lab
         self.names = LabNames()
         self.is_first: bool | None = None
-        """The evening has to be built; None until that is known."""
+        """The night's initial state has no snapshot yet, and has to be built; None until that is known."""
         self.progress: ProgressLine | None = None
-        """The current part of the preparation. Its other output could show the cause."""
+        """The progress of the lab's preparation. Its other output is hidden, because it could reveal the cause."""
         self.obstacle = ""
         """Why the preparation makes no progress, if that is known."""
         self.is_waiting = False
         """The lab is built, and the night waits for the player, who may have left during the build."""
         self.nodes: Mapping[str, Node] = {}
         self.shell: NightShell | None = None
-        """None until the player is woken."""
+        """The player's shell; None before the alert."""
         self.files: dict[str, str] = {}
         """The texts of `FILES`, by name."""
         self.solution = StepCommand()
@@ -75,13 +78,13 @@ class NightSession:
             self._player_ready.set()
 
     def go_to_bed(self) -> None:
-        """Let the ending begin."""
+        """End the player's time, so that the ending begins."""
         self._in_bed.set()
 
     async def _play(self, lab: LocalLab, runner: Runner) -> None:
         night = self.attempt.night
         self.is_first = not await has_initial_snapshot(lab, runner, night)
-        # A shell on this lab leaves no trace in the progress.
+        # Always wipe: the user may have changed the lab in a shell, which the progress does not show.
         await restore_initial_state(lab, runner, night, self._note_progress, wipe=True)
         self.names = runner.names
         self.nodes = lab.nodes
@@ -130,7 +133,7 @@ class NightSession:
                 self.files[name] = text.rstrip()
 
     async def _fill_solution(self, runner: Runner) -> None:
-        """Name the leader and the replica in the solution, as they are at the alert."""
+        """Fill the solution's placeholders with the names of the leader and the replica at the time of the alert."""
         step = self.attempt.night.solution
         try:
             target = await runner.fetch_target(step)

@@ -1,4 +1,4 @@
-"""The player's shell during a night. Its commands go on the timeline."""
+"""The player's shell during a night (an on-call exercise). Its commands are recorded for the debrief."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _HINT_PROGRAM = f"/usr/local/bin/{HINT_COMMAND}"
 
 
 class NightShell(ReconnectingShell):
-    """A lasting shell that records its commands, and in which the player can ask for a hint."""
+    """A reconnecting shell that records its commands, and in which the player can ask for a hint."""
 
     def __init__(self, node: Node, commands: list[Run]) -> None:
         super().__init__(node, self.create_parser())
@@ -24,7 +24,7 @@ class NightShell(ReconnectingShell):
         """Called when the player has typed `hint`."""
 
     def create_parser(self) -> ShellCommandParser:
-        """Return a parser that puts the commands of a terminal on the timeline."""
+        """Return a parser that records the commands of one terminal, and calls `on_hint` for `hint`."""
         return ShellCommandParser(began=self._command_began, ended=self._command_ended)
 
     async def run(self) -> None:
