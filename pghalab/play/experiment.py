@@ -1,4 +1,8 @@
-"""An experiment: the moves since the cluster was last healthy, and when their result can be measured."""
+"""Track an experiment in the "What if?" sandbox, and decide when its result can be measured.
+
+An experiment is all moves since the cluster was last healthy, and a move causes or undoes a failure on one node. "The
+key" is Patroni's leader key in etcd. Orders are the rows that the shop, a sample workload, inserts.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,7 @@ Scenario = tuple[tuple[Move, Role], ...]
 
 @dataclass
 class Experiment:
-    """Times are `time.time`."""
+    """The moves of one experiment, and the cluster's reaction so far. Times are Unix timestamps."""
 
     began: float
     settings: Settings
@@ -44,7 +48,7 @@ class Experiment:
     def __post_init__(self) -> None:
         """Begin to follow the leader key."""
         self.changed_at = self.began
-        """When a result would last have become outdated."""
+        """The time of the last change that invalidates an earlier result."""
         self.moved_at = self.began
         self._outcome_at = self.began
         self._demoted_at = self.began
@@ -70,13 +74,16 @@ class Experiment:
         return ""
 
     def begin_move(self, node: str, now: float) -> None:
-        """Note whether the leader was still renewing its key before a further move on it."""
+        """Record the start of a move on a node.
+
+        If a later move hits a leader that is still renewing its key, a new phase of the outage begins.
+        """
         self._move_began_at = now
         if self.scenario and node == self.observation.leader and not self.observation.is_key_expiring:
             self._key_changes.append(KeyChange(now, node, is_move=True))
 
     def add_move(self, move: Move, node: str, now: float) -> None:
-        """Note a move that has worked, or may have."""
+        """Record a move that has taken effect, or that may have because its command got no answer."""
         self.scenario += ((move, self.roles.get(node, "replica")),)
         if move == BRING_BACK:
             self.failures_by_node[node].clear()
@@ -87,7 +94,7 @@ class Experiment:
         self._restart_timers(now)
 
     def correct_failures(self, node: str, failures: Sequence[Failure], now: float) -> None:
-        """Replace the noted failures of a node with those that it has."""
+        """Replace the recorded failures of a node with those that an inspection has found on it."""
         if set(failures) == set(self.failures_by_node[node]):
             return
         if failures:
@@ -135,7 +142,7 @@ class Experiment:
         return now >= max(self._healthy_since, self.changed_at) + STEADY_SECONDS
 
     def find_timer(self, now: float) -> Timer | None:
-        """Return the most specific timer that is still running; None once the cluster has decided."""
+        """Return the most specific timer that can still change the result; None once the cluster has settled."""
         if self.has_recovered(now):
             return None
         return next((timer for timer in self._list_timers() if now < timer.ends_at), None)
@@ -161,12 +168,12 @@ class Experiment:
         return broken.isdisjoint({state.leader, *state.replicas}) and not state.lacks_protection(self.settings)
 
     def answers(self, question: Question) -> bool:
-        """Return whether these are the moves and settings of a question, however the user has made them."""
+        """Return whether this experiment has the moves and settings of a suggested question, even if made manually."""
         steps = tuple((step.move, step.role) for step in question.steps)
         return steps == self.scenario and question.adapt(self.settings) == self.settings
 
     def build_result(self, measurement: WriterMeasurement, events: Sequence[ClusterEvent] = ()) -> ExperimentResult:
-        """Return the result in the present state. An outage that ended before the last failure is kept apart."""
+        """Return the result in the present state. An outage that ended before the last failure is listed separately."""
         gaps = [gap for gap in measurement.gaps if gap.end > self._failed_at]
         since = min([self._failed_at, *(gap.begin for gap in gaps)])
         earlier_leaders = [change.holder for change in self._key_changes if change.holder and change.at <= since]

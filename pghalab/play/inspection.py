@@ -1,4 +1,4 @@
-"""Find the failures that a node has now, however they were caused or undone."""
+"""Detect which failures of the "What if?" sandbox a node has now, even if the user changed it in a shell."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Run the user's requests one after the other, so that no key waits for the lab."""
+"""Queue the user's requests in the "What if?" sandbox and run them one at a time, so that the UI never blocks.
+
+A move causes or undoes a failure on one node. A question is a suggested experiment: a list of moves with settings.
+"""
 
 from __future__ import annotations
 
@@ -19,19 +22,19 @@ REPAIRING = "Repairing the cluster…"
 
 
 class Jobs:
-    """The queue of a playground. Errors become lines of its story."""
+    """The job queue of a `Playground`. An error is added to the event log that the screen shows."""
 
     def __init__(self, playground: Playground) -> None:
         self._playground = playground
         self._queue: asyncio.Queue[Callable[[], Awaitable[None]]] = asyncio.Queue()
         self._repair_requested = asyncio.Event()
         self.activity = ""
-        """The long job that is running; empty during a single move."""
+        """The status text of the long job that is running; empty during a single move."""
         self.next_move_at: float | None = None
         """The end of a pause between the moves of a question (`time.monotonic`)."""
         self.question: Question | None = None
         """The question whose moves are being made."""
-        # The map opens while the replicas are joining, and a failure at that time would have another result.
+        # The screen opens while the replicas are joining, and a failure at that time would have another result.
         self._add(playground.wait_for_replicas)
 
     async def run(self) -> None:
@@ -47,16 +50,16 @@ class Jobs:
             self._playground.is_busy = not self._queue.empty()
 
     def make_move(self, move: Move, node: str) -> None:
-        """Cause or undo a failure."""
+        """Queue a move that causes or undoes a failure."""
         self._add(partial(self._playground.make_move, move, node))
 
     def toggle(self, name: SettingName) -> None:
-        """Change a setting, after a repair if one is needed."""
+        """Queue the toggling of a Patroni setting, after a repair if one is needed."""
         self.activity = WAITING
         self._add(partial(self._toggle, name))
 
     def try_question(self, question: Question) -> None:
-        """Make the moves of a question, on an intact cluster with its settings."""
+        """Queue a question: repair the cluster if needed, apply the question's settings, and make its moves."""
         self.activity = WAITING
         self._add(partial(self._try_question, question))
 

@@ -1,4 +1,7 @@
-"""The moves in a machine's menu: their words, when they are possible, and their commands."""
+"""The moves of the "What if?" sandbox: their labels, when they are possible, and their shell commands.
+
+A move causes or undoes a failure on one node. The user chooses it from that node's menu.
+"""
 
 from __future__ import annotations
 
@@ -24,11 +27,11 @@ class MoveTexts:
 
     label: str
     story: str
-    """The sentence after `you`."""
+    """The move's line in the event log, which follows the word `you`."""
     lesson: int
-    """The number of the lesson that goes deeper."""
+    """The number of the lesson that explains this failure."""
     state: str = ""
-    """The label of the machine on the map, until it is brought back."""
+    """The node's label on the cluster map, until the failure is undone."""
 
 
 MOVES: Final[dict[Move, MoveTexts]] = {
@@ -103,7 +106,7 @@ def _find_switchover_obstacle(node: str, cluster: ClusterState) -> str:
 
 
 def find_candidate(node: str, cluster: ClusterState) -> str:
-    """Return the new leader for a switchover: the node itself, or a replica if it leads. Empty if there is none."""
+    """Return the new leader for a switchover: the node itself, or a replica if it is the leader; else empty."""
     candidates = [member.name for member in list_replicas(cluster) if member.answers and not member.failover_obstacle]
     if node == find_leader(cluster):
         return next(iter(candidates), "")
@@ -119,7 +122,7 @@ def format_command(lab: Lab, move: Move, node: str, failures: Sequence[Failure])
 
 
 async def run_move(lab: Lab, move: Move, node: str, failures: Sequence[Failure]) -> None:
-    """Run that command; raises LabError."""
+    """Run the command of a move on a node that has these failures; raises LabError."""
     if move == BRING_BACK:
         await run_command(lab.nodes[node], build_undo_script(failures))
         return

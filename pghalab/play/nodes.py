@@ -1,4 +1,4 @@
-"""The nodes of the lab, by their jobs, and commands on them."""
+"""Select the nodes of the "What if?" sandbox by role, and run commands on them."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ def list_servers(lab: Lab) -> list[Node]:
 
 
 def get_client(lab: Lab) -> Node:
-    """Return the node that runs the shop. Only its etcd member can be broken."""
+    """Return the node that runs the shop (the sample workload). The user can break only its etcd member."""
     return list(lab.nodes.values())[DATA_NODES]
 
 
 async def run_command(node: Node, command: str, *, user: User = "root", success: str = "") -> str:
-    """Return the output of a command; raises LabError if it fails, or does not print `success`."""
+    """Return the output of a command; raises LabError if it fails, or its output lacks the text `success`."""
     output = await node.run(command, user=user, timeout=MAX_COMMAND_SECONDS)
     if output.exit_status == 0 and success in output.stdout:
         return output.stdout

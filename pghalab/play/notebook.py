@@ -1,4 +1,7 @@
-"""The suggested question, the user's guesses, and the earlier results."""
+"""Remember the suggested question, the user's guesses and the earlier results in the "What if?" sandbox.
+
+A question is a predefined experiment: a list of moves (injected failures) with settings.
+"""
 
 from __future__ import annotations
 
@@ -11,20 +14,20 @@ from pghalab.play.settings import Settings
 
 
 class Notebook:
-    """Lasts until the screen is closed."""
+    """The questions, guesses and results of one visit. They are kept in memory until the screen is closed."""
 
     def __init__(self) -> None:
         self.question = QUESTIONS[0]
-        """The suggested one."""
+        """The question that the screen suggests now."""
         self.guesses: dict[Question, int] = {}
         self._results: dict[Scenario, dict[Settings, ExperimentResult]] = defaultdict(dict)
 
     def turn(self, by: int) -> None:
-        """Suggest a later or an earlier question."""
+        """Move the suggestion `by` positions through the list of questions, and wrap around at its ends."""
         self.question = QUESTIONS[(QUESTIONS.index(self.question) + by) % len(QUESTIONS)]
 
     def add(self, experiment: Experiment, result: ExperimentResult) -> None:
-        """Save a result. The first one that answers the suggested question leads to the next question."""
+        """Save a result. If it is a new result for the suggested question, suggest the next question."""
         results = self._results[experiment.scenario]
         if result.settings not in results and experiment.answers(self.question):
             self.turn(1)

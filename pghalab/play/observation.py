@@ -1,4 +1,7 @@
-"""The few facts about the cluster on which a result depends."""
+"""Reduce the cluster's state to the few facts on which a result in the "What if?" sandbox depends.
+
+The shop is the sample workload, and its orders are the rows that it inserts. "The key" is Patroni's leader key.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from pghalab.cluster.write_status import DEFAULT_WRITER, is_down
 from pghalab.play.settings import Settings
 
 Protection = Literal["synchronous", "asynchronous", "none", "unknown"]
-"""The best copy that a replica gets of a new order."""
+"""How a new order is replicated: to a synchronous replica, only asynchronously, or not at all."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,23 +43,23 @@ class Observation:
     restarting: tuple[str, ...] = ()
     """The managed servers whose PostgreSQL is not running."""
     candidates: tuple[str, ...] = ()
-    """The servers that have no known reason to leave the free key alone for good."""
+    """The servers that may still acquire the free leader key, because nothing known rules them out."""
     etcd_term: int = 0
-    """Grows with each election in etcd; 0 if unknown."""
+    """The Raft term of etcd, which grows with each election; 0 if unknown."""
 
     @property
     def outcome(self) -> tuple[object, ...]:
-        """The facts whose change starts the timers again."""
+        """The facts that make up the outcome. When one changes, the wait for a stable result starts again."""
         return self.leader, self.writable, self.stuck, self.is_selling, self.is_key_expiring
 
     @property
     def deposed(self) -> list[str]:
-        """The managed primaries that do not hold the key."""
+        """The primaries whose Patroni is running but does not hold the leader key."""
         return [name for name in self.primaries if name in self.managed and name != self.leader]
 
     @property
     def stuck(self) -> list[str]:
-        """The primaries beside a writable leader that still attract clients, but confirm no commit."""
+        """The old primaries that clients still reach but whose commits hang, while the leader accepts writes."""
         if self.leader not in self.writable:
             return []
         return [name for name in self.primaries if name not in self.writable]
@@ -67,7 +70,7 @@ class Observation:
 
 
 def observe(cluster: ClusterState) -> Observation:
-    """Return the facts of a state."""
+    """Return the `Observation` for a state of the cluster."""
     etcd = cluster.etcd.value
     # While the monitor changes to another member of etcd, its last view still has the holder.
     view = cluster.patroni.value if etcd is not None and etcd.has_quorum else None

@@ -1,4 +1,9 @@
-"""A running cluster with its shop: make moves, change settings, repair, and measure the results."""
+"""The running "What if?" sandbox: make moves, change Patroni's settings, repair, and measure the results.
+
+A move causes or undoes a failure on one node, and an experiment is all moves since the cluster was last healthy. The
+shop is the sample workload, whose outage and lost rows are the result. The story is the event log on the screen, which
+narrates the user's moves and Patroni's decisions.
+"""
 
 from __future__ import annotations
 
@@ -38,11 +43,14 @@ INSPECT_SECONDS = 2.0
 """The pause between two inspections of the broken nodes. The signals of a move get the same time to arrive."""
 MAX_WAIT_SECONDS = 60.0
 MAX_SHOP_AGE_SECONDS = 900.0
-"""A writer ends after an hour, so an older shop is replaced before an experiment."""
+"""The shop's `writer` process exits after an hour, so an older one is restarted before an experiment."""
 
 
 class Playground:
-    """A screen shows its attributes. Methods need `watch` to be running, and raise LabError."""
+    """The sandbox's cluster and the operations on it. A screen displays the attributes.
+
+    Methods need `watch` to be running, and raise LabError.
+    """
 
     def __init__(self, lab: Lab, restore: Callable[[], Awaitable[None]]) -> None:
         self.lab = lab
@@ -50,12 +58,12 @@ class Playground:
         self.cluster = ClusterState()
         self.settings = Settings()
         self.pending_settings: set[SettingName] = set()
-        """Those that are not in effect yet."""
+        """The settings that were changed, but are not in effect yet."""
         self.experiment: Experiment | None = None
-        """The current one, or the last."""
+        """The current experiment, or else the last one."""
         self.notebook = Notebook()
         self.actions: tuple[ClusterEvent, ...] = ()
-        """The lines of the story that are not Patroni's."""
+        """The lines of the story that report the user's moves and pghalab's actions."""
         self.story_since = time.time()
         self.is_busy = False
         """More moves or a repair are under way, so it is too early for a result."""
@@ -98,7 +106,7 @@ class Playground:
             group.create_task(self._follow_failures())
 
     async def open_shop(self) -> None:
-        """Start the shop, and wait until the map shows it."""
+        """Start the shop, and wait until the monitor reports a confirmed order."""
         await shop.open_shop(self.lab)
         self._shop_opened_at = time.time()
         self._monitor.refresh()
@@ -109,7 +117,7 @@ class Playground:
         await self._wait_until(lambda: self.is_intact, "The cluster has not become healthy")
 
     async def make_move(self, move: Move, node: str) -> None:
-        """Cause or undo a failure. On a cluster without one, that begins an experiment."""
+        """Cause or undo a failure. This begins an experiment if none is under way."""
         if obstacle := self.find_obstacle(move, node):
             raise LabError(f"“{MOVES[move].label}” is not possible: {obstacle}.", node=node)
         if move == "switchover":

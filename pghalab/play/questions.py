@@ -1,4 +1,7 @@
-"""The questions that the screen suggests."""
+"""The questions that the "What if?" sandbox suggests: predefined experiments whose result the user can guess.
+
+Each has a list of moves, and a move causes or undoes a failure on one node.
+"""
 
 from __future__ import annotations
 
@@ -24,12 +27,12 @@ GUESS_PROMPTS: Final[dict[Figure, str]] = {
 
 @dataclass(frozen=True, slots=True)
 class SuggestedMove:
-    """A move that answers a question."""
+    """One move of a question, on a node that is chosen by its role."""
 
     move: Move
     role: Role = "leader"
     index: int = 0
-    """Which of the nodes with this role."""
+    """The index among the nodes with this role."""
     after_seconds: int = 0
 
 
@@ -39,16 +42,16 @@ class Question:
 
     text: str
     figure: Figure
-    """The figure that the user can guess."""
+    """The measured number that the user can guess: the outage, the lost rows or the writable servers."""
     steps: tuple[SuggestedMove, ...]
     synchronous: bool | None = None
     failsafe: bool | None = None
-    """The settings that it needs; None leaves one to the user."""
+    """The `synchronous_mode` and `failsafe_mode` that the question needs; None keeps the user's value."""
     lesson: int = 0
-    """The lesson that goes deeper, if it is not that of the first move."""
+    """The number of the lesson that explains the result; 0 for the lesson of the first move."""
 
     def adapt(self, settings: Settings) -> Settings:
-        """Return the settings with those that the question needs."""
+        """Return `settings` with the values that the question needs."""
         if self.synchronous is not None:
             settings = replace(settings, synchronous=self.synchronous)
         if self.failsafe is not None:
@@ -65,7 +68,7 @@ class Question:
 
 
 def list_nodes_by_role(cluster: ClusterState) -> dict[Role, list[str]]:
-    """Return the names of the nodes. The synchronous replica is the first one."""
+    """Return the names of the nodes by role. Among the replicas, the synchronous one comes first."""
     leader = find_leader(cluster)
     return {
         "leader": [leader] if leader else [],

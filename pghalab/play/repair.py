@@ -1,4 +1,4 @@
-"""Undo every failure, including those that the user has caused in a shell."""
+"""Undo every failure in the "What if?" sandbox, including those that the user has caused in a shell."""
 
 from __future__ import annotations
 
@@ -17,12 +17,15 @@ from pghalab.play.observation import is_healthy
 from pghalab.play.timers import STEADY_SECONDS
 
 MAX_REPAIR_SECONDS = 120.0
-"""Enough for a key to expire, an election, and a rewind."""
+"""Enough for the leader key to expire, an election, and a rewind."""
 POLL_SECONDS = 0.25
 
 
 async def undo_failures(lab: Lab) -> None:
-    """Reconnect, wake and start everything; raises LabError. No data is deleted, so an old leader has to rewind."""
+    """Remove firewall rules, resume frozen processes and start stopped services; raises LabError.
+
+    No data is deleted, so an old leader has to rewind.
+    """
 
     async def undo(node: Node) -> None:
         if node in list_servers(lab):

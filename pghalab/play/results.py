@@ -1,4 +1,7 @@
-"""The measured result of an experiment, and its words."""
+"""The measured result of an experiment in the "What if?" sandbox, and the sentences that describe it.
+
+The shop is the sample workload, and its orders are the rows that it inserts. "The key" is Patroni's leader key.
+"""
 
 from __future__ import annotations
 
@@ -22,22 +25,22 @@ _WARNINGS: Final[dict[Protection | None, tuple[str, str]]] = {
     "asynchronous": ("no standby", "No replica is synchronous, so orders are confirmed with only one copy."),
     "unknown": ("copies unknown", "No replica is known to be streaming, so new orders may have only one copy."),
 }
-"""The label and the sentence for a protection that is too weak."""
+"""The label and the warning for each level of replication that is weaker than it should be."""
 
 
 @dataclass(frozen=True, slots=True)
 class KeyChange:
-    """The leader key has another holder, as in `Observation.leader`."""
+    """A change of the leader key's holder. `holder` is empty if the key is free, and None without etcd's quorum."""
 
     at: float
     holder: str | None
     is_move: bool = False
-    """Instead, the user has hit the same holder, which was renewing the key until then."""
+    """The holder has not changed: the user has injected a failure on it while it was still renewing the key."""
 
 
 @dataclass(frozen=True, slots=True)
 class ExperimentResult:
-    """The cost of some failures."""
+    """The outage, the lost orders and the final state of the cluster after the failures of an experiment."""
 
     settings: Settings
     has_failed_over: bool
@@ -52,7 +55,7 @@ class ExperimentResult:
     earlier_outage: float
     """The seconds of the outages that had ended before the last failure."""
     was_held_back: bool
-    """The survivor left the free key alone after a failsafe call."""
+    """The new leader had to delay taking the free key, because it had accepted the old leader's failsafe call."""
     has_etcd_elected: bool
     lesson: int
 
@@ -75,7 +78,10 @@ class ExperimentResult:
 def split_outage(
     gaps: Sequence[WriteGap], changes: Sequence[KeyChange], *, has_stuck_primary: bool
 ) -> dict[str, float]:
-    """Return the seconds of the gaps by the state of the leader key, in the order in which these first occurred."""
+    """Split the outage into phases by the state of the leader key, and return the seconds of each.
+
+    `gaps` are the times without a confirmed order. The phases are in the order in which they first occurred.
+    """
     phases: dict[str, float] = defaultdict(float)
     for gap in gaps:
         for change, following in pairwise([*changes, KeyChange(math.inf, None)]):

@@ -1,4 +1,4 @@
-"""One visit: the cluster is restored, the user plays, and the nodes stop."""
+"""One visit to the "What if?" sandbox: restore its cluster, run the user's requests, and stop the nodes."""
 
 from __future__ import annotations
 
@@ -22,19 +22,19 @@ OpenLab = Callable[[], AbstractAsyncContextManager[LocalLab]]
 
 
 class PlaySession:
-    """A screen shows its attributes while it runs."""
+    """Runs the sandbox from its start to its exit. A screen displays the attributes meanwhile."""
 
     def __init__(self, open_lab: OpenLab) -> None:
         self._open_lab = open_lab
         self.phase: Literal["starting", "ready"] = "starting"
         self.is_first = False
-        """The cluster has to be built."""
+        """This is the first start, so the cluster has no snapshot and has to be built."""
         self.progress: ProgressLine | None = None
         self.obstacle = ""
         """Why the start makes no progress, if that is known."""
         self.playground: Playground
         self.jobs: Jobs
-        """Both exist once the phase is `ready`."""
+        """`playground` and `jobs` exist once the phase is `ready`."""
         self._interruption = Interruption()
 
     async def run(self) -> None:

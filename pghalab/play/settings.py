@@ -1,4 +1,4 @@
-"""The three settings that can be changed, and the signs that they are in effect."""
+"""The three Patroni settings that the "What if?" sandbox can change, and checks that they are in effect."""
 
 from __future__ import annotations
 
@@ -18,21 +18,21 @@ SettingName = Literal["synchronous", "failsafe", "ttl"]
 SETTING_NAMES: Final[tuple[SettingName, ...]] = get_args(SettingName)
 NORMAL_TTL: Final = 30
 SHORT_TTL: Final = 20
-"""The least that Patroni accepts."""
+"""The smallest `ttl` that Patroni accepts."""
 _TIMES: Final = {NORMAL_TTL: "-s loop_wait=10 -s retry_timeout=10", SHORT_TTL: "-s loop_wait=4 -s retry_timeout=7"}
 """Patroni needs `loop_wait + 2 * retry_timeout <= ttl`, and otherwise chooses other values itself."""
 
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """The defaults are those of the tutorial."""
+    """The values of `synchronous_mode`, `failsafe_mode` and `ttl`. The defaults are those of the course."""
 
     synchronous: bool = False
     failsafe: bool = False
     ttl: int = NORMAL_TTL
 
     def toggle(self, name: SettingName) -> Settings:
-        """Return the settings with the other value of one."""
+        """Return a copy in which the named setting has the other of its two values."""
         if name == "synchronous":
             return replace(self, synchronous=not self.synchronous)
         if name == "failsafe":
@@ -47,11 +47,11 @@ class Settings:
         return "on" if is_on else "off"
 
     def list_differences(self, other: Settings) -> list[SettingName]:
-        """Return the names of the settings with another value."""
+        """Return the names of the settings whose value differs in `other`."""
         return [name for name in SETTING_NAMES if self.format_value(name) != other.format_value(name)]
 
     def describe_differences(self, other: Settings) -> str:
-        """Return the own values of those settings: `failsafe on, ttl 20 s`."""
+        """Return this object's values of the settings that differ in `other`: `failsafe on, ttl 20 s`."""
         return ", ".join(f"{name} {self.format_value(name)}" for name in self.list_differences(other))
 
 
@@ -110,5 +110,8 @@ def _has_synchronous_replica(dcs: DcsState) -> bool:
 
 
 def _fits_ttl(seconds_left: int | None, ttl: int) -> bool:
-    """Return whether the leader key has the new lease. Patroni renews it before a third of it has passed."""
+    """Return whether the time left on the leader key's lease matches `ttl`.
+
+    Patroni renews the lease before a third of it has passed.
+    """
     return seconds_left is not None and ttl * 2 / 3 <= seconds_left <= ttl

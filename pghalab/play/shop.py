@@ -1,4 +1,8 @@
-"""The shop: a `writer` whose rows are the orders, and which measures every result."""
+"""Start and measure the shop, the sample workload of the "What if?" sandbox.
+
+The shop is the node program `writer`, which inserts numbered rows ("orders"). Its outages and lost rows are the result
+of each experiment.
+"""
 
 from __future__ import annotations
 
@@ -11,9 +15,9 @@ from pghalab.lab.types import Lab, LabError
 from pghalab.play.nodes import get_client, run_command
 
 MAX_ORDER_SECONDS = 5
-"""Without a deadline, the shop would wait for a frozen server even after the failover."""
+"""The timeout of one insert. Without it, the shop would wait for a frozen server even after the failover."""
 EARLIER_SECONDS = 3.0
-"""A failure can also lose the orders of the moments before it."""
+"""The measurement begins this many seconds before the failure, which can also lose earlier orders."""
 MAX_NAME_CHARACTERS = 255
 
 
@@ -33,7 +37,7 @@ class WriterMeasurement:
 
     gaps: tuple[WriteGap, ...]
     lost: int | None
-    """None if no server was asked."""
+    """The number of confirmed orders that the server lacks; None if no server was queried."""
     last_row: int
     """The number of the last order that was compared."""
     now: float
@@ -46,7 +50,7 @@ async def open_shop(lab: Lab) -> None:
 
 
 async def fetch_clock_offset(lab: Lab) -> float:
-    """Return the seconds by which this machine is ahead of the nodes, as those of a VM can lag; raises LabError."""
+    """Return the seconds by which this machine's clock is ahead of the nodes', as in a VM; raises LabError."""
     client = get_client(lab)
     output = await run_command(client, "echo $EPOCHREALTIME")
     try:

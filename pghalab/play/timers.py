@@ -1,6 +1,7 @@
-"""The timers of etcd, Patroni and PostgreSQL that can still change the result of an experiment.
+"""The timers of etcd, Patroni and PostgreSQL that can still change a result in the "What if?" sandbox.
 
-Source: ha.py of Patroni 4.1. Each is an upper limit, and is dropped as soon as the cluster shows its decision.
+The result is measured only after they have run out. Each is an upper limit, and is dropped as soon as the cluster shows
+its decision. A move is a failure that the user causes or undoes. Source: ha.py of Patroni 4.1.
 """
 
 from __future__ import annotations
@@ -32,12 +33,15 @@ class Timer:
     """A reason to wait."""
 
     subject: str
-    """Continues `Waiting for`."""
+    """The text that follows `Waiting for` on the screen."""
     ends_at: float
 
 
 def list_task_timers(state: Observation, settings: Settings, broken: Collection[str], since: float) -> Iterator[Timer]:
-    """Yield a timer for each task that a running Patroni has yet to finish. The state has lasted `since` that time."""
+    """Yield a timer for each action that a running Patroni has yet to finish, such as a demotion.
+
+    `broken` are the nodes with a failure, and `since` is when the cluster entered this state.
+    """
     ends_at = since + MAX_TASK_SECONDS
     is_kept_by_failsafe = settings.failsafe and not state.leader and len(state.managed) == DATA_NODES
     if state.deposed and not is_kept_by_failsafe:
@@ -57,7 +61,10 @@ def list_task_timers(state: Observation, settings: Settings, broken: Collection[
 
 
 def list_silent_timers(state: Observation, settings: Settings, moved_at: float, demoted_at: float) -> Iterator[Timer]:
-    """Yield the timers that give no sign while they run. `demoted_at` is when a server last ceased to be a primary."""
+    """Yield the timers that the cluster's state does not show while they run, such as `wal_sender_timeout`.
+
+    `moved_at` is the time of the user's last move, and `demoted_at` is when a server last ceased to be a primary.
+    """
     if settings.failsafe and state.leader == "":
         # A replica that has accepted a call leaves the key alone for a `ttl`, even if the caller has stepped down.
         called_at = max(moved_at, demoted_at)

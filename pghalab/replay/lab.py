@@ -1,4 +1,7 @@
-"""The lab of a recording: it publishes the recorded states, and cannot be changed."""
+"""Stand-ins for the lab, its nodes and its monitor while a recording of the course is replayed.
+
+They publish the recorded states of the cluster, and raise LabError for any command.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,7 @@ class PlaybackPosition:
     def __init__(self, recorded: CourseRecording) -> None:
         self.recorded = recorded
         self.at = recorded.head.made - 1.0
-        """The shown moment, as `time.time`; at first, before the first step."""
+        """The playback time as a Unix timestamp. It starts before the first step."""
         self._callbacks: list[Callable[[], object]] = []
 
     def subscribe(self, callback: Callable[[], object]) -> None:
@@ -41,7 +44,7 @@ class PlaybackPosition:
         self._callbacks.append(callback)
 
     def move(self, at: float) -> None:
-        """Go to another moment."""
+        """Seek to another time in the recording."""
         if at != self.at:
             self.at = at
             for callback in self._callbacks:
@@ -49,8 +52,9 @@ class PlaybackPosition:
 
     @property
     def title(self) -> str:
-        """The recording's date and versions: `RECORDED 2026-03-01 14:03:05 · PostgreSQL 17.5, Patroni 4.1.0, etcd
-        3.5.16`.
+        """The playback time and the recorded versions in one line.
+
+        Example: `RECORDED 2026-03-01 14:03:05 · PostgreSQL 17.5, Patroni 4.1.0, etcd 3.5.16`.
         """
         head = self.recorded.head
         moment = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(max(self.at, head.made)))
@@ -81,29 +85,29 @@ class RecordedNode:
 
     @property
     def link(self) -> LinkState:
-        """Always up."""
+        """The state of the SSH connection, which is always `up`."""
         return "up"
 
     @property
     def link_reason(self) -> str:
-        """Always empty."""
+        """Why the SSH connection is down; always empty."""
         return ""
 
     async def run(
         self, command: str, *, user: User = "root", timeout: float = 30.0, stdin: str | None = None
     ) -> CommandOutput:
-        """Always refused."""
+        """Raise LabError, because a recording has no real node."""
         raise recording_error()
 
     async def stream(
         self, command: str, *, user: User = "root", timeout: float | None = None, stdin: str | None = None
     ) -> CommandStream:
-        """Always refused."""
+        """Raise LabError, because a recording has no real node."""
         raise recording_error()
         yield
 
     def follow(self, command: str) -> AsyncGenerator[str, None]:
-        """Always refused."""
+        """Raise LabError, because a recording has no real node."""
         raise recording_error()
 
     async def shell(self, user: User, size: tuple[int, int], term: str = "xterm-256color") -> Terminal:
@@ -111,7 +115,7 @@ class RecordedNode:
         return RecordedTerminal(self._position, self.name, user)
 
     async def tunnel(self, port: int, host: str = "localhost", *, tls: bool = False) -> Tunnel:
-        """Always refused."""
+        """Raise LabError, because a recording has no real node."""
         raise recording_error()
 
 
@@ -170,7 +174,7 @@ class RecordedLab:
 
     @property
     def speed(self) -> SpeedMeter:
-        """A meter that measures nothing."""
+        """A stub for the meter of the nodes' CPU contention. It never reports a slow machine."""
         return SpeedMeter()
 
     async def containers(self) -> Sequence[Container]:
@@ -186,7 +190,7 @@ class RecordedLab:
         return self._versions
 
     async def open(self) -> None:
-        """Do nothing."""
+        """Do nothing: a recording needs no connection."""
 
     def subscribe(self, callback: Callable[[LinkChanged | Container], None]) -> Callable[[], None]:
         """Do nothing: a recording has no changes to report."""

@@ -1,4 +1,4 @@
-"""Connect a session to a recording, and play its steps."""
+"""Connect a session to a recording of the course, and replay the recorded steps instead of running them."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ _PRECISION_SECONDS = 0.001
 
 
 class RecordedRunner(Runner):
-    """Runs the course on a recording."""
+    """A step runner that replays recorded output. The playback position decides which commands are done."""
 
     def __init__(
         self, course: Course, lab: RecordedLab, progress: Progress, journal: Journal, position: PlaybackPosition
@@ -62,7 +62,7 @@ class RecordedRunner(Runner):
         return self._recorded_steps.get(step.id) if step.kind.acts else None
 
     def _state(self, step: Step) -> StepState:
-        """Return a step's state at the shown moment; reading and answering is up to the user."""
+        """Return a step's state at the playback position. A text or a question is done once the user completes it."""
         if not step.kind.acts:
             return "done" if step.kind.is_completed(self.progress.record(step.id)) else "todo"
         played = self._recorded_step(step)
@@ -72,15 +72,15 @@ class RecordedRunner(Runner):
         self.statuses.update({step.id: self._status(step) for step in self.course.steps})
 
     def show_step(self, step_id: str) -> None:
-        """Go to the moment after the step if it is done, else to the moment before it."""
+        """Seek to the end of the step if it is done, else to just before it."""
         super().show_step(step_id)
         self.position.move(self._find_moment(self.course.step(step_id)))
         self._update_states()
 
     def _find_moment(self, step: Step) -> float:
-        """Return the moment to show for a step. It is within its lesson: others may be from another lab.
+        """Return the playback time for a step, always within its lesson, as other lessons may be from another lab.
 
-        A step without a command goes to the moment before the next command, but never back within its lesson.
+        For a step without a command, that is just before the next command. It never seeks back within the lesson.
         """
         now = self.position.at
         played = self._recorded_step(step)
@@ -98,7 +98,7 @@ class RecordedRunner(Runner):
         return [played for step in steps if (played := self._recorded_step(step)) is not None]
 
     def _find_end(self, runs: Iterable[Run]) -> float:
-        """Return the moment at which the cluster has settled after some runs, and the next one has not begun."""
+        """Return the time at which the cluster has settled after some runs, and the next one has not begun."""
         ended = max(run.ended for run in runs)
         later = (max(ended, run.at - _PRECISION_SECONDS) for run in self._recorded_steps.values() if run.at >= ended)
         return min([ended + SETTLE_SECONDS, *later])
@@ -113,11 +113,11 @@ class RecordedRunner(Runner):
         return self.statuses[step_id]
 
     async def check_condition(self, condition: ClusterCondition) -> list[CheckResult]:
-        """Return nothing: the recorded cluster was ready."""
+        """Return no failed checks: the recorded cluster met each lesson's precondition."""
         return []
 
     async def list_stopped(self) -> list[str]:
-        """Return nothing: the recorded cluster was running."""
+        """Return no stopped services: the recorded cluster was running."""
         return []
 
     async def start_services(self, report: ReportText, without: Collection[str] = ()) -> bool:
@@ -125,7 +125,7 @@ class RecordedRunner(Runner):
         return False
 
     def repeat(self, step_id: str) -> None:
-        """Do nothing: the shown moment decides which steps are done."""
+        """Do nothing: the playback position decides which steps are done."""
 
     async def recognise_cluster(self) -> None:
         """Do nothing: a recording has one cluster."""
@@ -144,29 +144,29 @@ class RecordedRunner(Runner):
         return LabDiagnosis((), unchecked=(str(recording_error().what),))
 
     async def find_refusal(self, step_id: str) -> str:
-        """Return why a step cannot be played: it is not in the recording."""
+        """Return a message if a step's command is not in the recording; otherwise an empty string."""
         step = self.course.step(step_id)
         return "" if not step.kind.acts or self._recorded_step(step) is not None else describe_missing_step(step)
 
     async def judge(
         self, step_id: str, command: CommandResult | None, output: str, *, waited: float, refusal: str = ""
     ) -> AsyncGenerator[RunEvent, None]:
-        """Return the recorded result: a typed command replays the step's own run."""
+        """Yield the step's recorded result as the verdict on a command that the user has typed."""
         status = await self.evaluate(step_id)
         yield ChecksEvaluated(step_id, status.results, True)
         yield StepEnded(step_id, "done" if status.done else "failed", 0.0 if command is None else command.seconds)
 
     async def save_versions(self) -> None:
-        """Do nothing."""
+        """Do nothing: the recording already has the versions."""
 
     def get_output(self, step_id: str) -> str | None:
-        """Return the recorded output of a step, if it is done at the shown moment."""
+        """Return the recorded output of a step, if it is done at the playback position."""
         played = self._recorded_steps.get(step_id)
         return played.output if played is not None and played.ended <= self.position.at else None
 
     @property
     def values(self) -> dict[str, str]:
-        """The values that the recorded steps have kept until the shown moment."""
+        """The values that the recorded steps have captured from their output, up to the playback position."""
         return collect_values(self.course, lambda step: find_values(step, self.get_output(step.id) or ""))
 
     def fill_target(self, step: Step, members: Mapping[str, str]) -> CommandTarget:
@@ -185,7 +185,7 @@ class RecordedRunner(Runner):
         return self.fill_target(step, {})
 
     async def run(self, step_id: str, options: RunOptions = DEFAULT_OPTIONS) -> AsyncGenerator[RunEvent, None]:
-        """Play a step; other commands are refused."""
+        """Replay a step. A different command in `options` is refused."""
         if options.command is not None:
             yield StepEnded(step_id, "refused", 0.0, recording_error().what, "lab")
             return
@@ -213,7 +213,7 @@ class RecordedRunner(Runner):
                     yield event
 
     def get_recorded_run(self, step_id: str) -> Run | None:
-        """Return the recorded run of a step, if the step is done at the shown moment and has a command."""
+        """Return the recorded run of a step, if the step is done at the playback position and has a command."""
         played = self._recorded_step(self.course.step(step_id))
         if played is None or played.ended > self.position.at or not played.command:
             return None
@@ -246,7 +246,7 @@ class RecordedRunner(Runner):
 
 
 def _get_outcome(played: Run) -> Outcome:
-    """Return the outcome to show: the step is run now, also if it was done already when it was recorded."""
+    """Return a recorded run's outcome. A step that was already done when it was recorded counts as done now."""
     return "done" if played.outcome in (None, "already") else played.outcome
 
 

@@ -1,4 +1,4 @@
-"""A shell that answers with recorded output."""
+"""A simulated shell for a recording of the course: it answers the steps' commands with their recorded output."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 MAX_SECONDS = 4.0
 """Maximum seconds for playing a command."""
 MAX_PIECES = 40
-"""Maximum number of pieces in which its output appears."""
+"""Maximum number of pieces in which a command's output appears."""
 _NOT_THERE = "[this is a recording: only the commands of the steps work, on their own node and as their own user]\n"
 _KEY = re.compile(
     rb"\x1b\[200~(?P<pasted>.*?)\x1b\[201~|\x1b(?:\[[0-?]*[ -/]*[@-~]|O.|.)?"
@@ -43,12 +43,12 @@ class _Shell(NamedTuple):
 
 
 class RecordedTerminal:
-    """A shell on a node, with the same markers as the lab's shells."""
+    """A simulated terminal on a node. It emits the same shell integration marks (OSC 7717) as a real one."""
 
     def __init__(self, position: PlaybackPosition, node: str, user: str) -> None:
         self._position = position
         self._shells = [_Shell(secrets.token_hex(8), user, node)]
-        """The shells within each other, innermost last."""
+        """The nested shells that `su` or `ssh` has opened, innermost last."""
         self._line = ""
         self._output: asyncio.Queue[bytes | None] = asyncio.Queue()
         self._status: int | None = None
@@ -147,7 +147,7 @@ class RecordedTerminal:
         return None
 
     def _is_incomplete(self, words: list[str]) -> bool:
-        """Return whether these are the first lines of a longer command."""
+        """Return whether the typed words are the first lines of a longer command."""
         steps = self._position.recorded.steps.values()
         return any(
             _runs_at(step, self._shell.node, self._shell.user) and _begins(step.command, words) for step in steps
@@ -211,7 +211,7 @@ class RecordedTerminal:
 
 
 def find_recorded_step(position: PlaybackPosition, words: Iterable[str], node: str, user: str) -> Run | None:
-    """Return the step with this command on this node: the next one after the shown moment, else the last."""
+    """Return the recorded run of a command on this node: the next after the playback position, else the last."""
     typed = list(words)
     matching = [
         step
