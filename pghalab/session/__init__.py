@@ -1,1 +1,8 @@
-"""A console's session with a lab and its course, independent of any screen."""
+"""The state and the actions of one console, independent of any screen.
+
+Start with `session.py`: `Session` creates the other parts, and screens call it. Screens read `SessionState`
+(`state.py`), and learn about changes from the events in `events.py`. `task_runner.py` runs at most one step or lab
+command at a time, and refuses to change the lab while another console controls it. A session runs in one event loop,
+and this package does not import Textual. `lesson_start.py`, `scratch_lab.py` and `lab_owner.py` also prepare labs for
+commands that have no console.
+"""

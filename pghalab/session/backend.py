@@ -1,4 +1,7 @@
-"""The lab, course runner and monitor that a session uses."""
+"""The interfaces through which a console's session uses a real lab or a recording.
+
+A lab is a named set of containers (nodes). Only one console controls a lab at a time, and any other is read-only.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ if TYPE_CHECKING:
 
 
 class SessionLab(Lab, Protocol):
-    """A lab as a session uses it: the operations of a course, and opening, settings and snapshots."""
+    """The lab operations that a course needs, extended by opening, closing, settings and snapshots."""
 
     @property
     def settings(self) -> LabSettings:
@@ -74,14 +77,14 @@ class ClusterStateSource(Protocol):
         """Pause or resume polling."""
 
     def report_process(self, node: str, service: ServiceName, *, runs: bool = True, age: float = 0.0) -> None:
-        """Take over from a check whether a service is running on a node."""
+        """Tell the monitor whether a service is running on a node, as a step's check has just found."""
 
 
 class RecordingInfo(Protocol):
     """A recording that replaces the lab."""
 
     at: float
-    """The shown moment, as `time.time`."""
+    """The playback position, as a Unix timestamp."""
 
     @property
     def title(self) -> str:
@@ -99,11 +102,11 @@ class Backend:
     folder: Path | None = None
     """The lab's state folder, where the user's other programs find the controlling console."""
     read_only_reason: str = ""
-    """Which other console controls the lab; empty if this one does. This console is then read-only."""
+    """Why this console is read-only, such as another console's lock; empty if it controls the lab."""
     is_controlled: Callable[[], bool] = lambda: True
     """Returns whether any console controls the lab."""
     take_control: Callable[[], bool | None] = lambda: True
-    """Takes control of the lab: None while no engine is running, False if another console has it. Blocks."""
+    """Takes the lab's lock and returns True; False if another console has it, None without an engine. Blocking."""
     release_control: Callable[[], None] = lambda: None
     """Gives up control of the lab."""
 

@@ -1,4 +1,8 @@
-"""Store and publish what the monitor reports about the cluster."""
+"""Run the cluster monitor, store its reports in the session's state, and publish them as events.
+
+Anything that would give away the answer to an exercise or a question is removed first. That includes the story, the
+narrated log of Patroni's decisions.
+"""
 
 from __future__ import annotations
 
@@ -101,7 +105,7 @@ class ClusterWatcher:
         return self._is_audience_asked or is_story_secret(self._state)
 
     def _update_concealment(self, event: SessionEvent) -> None:
-        """Hide or show the story at once. The next reading can be seconds away, and a replay has none."""
+        """Hide or show the story at once. The next poll can be seconds away, and a recording has no polls."""
         if isinstance(event, (QuestionShown, QuestionHidden)):
             self._is_audience_asked = isinstance(event, QuestionShown)
         elif not isinstance(event, (StepOpened, StatesChanged)):

@@ -1,4 +1,4 @@
-"""Connect a session to a real lab."""
+"""Connect a console's session to a real lab, and take the lab's lock unless another console holds it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The events on a session's bus. A package above the session defines its own."""
+"""The events that a console's session publishes, and the bus that delivers them to the screens.
+
+Packages that build on the session define further events. A lab command is an operation on the whole lab, such as `up`
+or a restore.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,7 @@ _log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class SessionEvent:
-    """The base class of all events on a session's bus. One without data needs no decorator."""
+    """The base class of all events on a session's bus. A subclass without fields needs no `@dataclass`."""
 
 
 class CourseRead(SessionEvent):
@@ -60,7 +64,7 @@ class StatesChanged(SessionEvent):
 
     steps: frozenset[str]
     done: frozenset[str] = frozenset()
-    """Those that were not done before, and are now."""
+    """The steps among them that have just become done."""
 
 
 class ObstacleChanged(SessionEvent):
@@ -103,7 +107,7 @@ class RunFinished(SessionEvent):
 
 
 class SetupProgressChanged(SessionEvent):
-    """Stage work on the way to a page was queued, began or ended."""
+    """A setup step (a hidden script that runs before the next visible step) was queued, began or ended."""
 
 
 class ConfirmationAsked(SessionEvent):
@@ -153,7 +157,10 @@ class ShellClosed(SessionEvent):
 
 @dataclass(frozen=True, slots=True)
 class ShellMarked(SessionEvent):
-    """Commands in a shell can be recognised, or no longer, for this reason; or its prompt changed."""
+    """A shell's prompt has changed its user or node, or the tracking of its commands has stopped or resumed.
+
+    `reason` is why commands cannot be tracked; it is empty if they can.
+    """
 
     number: int
     reason: str = ""
@@ -161,7 +168,10 @@ class ShellMarked(SessionEvent):
 
 @dataclass(frozen=True, slots=True)
 class StepAttempted(SessionEvent):
-    """A typed command aimed at a step, but was not its own command in the right shell. No `RunFinished` follows."""
+    """The user has typed something like a step's command, but not exactly, or in the wrong shell.
+
+    No `RunFinished` follows.
+    """
 
     step: str
     wait_seconds: float
@@ -177,14 +187,14 @@ class CommandTyped(SessionEvent):
 
 @dataclass(frozen=True, slots=True)
 class QuestionShown(SessionEvent):
-    """The audience is asked a question or an estimate."""
+    """The audience of a presentation is asked a multiple-choice question, or to estimate a number."""
 
     step: str
     text: str
     options: tuple[str, ...]
     """Empty for an estimate."""
     at: float = 0.0
-    """When, as `time.time`; tells apart two polls on the same question."""
+    """When it was asked, as a Unix timestamp. It distinguishes two polls on the same question."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,8 @@
-"""Tell the user about a failover that no lesson has caused, while the cluster is being built."""
+"""Tell the user about an unplanned failover during the lessons that build the cluster.
+
+Such a failover can also cause a lockout: the old leader cannot run `pg_rewind`, because a later lesson adds the pg_hba
+rule for that login.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,7 @@ from pghalab.session.state import SessionState
 from pghalab.session.task_runner import TaskRunner
 
 LOCKOUT_INTERVAL = 3.0
-"""Seconds between two readings of the logs, as long as a member is not streaming."""
+"""Seconds between two checks of the logs, as long as a member is not streaming."""
 
 
 class FailoverWatcher:
@@ -83,7 +87,7 @@ class FailoverWatcher:
             self._show_lockout("")
 
     async def run(self, backend: Backend) -> None:
-        """Look for a server that is locked out of its rewind whenever a member is not streaming, until cancelled."""
+        """Check for a lockout whenever a member is not streaming, until cancelled."""
         while True:
             await self._has_idle_member.wait()
             await self._task_runner.wait()

@@ -1,4 +1,4 @@
-"""Let the user end some work, without interrupting the clean-up around it."""
+"""Let the user cancel a coroutine without cancelling its caller, whose clean-up must still run."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from typing import Any
 
 
 class Interruption:
-    """Runs the work as a task of its own, and cancels only that task."""
+    """Runs a coroutine in a separate asyncio task, and cancels only that task."""
 
     def __init__(self) -> None:
         self._is_requested = False
         self._task: asyncio.Task[None] | None = None
 
     async def run(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        """Return when the work has ended or was interrupted. After an earlier request, it does not begin."""
+        """Run `work` until it ends or is cancelled by `request`. If `request` came first, it does not begin."""
         if self._is_requested:
             return
         self._task = asyncio.create_task(work())
@@ -26,7 +26,7 @@ class Interruption:
                 raise
 
     def request(self) -> None:
-        """End the work."""
+        """Cancel the work. Further calls have no effect."""
         # A second cancellation would interrupt the work's own clean-up.
         if self._task is not None and not self._is_requested:
             self._task.cancel()

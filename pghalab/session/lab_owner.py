@@ -1,10 +1,11 @@
-"""The one rule for wiping a lab: a command may delete or overwrite only what it has created itself.
+"""Protect the user's data: a command such as `pghalab drill` may wipe only lab data that it has created itself.
 
-Data and snapshots record their owner as a purpose, and a restore of the user's snapshot makes the data the user's. A
-command that meets anything else either refuses the lab (`LabOwner.claim`) or saves it first (`save_users_data`).
+Data and snapshots record their owner in a string, the purpose. Restoring one of the user's snapshots makes the user the
+owner of the data. A command that finds data of another owner either refuses the lab (`LabOwner.claim`) or takes a
+snapshot first (`save_users_data`).
 
-The purpose of data is a label of its volumes. Unlike a file in the state folder, a label is there from the first moment
-of the data, and disappears with the data.
+The purpose of data is a label of its volumes. Unlike a file in the state directory, a label exists from the creation of
+the data, and disappears with the data.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from pghalab.session.snapshots import read_position
 from pghalab.suggested_commands import complete_commands
 
 REMOVE_ADVICE = "Remove that lab: pghalab down -f"
-"""For an owner that cannot use another lab."""
+"""The `refusal_advice` for a command that cannot use another lab."""
 _UNLABELLED = {""}
 """The purposes of data that pghalab 0.6 or earlier has created."""
 _EARLIER_STAMP = "prepared"
@@ -36,14 +37,17 @@ class LabOwner:
     purpose: str
     """The label of its volumes, and the first word in the names of its snapshots."""
     title: str
-    """Completes "data that is not from …"."""
+    """The command's name in error messages, where it completes "data that is not from …"."""
     refusal_advice: str = "Choose another lab with --lab, or remove this one: pghalab down -f"
     subnet: str = ""
-    """For a new lab, because the first subnets are for the user's own labs."""
+    """The subnet for a new lab of this command, because the first subnets are for the user's own labs."""
     earlier_marker: str = ""
-    """The file with which earlier releases marked its lab. An empty one means that the saved date is final."""
+    """The file with which earlier releases marked this command's lab.
+
+    If the file is empty, unlabelled data is the command's only if its creation date equals the saved one.
+    """
     earlier_lab: str = ""
-    """The lab that earlier releases reserved for it without such a file."""
+    """The name of the lab that earlier releases reserved for this command without a marker file."""
     removes_snapshots: bool = False
     """Whether it deletes the lab's snapshots with the data."""
 
@@ -55,7 +59,10 @@ class LabOwner:
         return purposes <= {self.purpose}
 
     async def claim(self, lab: LocalLab) -> None:
-        """Make the lab's next data this owner's, and perhaps delete its last; raises LabError if it has other data."""
+        """Label the lab's future volumes with this owner; raises LabError if the lab has another owner's data.
+
+        This owner's unlabelled data from an earlier release is deleted.
+        """
         purposes = await lab.data_purposes()
         if not await self.may_wipe(lab):
             raise LabError(self._describe_other_data(lab.name, purposes), fix=self.refusal_advice)
@@ -87,7 +94,7 @@ class LabOwner:
         raise LabError(f"The lab {lab.name} has {what}.", fix=self.refusal_advice)
 
     async def _has_created_earlier(self, lab: LocalLab) -> bool:
-        """Return whether data without a label is this owner's. A marker is not enough, because it outlives its lab."""
+        """Return whether data without a label is this owner's. A marker file can outlive its lab, so it is no proof."""
         folder = state_dir(lab.name)
         marker = folder / self.earlier_marker
         if self.earlier_marker and not marker.is_file():

@@ -1,4 +1,8 @@
-"""Lab tasks that the console offers beyond the plain commands."""
+"""Longer operations on a lab that the console offers, such as preparing or restarting a lesson.
+
+To prepare the lab is to run the earlier steps that a lesson or a step depends on. A lesson is unfinished while its last
+step, which reverts the lesson's changes, has not run.
+"""
 
 from __future__ import annotations
 
@@ -49,11 +53,11 @@ class StepLines:
         """Why the last step that failed did so."""
 
     def add(self, steps: int) -> None:
-        """Expect so many more steps that change something."""
+        """Set the total so that this many numbered steps are still to come."""
         self._total = self._number + steps
 
     async def run(self, step: Step, again: bool) -> bool:
-        """Run a step, and return whether it succeeded."""
+        """Run a step, with `again` even if it is already done, and return whether it succeeded."""
         title = self._runner.names.adapt_text(step.title)
         # A step that only waits has no number of its own.
         if not (is_passive(step) and self._number):
@@ -78,7 +82,7 @@ class StepLines:
 async def run_prerequisites(
     runner: Runner, place: str, report: Report = report_nothing, *, ends_lesson: bool = False
 ) -> None:
-    """Prepare the lab like `prepare_lab`, and let the user continue there."""
+    """Prepare the lab like `prepare_lab`, and save that lesson or step as the user's position in the course."""
     await prepare_lab(runner, place, report, ends_lesson=ends_lesson)
     runner.set_last_step(find_goal(runner.course, place).id)
     runner.progress.save()
@@ -93,10 +97,10 @@ async def prepare_lab(
     announce_repair: Callable[[str], object] | None = None,
     keeps_failure: bool = False,
 ) -> None:
-    """Prepare the lab for a lesson or a step; raises LabError if something fails, and KeyError for an unknown place.
+    """Prepare the lab for the lesson or step with the id `place`; raises LabError, or KeyError for an unknown id.
 
-    With `ends_lesson`, the user has agreed to the last step of the unfinished lesson, also in another course. The
-    other options are those of `Preparation`.
+    With `ends_lesson`, the user has agreed that the last step of the unfinished lesson runs first, even if that lesson
+    is in another course. The other options are those of `Preparation`.
     """
     problems: list[str] = []
 
@@ -125,22 +129,22 @@ async def prepare_lab(
 
 
 async def restart_lesson(runner: Runner, lesson: Lesson, report: Report = report_nothing) -> None:
-    """Put back what a lesson has changed with its last step, then reset its steps; raises LabError."""
+    """Revert a lesson's changes by running its last step, then reset its progress; raises LabError."""
     await _end_lesson(runner, lesson, report)
     runner.tracker.reset_runs(lesson)
 
 
 async def retake_exercise(runner: Runner, exercise: Step, report: Report = report_nothing) -> None:
-    """Open a finished exercise, and repeat the steps before it, which cause its fault; raises LabError.
+    """Reset a finished exercise, and run the steps before it again to recreate its fault; raises LabError.
 
-    All other steps stay done. If this fails or is stopped, so does the exercise.
+    All other steps stay done. If this fails or is cancelled, the exercise is marked as done again.
     """
     lesson = runner.course.lesson_of(exercise.id)
     progress = runner.progress
     before = progress.record(exercise.id)
     earlier = lesson.steps[: lesson.steps.index(exercise)]
     commands = [step for step in earlier if step.kind.acts and not step.optional]
-    # At once, because a finished exercise shows its solution. `reset` would also forget that it is the user's place.
+    # At once, because a finished exercise shows its solution. `reset` would also lose the user's position.
     progress.forget_runs([exercise.id])
     runner.tracker.update_statuses()
     try:
@@ -178,7 +182,7 @@ async def _end_lesson(runner: Runner, lesson: Lesson, report: Report) -> None:
 
 
 async def start_services(runner: Runner, report: Report) -> None:
-    """Start what has data but no process, and let an old leader rejoin; raises LabError."""
+    """Start the stopped services that have data, and let an old leader rejoin; raises LabError."""
 
     def write(line: str) -> None:
         report(f"{line}\n")
@@ -205,7 +209,7 @@ async def replace_lab(
 ) -> None:
     """Remove the lab with its data, and build a new one up to a lesson; raises LabError.
 
-    `forget_results` is called with the steps that are open again.
+    `forget_results` is called with the ids of the steps that are no longer done.
     """
     runner = backend.runner
     course = runner.course

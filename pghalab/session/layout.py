@@ -1,4 +1,4 @@
-"""The hidden and zoomed panes of the console and the chosen route, saved in a file."""
+"""Save the console's hidden and zoomed panes, and the user's route (a named selection of lessons), in a file."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ TABLES = ("nodes", "etcd", "patroni", "events")
 PANES = ("map", *TABLES)
 """The live panes that always have something to show."""
 ON_REQUEST = ("nodes", "writes", "events")
-"""The panes that a lesson shows only after their key was pressed, because the map has their gist."""
+"""The panes that a lesson shows only after their key was pressed, because the cluster map summarizes them."""
 HIDEABLE = (*PANES, "writes", "outline")
 ZOOMABLE = (*PANES, "outline", "lesson", "live")
-"""Without `writes`: at the next start there may be no writer."""
+"""The panes that can be saved as zoomed. `writes` is left out, as no workload may be running at the next start."""
 SCREENS = ("lesson", "live")
 _log = logging.getLogger(__name__)
 
@@ -35,7 +35,7 @@ class Layout:
         self.zoomed: dict[str, str] = {}
         """The zoomed pane of each screen that has one."""
         self.source_text = False
-        """Whether lessons show where the original training text is wrong."""
+        """Whether lessons show their notes on mistakes in the tutorial on which the course is based."""
         self.route = ""
         """The user's route through the course."""
 
@@ -66,7 +66,10 @@ class Layout:
         return layout
 
     def _adopt_map(self) -> None:
-        """Keep the purpose of a layout from a release without the map: no cluster at all, or the enlarged nodes."""
+        """Migrate a layout from a release without the map pane.
+
+        If all tables were hidden, the map is hidden too. A zoomed pane that is now shown only on request stays visible.
+        """
         if self.hidden.issuperset(TABLES):
             self.hidden |= {"map"}
         self.added = frozenset(ON_REQUEST).intersection(self.zoomed.values())
@@ -85,7 +88,7 @@ class Layout:
         self._set(self.hidden, self.added, {**rest, screen: name} if name in ZOOMABLE else rest)
 
     def show_source_text(self, visible: bool) -> None:
-        """Show or hide where the original training text is wrong."""
+        """Show or hide the notes on mistakes in the tutorial on which the course is based."""
         if visible != self.source_text:
             self.source_text = visible
             self._save()

@@ -1,4 +1,8 @@
-"""Put a lab at the start of a lesson: restore the snapshot of that start, or prepare the lab and save one."""
+"""Put a lab into the state in which a lesson starts, with a snapshot as a cache.
+
+Without that snapshot, the lab is prepared: the earlier steps that the lesson depends on are run, and the result is
+saved.
+"""
 
 from __future__ import annotations
 
@@ -42,13 +46,13 @@ class LessonStart:
     """The state of a lab at the start of a lesson."""
 
     purpose: str
-    """The first word in the name of its snapshot."""
+    """The kind of use, such as `drill` or `night`. It is the first word in the snapshot's name."""
     course: Course
     lesson: Lesson
     then: Step | None = None
     """A step that runs after the preparation, so that the snapshot has its result."""
     shared: bool = False
-    """All lessons with the same `needs` have one snapshot for this purpose."""
+    """All lessons with the same prerequisite lessons (`needs`) share one snapshot for this purpose."""
 
     @property
     def stem(self) -> str:
@@ -58,7 +62,7 @@ class LessonStart:
 
     @cached_property
     def snapshot(self) -> str:
-        """The name of its snapshot, which changes with the steps and files that build it, but not with their texts."""
+        """The snapshot's name. It has a hash of the commands and files that build the state, but not of any prose."""
         course = self.course
         lesson = self.lesson
         steps = [*find_building_steps(course, lesson), *filter(None, [self.then])]
@@ -72,7 +76,7 @@ class LessonStart:
         return f"{self.stem[:_MAX_STEM_CHARACTERS]}-{sha256(repr(content).encode()).hexdigest()[:8]}"
 
     def is_outdated(self, snapshot: str) -> bool:
-        """Return whether a snapshot of this start was built from other content, or from unknown content."""
+        """Return whether a snapshot's name belongs to this state, but has another hash or none."""
         has_hash = re.fullmatch(rf"{re.escape(self.stem[:_MAX_STEM_CHARACTERS])}-[0-9a-f]{{8}}", snapshot) is not None
         return snapshot == self.stem or (has_hash and snapshot != self.snapshot)
 
@@ -80,17 +84,18 @@ class LessonStart:
 async def return_to_start(
     lab: LocalLab, runner: Runner, start: LessonStart, report: Report = report_nothing, *, wipe: bool = False
 ) -> None:
-    """Restore the snapshot of a start, or prepare the lab and save one; raises LabError.
+    """Restore the snapshot of a lesson's start, or prepare the lab and save one; raises LabError.
 
-    The preparation begins with new nodes if `wipe` is set, for which a `LabOwner` must have claimed the lab.
-    Otherwise the preparation continues on the lab's data, and the user's data is saved before a restore.
+    The preparation begins with new nodes if `wipe` is set, for which a `LabOwner` must have claimed the lab. Otherwise
+    the preparation continues on the lab's data, and the user's data is saved before a restore.
     """
     snapshots = {snapshot.name: snapshot for snapshot in await lab.snapshots()}
     created = await lab.data_created()
     if start.snapshot in snapshots:
         if not wipe:
             await save_users_data(lab, f"before-{start.purpose}", report)
-        # The fault of `then` is for the user to find. It has left the cluster a leader.
+        # The fault that `then` causes is for the user to find, so report only what keeps the cluster from having a
+        # leader.
         async with _report_causes(runner, report, STOPS_LEADER if start.then else STOPS_CLUSTER) as watched:
             await _restore(lab, runner, snapshots[start.snapshot], watched)
         # The step of `then` may have broken the cluster on purpose.
@@ -126,7 +131,10 @@ async def return_to_start(
 
 @contextmanager
 def explain_failed_start(subject: str, again: str) -> Iterator[None]:
-    """Add the next command to an error of `return_to_start` that has none. `again` says how to try once more."""
+    """Add advice to a LabError of `return_to_start` that has none.
+
+    `subject` completes "The lab for …", and `again` is the sentence that tells the user how to retry.
+    """
     try:
         yield
     except LabError as error:
@@ -152,7 +160,10 @@ async def _prepare(runner: Runner, lesson: Lesson, report: Report) -> None:
 
 @asynccontextmanager
 async def _report_causes(runner: Runner, report: Report, effects: frozenset[str]) -> AsyncIterator[Report]:
-    """Yield the `report` for a task. While the task reports nothing, the reason is reported if it is known."""
+    """Yield a wrapper of `report`. While it gets no new line, the lab is diagnosed and any cause is reported.
+
+    Only causes with one of these `effects` count.
+    """
     last = ""
     shown = ""
 

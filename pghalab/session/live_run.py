@@ -1,4 +1,4 @@
-"""A run as the console follows it."""
+"""The run of a step's command as the console shows it: its latest output, progress and result."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 
 LONG_CHECK_SECONDS = 1.0
-"""Seconds from which the checks' time is shown beside the command's time."""
+"""If a step's checks take at least this many seconds, the total time is shown beside the command's time."""
 
 
 def format_progress(progress: ProgressLine | None) -> str:
@@ -49,17 +49,20 @@ class LiveRun(Run):
         self.fails = fails
         """The command is expected to fail."""
         self.is_own = True
-        """The command is the step's own, or pghalab ran it in its place. A typed one may only have the same effect."""
+        """The command is the one that the step prescribes, or pghalab ran it for the step.
+
+        It is False for a different typed command that only had the same effect.
+        """
         self.buffer = OutputBuffer()
         self.progress: ProgressLine | None = None
-        """Its progress, if it reports any."""
+        """The last progress line of the command, if it reports any."""
         self.comparison: OutputComparison | None = None
         """The comparison with the expected output, once the command has ended."""
         self.waits_for_confirmation = False
         self.diff = ""
         """The change that waits for confirmation."""
         self.stopping = False
-        """It is being stopped."""
+        """The run is being cancelled."""
         self.preparation = ""
         """What is done before the step begins, such as `saving a snapshot`."""
         self._clock = clock
@@ -99,12 +102,12 @@ class LiveRun(Run):
 
     @property
     def active(self) -> bool:
-        """pghalab is running it."""
+        """Whether pghalab is running the step now. It is False for a command that the user has typed."""
         return self.outcome is None and not self.typed
 
     @property
     def awaits_effect(self) -> bool:
-        """It was typed, and its effect may still appear."""
+        """Whether the user has typed the command, and the step's checks are still waiting for its effect."""
         return self.outcome is None and self.typed
 
     def question(self, status: StepStatus) -> Literal["", "change", "without", "again"]:
@@ -126,7 +129,7 @@ class LiveRun(Run):
 
     @property
     def elapsed(self) -> float:
-        """The seconds that it has taken so far, or took."""
+        """The seconds that the run has taken so far, or took."""
         return self._clock() - self._started if self.outcome is None else self.duration
 
     @property
@@ -146,8 +149,10 @@ class LiveRun(Run):
 
     @property
     def facts(self) -> str:
-        """Where the command was typed, how it ended and what it took, in one line. The step's status is no part of it:
-        that can change after the run."""
+        """One line with where the command was typed, how it ended and how long it took.
+
+        The step's status is left out, because that can change after the run.
+        """
         parts = [f"typed in {self.who}"] if self.typed else []
         if self.failed_as_expected:
             parts.append("the command failed, as expected")
@@ -164,15 +169,18 @@ class LiveRun(Run):
 
 
 def describe_typed_command(step: Step, command: ShellCommand) -> tuple[str, str]:
-    """Return the user and node where a step's own command was typed, and the command as it was in the step then.
+    """Return `user@node` where the user has typed a step's command, and the step's text of that command.
 
-    That leaves out variables that the user set for it, such as a password.
+    Unlike the typed text, the step's text has no variables that the user has set for it, such as a password.
     """
     assert command.step_target is not None
     return command.who, step.kind.to_shell_command(command.step_target.command)
 
 
 def hides_solution(step: Step, run: LiveRun | None, status: StepStatus) -> bool:
-    """Return whether a step's command is the solution of an exercise that is not done, and that pghalab has not run."""
+    """Return whether a step's command must be hidden, because it solves an exercise that is not done.
+
+    Once pghalab has run the command, it is no longer hidden.
+    """
     ran = run is not None and not run.typed
     return step.kind.exercise and not ran and not status.done

@@ -1,4 +1,4 @@
-"""The first and the last lines of an output."""
+"""A bounded buffer for a command's output, which keeps the first and the last lines."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class OutputBuffer:
         self.total = 0
         """Completed lines, including dropped ones."""
         self.pieces = 0
-        """Pieces received; unchanged if there is no new output."""
+        """The number of chunks received. A caller can compare it to detect new output."""
         self._room = min(FIRST_LINES, limit // 10)
         self._first: list[str] = []
         self._last: deque[str] = deque(maxlen=limit - self._room)

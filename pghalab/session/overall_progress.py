@@ -6,11 +6,14 @@ from pghalab.lab.types import ProgressLine, Report, ReportLine
 
 PARTS_AFTER_RESTORE = 1
 PARTS_AFTER_BUILD = 15
-"""Guesses at the parts that follow any task, for the progress bar."""
+"""Estimates of the progress units that still follow the current task, after a restore and after a build."""
 
 
 class OverallProgress:
-    """Turns the parts of several tasks into percent that only rise. Each task gets a share of what is left."""
+    """Merges the `n of m` progress of successive tasks into one percentage that never falls.
+
+    The number of tasks is unknown, so each gets a share of the remaining range.
+    """
 
     def __init__(self, report: Report, later_parts: int) -> None:
         self._report = report
@@ -20,7 +23,7 @@ class OverallProgress:
         self._done = 0.0
 
     def report(self, line: ReportLine) -> None:
-        """Pass a line on, with the overall progress in place of its task's, and without the title of a step."""
+        """Forward a line with the overall percentage instead of its task's progress, and without a step's title."""
         if isinstance(line, ProgressLine):
             if line.of != self._last.of or line.number < self._last.number:
                 self._before = self._done

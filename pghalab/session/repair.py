@@ -1,4 +1,8 @@
-"""Find the lab's most severe problem, and the key that helps."""
+"""Find the lab's most severe problem, and the repair that the console offers for it.
+
+To prepare a lesson is to run the earlier steps that it depends on. A lesson is unfinished while its last step, which
+reverts the lesson's changes, has not run.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ from pghalab.course.steps import ActionStep
 from pghalab.session.state import SessionState
 
 SETTLE_SECONDS = 5.0
-"""For this long after a building step, the map can still show the cluster as it was before the step."""
+"""For this long after a step that builds the cluster, the monitor can still report the earlier state."""
 _STOPPED = ("exited", "created", "paused")
 
 
@@ -30,7 +34,7 @@ class Repair:
 
 
 def find_repair(state: SessionState) -> Repair | None:
-    """Return the lab's most severe problem; None if there is none, or if the user is looking for it."""
+    """Return the lab's most severe problem; None if there is none, or if finding it is the user's exercise."""
     is_building = _is_building(state)
     # No lesson stops the whole lab, so this gives no exercise away.
     if is_lab_stopped(state.cluster) and not is_building:
@@ -80,7 +84,7 @@ def find_early_build(state: SessionState) -> Step | None:
 
 
 def find_later_build(course: Course, lesson: Lesson) -> Step | None:
-    """Return the step that builds the image, if only pages to read lead to it from the start of a lesson."""
+    """Return a later lesson's step that builds the node image, if no command lies between `lesson`'s start and it."""
     later = course.steps[course.steps.index(lesson.steps[0]) :]
     first = next((step for step in later if step.kind.acts), None)
     return first if first is not None and first.kind == ActionStep("build") and first not in lesson.steps else None
@@ -98,9 +102,10 @@ def find_obstacle(state: SessionState) -> str:
 
 
 def find_step_to_continue(state: SessionState) -> Step | None:
-    """Return the user's place in an unfinished lesson that needs more than nodes, etcd and Patroni.
+    """Return the step at which to resume an unfinished lesson that needs more than nodes, etcd and Patroni.
 
-    That is the open or last step. If it is in another lesson, it is the step after the last one that is done.
+    That is the step that the user has open, if it is in that lesson. Otherwise it is the step after the lesson's last
+    finished command.
     """
     if state.backend is None:
         return None
@@ -116,7 +121,7 @@ def find_step_to_continue(state: SessionState) -> Step | None:
 def is_lab_stopped(cluster: ClusterState) -> bool:
     """Return whether the nodes have run before and none runs now, as after a restart of the machine.
 
-    The same holds if they were started again, but no service was.
+    It is also True if the nodes were started again, but their services were not.
     """
     rows = cluster.nodes.value or ()
     containers = {row.container for row in rows}

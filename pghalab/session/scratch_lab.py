@@ -1,4 +1,4 @@
-"""Put a disposable lab at a healthy cluster."""
+"""Reset a disposable lab to a healthy cluster, for `pghalab drill` and `pghalab play`."""
 
 from __future__ import annotations
 
@@ -27,14 +27,14 @@ MAX_LOG_LINES = 5
 
 @dataclass(frozen=True)
 class ScratchLab:
-    """One use of a lab whose data is replaced at every start."""
+    """The settings of one command's lab, whose data is replaced at every start."""
 
     owner: LabOwner
     subject: str
-    """Completes "The lab for … could not be prepared"."""
+    """The command's name in error messages, where it completes "The lab for … could not be prepared"."""
     retry_advice: str
     waits_for_replicas: bool = True
-    """Otherwise, a restore returns as soon as the leader is back, and the caller watches the replicas join."""
+    """If False, a restore returns as soon as the leader is back, and the caller watches the replicas join."""
 
     @cached_property
     def start(self) -> LessonStart:

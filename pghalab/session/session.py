@@ -1,5 +1,8 @@
-"""The session: one console's connection to one lab, independent of any screen. Screens call it and listen to its
-events.
+"""The session: one console's connection to one lab, independent of any screen.
+
+Screens call it and listen to its events. To prepare the lab is to run the earlier steps that a lesson or a step depends
+on. A lesson is unfinished while its last step, which reverts the lesson's changes, has not run. A notice is a short
+message for the user.
 """
 
 from __future__ import annotations
@@ -198,7 +201,7 @@ class Session:
                 return
 
     async def _take_control(self, backend: Backend) -> None:
-        """Take control on the engine, which may start after the console; reopen read-only if another console has it."""
+        """Take the lab's lock once the container engine is running; reopen read-only if another console has it."""
         # An engine does not announce its start.
         while (has_control := await asyncio.to_thread(backend.take_control)) is None:  # noqa: ASYNC110
             await asyncio.sleep(RETRY_SECONDS)
@@ -292,10 +295,10 @@ class Session:
             backend.release_control()
 
     def run_prerequisites(self, place: str = "", title: str = "Prepare the lab", *, ends_lesson: bool = False) -> bool:
-        """Prepare the lab for a lesson or step, by default for the open step.
+        """Start to prepare the lab for the lesson or step with the id `place`, by default for the open step.
 
-        `title` names the task on the screen. With `ends_lesson`, the user has agreed to the last step of the unfinished
-        lesson. Return False, with a notice, if that is not possible now.
+        `title` names the task on the screen. With `ends_lesson`, the user has agreed that the last step of the
+        unfinished lesson runs first. Return False, with a notice, if that is not possible now.
         """
         if refusal := self.task_runner.refusal():
             self.bus.notice(refusal, "warning")
@@ -314,7 +317,7 @@ class Session:
                 self.state.preparation_failures[lesson.id] = error.what.partition("\n")[0]
                 raise
 
-        # The user may read on meanwhile, so the place moves now and not when the lab is ready.
+        # The user may read on meanwhile, so their position moves now and not when the lab is ready.
         self.progress_actions.work_on(goal.id)
         return self.task_runner.run_lab_command(title, prepare)
 
@@ -323,17 +326,16 @@ class Session:
         return self.run_prerequisites(lesson.id, "Prepare the lesson", ends_lesson=ends_lesson)
 
     def restart_lesson(self, lesson: Lesson) -> bool:
-        """Put back what a lesson has changed, and reset its steps; return False, with a notice, if that is not possible
-        now."""
+        """Revert a lesson's changes and reset its progress; return False, with a notice, if that cannot start now."""
         self.progress_actions.work_on(lesson.steps[0].id)
         return self.task_runner.run_lab_command(
             "Restart the lesson", lambda backend, report: restart_lesson(backend.runner, lesson, report)
         )
 
     def retake_exercise(self, exercise: Step) -> bool:
-        """Prepare the lab for a finished exercise once more; return False, with a notice, if that is not possible now.
+        """Set up a finished exercise again; return False, with a notice, if that is not possible now.
 
-        The user has agreed to the last step of the unfinished lesson.
+        The user has agreed that the last step of any unfinished lesson runs first.
         """
         has_started = self.task_runner.run_lab_command(
             "Prepare the exercise", lambda backend, report: retake_exercise(backend.runner, exercise, report)
@@ -344,15 +346,17 @@ class Session:
         return has_started
 
     def replace_lab(self, lesson: Lesson) -> bool:
-        """Replace the lab with one that is built up to a lesson; return False, with a notice, if that is not possible
-        now."""
+        """Replace the lab with a new one that is built up to a lesson.
+
+        Return False, with a notice, if that is not possible now.
+        """
         forget = self.progress_actions.forget_results
         return self.task_runner.run_lab_command(
             "New lab for the lesson", lambda backend, report: replace_lab(backend, lesson, report, forget)
         )
 
     def describe_ending(self, lesson: Lesson) -> str:
-        """Return what the last step of the unfinished lesson does before `lesson` can begin; empty if there is none."""
+        """Describe the unfinished lesson's last step, which has to run before `lesson`; empty if there is none."""
         unfinished = self.state.find_blocking_lesson(lesson)
         if unfinished is None:
             return ""
@@ -363,7 +367,7 @@ class Session:
         ).rstrip()
 
     def has_ended(self, lesson: Lesson) -> bool:
-        """Return whether a lesson has put everything back, so that it can only begin again."""
+        """Return whether a lesson's last step has reverted its changes, so that the lesson can only be restarted."""
         return self.state.backend is not None and has_ended(self.state.backend.runner.progress, lesson)
 
     async def describe_finished_step(self, step: Step) -> str:
@@ -375,7 +379,7 @@ class Session:
         return f"{done}, but now: {self.state.text(lost)}." if lost else f"{done}."
 
     def start_services(self) -> bool:
-        """Start what has data but no process; return False, with a notice, if that is not possible now."""
+        """Start the stopped services that have data; return False, with a notice, if that is not possible now."""
         if (step := find_step_to_continue(self.state)) is not None:
             # Starting everything would end a failure that the lesson needs, and would not bring back a lost one.
             return self.run_prerequisites(step.id, "Continue the lesson")
@@ -421,9 +425,9 @@ class Session:
         return (*self.command_tracker.find_misplaced(step_id), *self.command_tracker.find_mistyped(step_id), *causes)
 
     async def run_doctor(self, *, with_machine: bool = True) -> list[DoctorFinding]:
-        """Return the doctor's findings about the open lab and, if wanted, this machine; raises LabError.
+        """Return the findings of `pghalab doctor` for the lab, and optionally for this machine; raises LabError.
 
-        There are none about the lab while the user looks for a fault.
+        The lab is left out during an exercise in which the user has to find a fault.
         """
         facts = list(await check_machine(load_settings(self.state.lab_name))) if with_machine else []
         if (backend := self.state.backend) is not None and not self.state.in_exercise:

@@ -1,4 +1,7 @@
-"""Save and restore snapshots of the lab and the progress, also automatically."""
+"""Save and restore snapshots of the lab together with the user's progress in the course.
+
+A snapshot is also saved automatically before the first change in each lesson.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +45,7 @@ async def restore(
 ) -> None:
     """Restore a snapshot and the progress saved with it.
 
-    `restore_progress` restores the progress and returns the pages that are no longer done.
+    `restore_progress` restores the progress and returns the ids of the visible steps that are no longer done.
     """
     reopened: dict[str, None] = {}
 
@@ -57,7 +60,7 @@ async def restore(
 
 
 def _select_pages(course: Course, step_ids: Sequence[str]) -> list[str]:
-    """Return the steps without the course's stage work, which the user neither sees nor counts."""
+    """Return the step ids without those of hidden setup steps, which the user neither sees nor counts."""
     pages = {page.id for lesson in course.lessons for page in lesson.pages}
     setup_ids = {step.id for step in course.steps} - pages
     return [step_id for step_id in step_ids if step_id not in setup_ids]
@@ -71,7 +74,10 @@ async def save_without_console(
 
 
 def read_position(lab: SessionLab, before: str = "") -> CoursePosition:
-    """Return the saved position of a lab that no console controls; `before` is the lesson that begins there."""
+    """Return the user's saved position in the course, for a lab that no console controls.
+
+    `before` is the id of the lesson that is about to begin, if any.
+    """
     progress = _progress(lab)
     with contextlib.suppress(LabError):  # A snapshot can be saved without a valid course.
         progress.course = (read_chosen_definition() or CourseDefinition()).id
@@ -115,7 +121,7 @@ class LessonRestart:
 
     @property
     def end(self) -> Step | None:
-        """The step that puts everything back, so that no snapshot is needed; None if the lesson has none."""
+        """The step that reverts the lesson's changes, so that no snapshot is needed; None if the lesson has none."""
         return next((step for step in self.lesson.steps if step.id == self.lesson.end), None)
 
     def describe(self, text: Callable[[str], str]) -> str:
@@ -266,7 +272,7 @@ class AutoSnapshots:
         self._task: asyncio.Task[None] | None = None
         """A snapshot that is being saved in the background."""
         self.saving: Wait | None = None
-        """The wait for that snapshot."""
+        """The title and progress of that snapshot, for the screen; None if none is being saved."""
         self._saving_lesson = ""
         self._declined_lesson = ""
         """The lesson whose snapshot the user has stopped. Its next step must not begin another one."""
@@ -291,7 +297,7 @@ class AutoSnapshots:
         if self._state.backend is None:
             return CoursePosition(before, self._state.current_step)
         progress = self._state.backend.runner.progress
-        # A lesson can begin in a shell, before the user's place has moved to it.
+        # A lesson can begin in a shell, before the user's saved position has moved to it.
         last = self._state.current_step if before or not progress.last else progress.last
         return CoursePosition(before, last, progress.done(), progress.values(), progress.prepared())
 
@@ -301,7 +307,7 @@ class AutoSnapshots:
         return f"{command}. Wait for it to end." if command else ""
 
     def lab_restored(self, before: str) -> None:
-        """After a restore, save snapshots again before all lessons except `before`."""
+        """Note a restore: each lesson needs a new snapshot, except `before`, at whose start the lab now is."""
         self._saved_lessons = {before} if before else set()
         self._declined_lesson = ""
 
@@ -318,13 +324,16 @@ class AutoSnapshots:
     def save_early(self, step_id: str) -> None:
         """Save a lesson's snapshot while its first pages are read, so that its first command need not wait.
 
-        Call this when the lab is ready for the lesson. One that the user only looks at gets none.
+        Call this when the lab is ready for the lesson. A lesson that the user is only browsing gets no snapshot.
         """
         if self._state.is_at_place(step_id) and not self.refusal():
             self.save_in_background(step_id)
 
     def save_in_background(self, step_id: str) -> None:
-        """Begin to save the snapshot before a step's lesson, if it needs one. In a shell, it may begin at any time."""
+        """Begin to save the snapshot before a step's lesson, if it needs one.
+
+        A user with a shell can begin the lesson at any time, so the snapshot cannot wait for its first step.
+        """
         state = self._state
         if state.backend is None or state.read_only or self.saving is not None:
             return
@@ -339,7 +348,7 @@ class AutoSnapshots:
         self.saving = None
 
     def stop(self) -> None:
-        """Do without the snapshot that is being saved in the background."""
+        """Cancel the snapshot that is being saved in the background. Its lesson then gets none."""
         # Cancel only once: a second cancellation would interrupt the cleanup.
         if self._task is not None and self.saving is not None and not self._task.cancelling():
             self.saving.title = "Stopping the snapshot"

@@ -1,4 +1,9 @@
-"""The state of a lab and its course, as the console knows it."""
+"""The state of a lab and its course, as one console knows it. Screens read it, and the session changes it.
+
+The user's position is the step that Continue opens; browsing another lesson does not move it. A route is a named
+selection of lessons. To prepare the lab is to run the steps that a lesson depends on automatically. A prediction is a
+question that a later step, its experiment, answers.
+"""
 
 from __future__ import annotations
 
@@ -51,7 +56,7 @@ class SessionState:
         self.leader_change = ""
         """The message about a failover that no lesson has caused, until the user turns the page."""
         self.lockout = ""
-        """Which server cannot log in for its rewind, because the rule of lesson 12 is still to come; else empty."""
+        """A message if an old leader's `pg_rewind` cannot log in, as only lesson 12 adds that rule; else empty."""
         self.preparation_failures: dict[str, str] = {}
         """Why the preparation of a lesson has failed, by its id, until the lesson can begin or another task starts."""
         self.lacks_image = False
@@ -73,9 +78,9 @@ class SessionState:
         self.presented_question = ""
         """The id of the question that the instructor of a class is presenting; empty if there is none."""
         self.viewers = 0
-        """Browsers that show the audience's page."""
+        """The number of browsers that show the audience's page of a presentation."""
         self.page_address = ""
-        """The address of the audience's page; empty if it is not served."""
+        """The URL of the audience's page; empty if it is not served."""
         self.own_notices: list[str] = []
         """Problems in the user's settings."""
         self._published_notices: list[str] = []
@@ -86,7 +91,10 @@ class SessionState:
         return bool(self.read_only_reason)
 
     def with_cluster(self, cluster: ClusterState) -> SessionState:
-        """Return a copy for reading, whose texts name the leader and the replica of another moment."""
+        """Return a shallow copy with another cluster state, so that lesson texts name the leader of that time.
+
+        The copy is only for reading.
+        """
         earlier = copy.copy(self)
         earlier.cluster = cluster
         return earlier
@@ -124,13 +132,16 @@ class SessionState:
         return self.course is not _EMPTY_COURSE
 
     def use_statuses(self, statuses: StepStatuses) -> None:
-        """Read the status of each step from here, and publish its changes."""
+        """Use `statuses` as the source of each step's status, and publish its changes as events."""
         self.statuses = statuses
         statuses.on_change = lambda changed, done: self.bus.publish(StatesChanged(frozenset(changed), frozenset(done)))
 
     @property
     def steps(self) -> Mapping[str, StepState]:
-        """The state of each step, by id, in which only the user's work is done; none until the progress is known."""
+        """The state of each step by id; empty until the progress is loaded.
+
+        Steps that pghalab has run to prepare the lab do not count as done here.
+        """
         if self.opening:
             return {}
         return find_own_states(self.course, self.statuses.states, self.statuses.prepared)
@@ -142,17 +153,17 @@ class SessionState:
         return self.backend.runner.progress.record(step_id)
 
     def is_done(self, step_id: str) -> bool:
-        """Return whether a step is done, by the user or by a preparation."""
+        """Return whether a step is done, by the user or by pghalab to prepare the lab."""
         return self.statuses[step_id].done
 
     def is_due(self, step_id: str) -> bool:
-        """Return whether a step still has to run: it is not done, or it has to put everything back once more."""
+        """Return whether a step still has to run: it is not done, or it has to revert its lesson's changes again."""
         return not self.is_done(step_id) or self.get_record(step_id).is_due_again
 
     def hides_answer(self, step_id: str) -> bool:
         """Return whether the right answer to a question is not shown yet.
 
-        It waits for the instructor who presents it, or for its experiment.
+        It stays hidden while an instructor presents the question, and until the question's experiment has run.
         """
         if step_id == self.presented_question and not self.is_done(step_id):
             return True
@@ -166,7 +177,7 @@ class SessionState:
         return experiment
 
     def describe_completion(self, step_id: str) -> str:
-        """Return which command completed a step, or what an exercise took; empty if unknown."""
+        """Return which command completed a step, or how much help an exercise needed; empty if unknown."""
         if self.backend is None or not self.is_done(step_id):
             return ""
         if self.statuses[step_id].prepared:
@@ -188,9 +199,9 @@ class SessionState:
         return recording.title if recording is not None else ""
 
     def headline(self, trouble: str, *, has_name: bool = True, cluster: ClusterState | None = None) -> Line:
-        """Return the lab's condition in one line, or why it is unknown; with `has_name`, after the name of the lab.
+        """Return the lab's health in one line, or why it is unknown; with `has_name`, after the name of the lab.
 
-        `cluster` replaces the current state.
+        `trouble` is why the lab cannot be used, or empty. `cluster` replaces the current state.
         """
         empty_text = "nothing played yet" if self.recorded else "reading…"
         name = self.lab_name if has_name else ""
@@ -211,7 +222,7 @@ class SessionState:
         return has_concealed_fault(self.course.lesson_of(self.current_step), self.get_record, running)
 
     def get_concealment(self, step: Step) -> Concealment:
-        """Return what an exercise conceals now."""
+        """Return which parts of an exercise, such as its solution or its cause, must be hidden now."""
         return get_concealment(self.course.lesson_of(step.id), step, self.get_record)
 
     def hides_checks(self, step: Step) -> bool:
@@ -219,7 +230,10 @@ class SessionState:
         return get_setup_concealment(self.course.lesson_of(step.id), step, self.get_record).fault
 
     def find_missing_cause(self, step: Step) -> Step | None:
-        """Return the disruption or stage work that a step waits for; None if that is done, or a check fails anyway."""
+        """Return the earlier step that has yet to cause the fault or do the setup for `step`.
+
+        Return None if that step is done, or if a check of `step` already fails.
+        """
         cause = find_cause(self.course, step)
         if cause is None or self.is_done(cause.id):
             return None
@@ -250,7 +264,7 @@ class SessionState:
 
     @property
     def place(self) -> str:
-        """The step last opened in the lesson that the user works on; empty if they have not begun one."""
+        """The user's position: the id of the step last opened in the lesson that they work on; empty if none."""
         return "" if self.backend is None else self._find_id(self.backend.runner.progress.last)
 
     def _find_id(self, step_id: str) -> str:
@@ -264,7 +278,7 @@ class SessionState:
         return bool(place) and course.lesson_of(place) is course.lesson_of(step_id)
 
     def find_way_back(self, step_id: str) -> tuple[Lesson, Step] | None:
-        """Return where the user continues, if they only look at the lesson of this step; else None."""
+        """Return the lesson and step to go back to, if the user is only browsing this step's lesson; else None."""
         if not step_id or not self.place or self.is_at_place(step_id):
             return None
         place = self.next_step()
@@ -274,7 +288,7 @@ class SessionState:
         return None if any(step.id == step_id for step in lesson.steps) else place
 
     def find_blocking_lesson(self, lesson: Lesson) -> Lesson | None:
-        """Return another lesson that is unfinished, and has to end before this one can begin."""
+        """Return another lesson whose changes have to be reverted before `lesson` can begin; None if there is none."""
         if self.backend is None:
             return None
         unfinished = self.backend.runner.find_unfinished_lesson()
@@ -285,9 +299,9 @@ class SessionState:
         return next_step(self.course, self.steps, self.place, self.skipped, self.route)
 
     def find_neighbour(self, step: Step, by: int) -> Step | None:
-        """Return the step before or after another one on the user's route; None at its ends.
+        """Return the step before (`by=-1`) or after (`by=1`) a step on the user's route; None at its ends.
 
-        A lesson beside the route leads back to where the user left it.
+        After a lesson that is not on the route comes the route's next step that is not done.
         """
         route = self.course.find_route(self.route)
         lesson = self.course.lesson_of(step.id)
@@ -333,7 +347,7 @@ class SessionState:
         return self.backend.runner.fill_target(step, self.members) if self.backend is not None else step.kind.target
 
     def predictions(self, lesson: Lesson) -> list[Prediction]:
-        """Return a lesson's estimates with the measured values; none until the lab is open."""
+        """Return the user's estimates in a lesson, each with the measured value; none until the lab is open."""
         if self.backend is None:
             return []
         runner = self.backend.runner
@@ -341,7 +355,7 @@ class SessionState:
 
     @property
     def failures(self) -> list[MeasuredFailure]:
-        """The failures of the course with the figures of the steps that are done; none until the lab is open."""
+        """The failures that the course causes, with their measured outage and lost rows; none until the lab is open."""
         if self.backend is None:
             return []
         runner = self.backend.runner
@@ -355,7 +369,7 @@ class SessionState:
         return list_failures(self.course, get_result)
 
     def find_earlier_guess(self, step: Step) -> Prediction | None:
-        """Return the user's estimate that makes a question needless; None if the question is to be asked."""
+        """Return the user's earlier estimate that a question would repeat; None if the question is to be asked."""
         if step.id == self.presented_question:
             return None
         repeated = find_repeated_estimate(self.course, step)
@@ -365,7 +379,7 @@ class SessionState:
         return next((guess for guess in predictions if guess.step == repeated.id and guess.estimate is not None), None)
 
     def predictions_at(self, step: Step) -> list[Prediction]:
-        """Return the estimates to show at a step: its own, and those that it has measured."""
+        """Return the estimates to show at a step: the one that it asks for, and those whose value it has measured."""
         lesson = self.course.lesson_of(step.id)
         is_done = self.is_done(step.id)
         return [
@@ -384,7 +398,7 @@ class SessionState:
         return {step.id for step in self.course.steps if progress.record(step.id).skipped}
 
     def text(self, text: str) -> str:
-        """Return lesson text with the lab's own names, the cluster's current members and the kept values."""
+        """Return lesson text with this lab's names, the current leader and replica, and captured values filled in."""
         if self.backend is None:
             return fill_without_lab(self.course, text)
         runner = self.backend.runner
@@ -393,7 +407,7 @@ class SessionState:
 
     @property
     def values(self) -> Mapping[str, str]:
-        """The values that steps have kept, by name."""
+        """The values that steps have captured from their output, by name."""
         return {} if self.backend is None else self.backend.runner.values
 
 

@@ -1,4 +1,7 @@
-"""Run one step or one lab command at a time, and tasks in the background."""
+"""Run one step or one lab command at a time, and tasks in the background.
+
+A lab command is an operation on the whole lab, such as `up` or a restore. A notice is a short message for the user.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,7 @@ LabCommand = Callable[[Backend, Report], Awaitable[None]]
 
 
 class Background:
-    """Tasks whose errors are reported and logged, and do not stop other tasks."""
+    """A set of asyncio tasks. An error in one is shown to the user, and does not stop the others."""
 
     def __init__(self, bus: Bus) -> None:
         self._bus = bus
@@ -197,7 +200,10 @@ class TaskRunner:
         return self._state.backend
 
     def run_step(self, step_id: str, options: RunOptions = DEFAULT_OPTIONS) -> bool:
-        """Start a step whose changes the user confirms; return False, with a notice, if that is not possible now."""
+        """Start a step; return False, with a notice, if that is not possible now.
+
+        A step that edits the configuration publishes `ConfirmationAsked`, and waits for `confirm`.
+        """
         backend = self.request_backend()
         if backend is None:
             return False
@@ -212,7 +218,7 @@ class TaskRunner:
         return True
 
     def restore_run(self, runner: Runner, step_id: str, recorded: Run | None) -> None:
-        """Show the recorded run of a step, if there is one, unless a run is known."""
+        """Use a run from a recording or the journal as the step's last run, unless the step already has one."""
         if recorded is None or step_id in self.runs:
             return
         run = LiveRun.restore(recorded, fails=runner.course.step(step_id).kind.fails)

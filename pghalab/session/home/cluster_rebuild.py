@@ -1,4 +1,8 @@
-"""The way from a cluster that pghalab has built to one that the user builds."""
+"""Find out whether the user needs an earlier or a new cluster in order to build it themselves.
+
+In the building lessons, the user sets up etcd, PostgreSQL and Patroni. If the user opens a later lesson first, pghalab
+runs those steps automatically, and the building lessons then have nothing left to build.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,10 @@ if TYPE_CHECKING:
 
 
 def is_built_beyond(state: SessionState, step: Step) -> bool:
-    """Return whether a preparation has done what the user would do from this step of a building lesson on."""
+    """Return whether pghalab has already run any building step from `step` on, which the user has yet to do.
+
+    The result is False for a step outside the building lessons.
+    """
     if state.read_only or not (ahead := _list_ahead(state.course, step)):
         return False
     lesson = state.course.lesson_of(step.id)
@@ -33,7 +40,7 @@ def is_built_beyond(state: SessionState, step: Step) -> bool:
 
 
 def find_snapshot(course: Course, lesson: Lesson, snapshots: Sequence[SnapshotInfo]) -> SnapshotInfo | None:
-    """Return the newest snapshot from before a building lesson. One of a cluster that was built further is no help."""
+    """Return the newest snapshot from before a building lesson, in which no command from that lesson on has run."""
     ahead = {step.id for step in _list_ahead(course, lesson.steps[0]) if step.kind.acts}
     for snapshot in reversed(snapshots):
         done = snapshot.place.done
@@ -43,11 +50,11 @@ def find_snapshot(course: Course, lesson: Lesson, snapshots: Sequence[SnapshotIn
 
 
 def list_lasting_steps(runner: Runner) -> set[str]:
-    """Return the steps that stay done on another cluster, because no other lesson relies on their effect."""
+    """Return the steps that stay done when the cluster is replaced, because no other lesson relies on their effect."""
     return lesson_progress.list_lasting_steps(runner.progress, runner.course)
 
 
 def _list_ahead(course: Course, step: Step) -> list[Step]:
-    """Return the steps of the building lessons from this one on; none if it is in another lesson."""
+    """Return `step` and all later steps of the building lessons; none if `step` is not in a building lesson."""
     steps = [other for lesson in find_building_lessons(course) for other in lesson.steps]
     return steps[steps.index(step) :] if step in steps else []

@@ -1,4 +1,7 @@
-"""The lesson in which new users see a failure, the lessons that build its cluster, and the routes after it."""
+"""Support the "first failure": the introductory lesson that shows a failover on a cluster that pghalab builds.
+
+After it, the user is offered the routes, which are named selections of lessons.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The lines of the home screen: where to start or continue, the routes, the lessons by part, and the nights."""
+"""Build the menu of the home screen: where to start or continue, the routes, and the lessons by part.
+
+A route is a named selection of lessons, and a night is an on-call exercise. The "first failure" is the introductory
+lesson that shows a failover.
+"""
 
 from __future__ import annotations
 
@@ -25,13 +29,13 @@ class HomeEntry:
     time: str = ""
     summary: str = ""
     state: str = ""
-    """A state of `lesson_state`; empty if it has none."""
+    """The progress as `lesson_state` returns it, such as `begun` or `done`; empty if the line has none."""
     number: int | None = None
     """The number of a lesson."""
     progress: tuple[int, int] | None = None
     """How many of its lessons are done, and how many it has; None until one is begun."""
     subject: str = ""
-    """The name of what it contains, if that is not its title."""
+    """The title of the lesson that a line such as "Continue" opens; empty if `title` already names the content."""
     about: str = ""
     """A paragraph that introduces it."""
     contents: tuple[HomeEntry, ...] = ()
@@ -47,7 +51,7 @@ class HomeEntry:
 
 @dataclass(frozen=True, slots=True)
 class ListedNight:
-    """A night in a list."""
+    """A night (on-call exercise) as the menu lists it."""
 
     name: str
     title: str
@@ -90,12 +94,12 @@ def describe_route(course: Course, name: str) -> str:
 
 
 def begins_with_failure(course: Course) -> bool:
-    """Return whether new users are offered the first failure first. An own course begins as its author wrote it."""
+    """Return whether the menu begins with the first failure for new users. Only the built-in course does that."""
     return course.first_failure is not None and course.definition.id == BUILTIN
 
 
 class HomeMenu:
-    """Builds the lines for a course, which may have only its titles yet."""
+    """Builds the menu's lines. The course may have only its lessons' titles, while it is still being loaded."""
 
     def __init__(self, course: Course, state: SessionState) -> None:
         self._course = course
@@ -112,7 +116,7 @@ class HomeMenu:
         nights: Sequence[ListedNight],
         other_courses: Mapping[str, str],
     ) -> list[list[HomeEntry]]:
-        """Return the lines in sections. Without `has_routes`, the user cannot choose a way through the course."""
+        """Return the lines in sections. Without `has_routes`, no routes are offered."""
         course = self._course
         ways = self._list_ways() if has_routes else []
         on_call = [_describe_nights(nights)] if nights else []
@@ -136,14 +140,14 @@ class HomeMenu:
             if group.state == "done":
                 lines = (_describe_night(night) for night in nights if night.name == chosen.night)
                 start += (replace(line, summary=line.summary or "The night that ends the route") for line in lines)
-        # Among the ways, the first failure needs no part of its own.
+        # If the first failure is listed with the routes, it is not repeated among the parts.
         parts = self._list_parts(without=course.first_failure if ways else None)
         if ways and not is_new:
             ways = [HomeEntry("group:routes", "Routes", summary="Other ways through the course", contents=tuple(ways))]
         return [start, route, parts, [*ways, *on_call, *play, _SEARCH, *others]]
 
     def describe_retakes(self, exercises: Sequence[Step]) -> HomeEntry:
-        """Return the line that offers some exercises once more."""
+        """Return the group that offers to repeat the exercises for which the user needed the solution."""
         text = self._state.text
         lessons = [self._course.lesson_of(step.id) for step in exercises]
         about = "pghalab sets the exercise up again, and hides its solution. The rest of its lesson stays done."
@@ -183,7 +187,7 @@ class HomeMenu:
         return HomeEntry(START, "Review", summary="All lessons are done")
 
     def _list_ways(self) -> list[HomeEntry]:
-        """Return the first failure, the routes, and for a user on a route the whole course."""
+        """Return lines for the first failure and each route, and for the whole course if the user is on a route."""
         course = self._course
         ways = []
         if (first := course.first_failure) is not None:
@@ -201,7 +205,7 @@ class HomeMenu:
         return replace(entry, summary=summary or entry.summary, progress=None)
 
     def _list_parts(self, without: Lesson | None = None) -> list[HomeEntry]:
-        """Return a group for each part. The lessons of a course without parts are listed as they are."""
+        """Return a group for each part of the course. The lessons of a course without parts are not grouped."""
         course = self._course
         listed = {lesson.id for lesson in list_lessons(course, self._steps, self._state.route) if lesson is not without}
         parts = [(title, [lesson for lesson in lessons if lesson.id in listed]) for title, lessons in course.parts]
@@ -241,7 +245,10 @@ class HomeMenu:
         )
 
     def _describe_option(self, lesson: Lesson) -> str:
-        """Mark an optional lesson, unless its whole part is optional: that may still be what the user came for."""
+        """Return the label `optional` for an optional lesson, or an empty string.
+
+        A part with only optional lessons gets no labels, because it may still be what the user came for.
+        """
         course = self._course
         if not lesson.optional or lesson is course.first_failure:
             return ""

@@ -1,4 +1,4 @@
-"""Tell an attempt at a step from a command with which the user only looks around."""
+"""Decide whether a typed command was an attempt at a lesson's step, or was only used to look around."""
 
 from __future__ import annotations
 
@@ -17,9 +17,10 @@ MIN_SIMILARITY = 0.75
 
 
 def is_attempt(step: Step, target: CommandTarget, command: ShellCommand) -> bool:
-    """Return whether a command has failed at its step, unless the step's checks pass after it.
+    """Return whether a typed command was meant as the step's command, which `target` gives with its node and user.
 
-    The exit status alone does not show this: it is 0 for any command that ends in `&`.
+    Such an attempt has failed unless the step's checks pass after it. The exit status alone does not show that, because
+    it is 0 for any command that ends in `&`.
     """
     typed = _list_words(command.command)
     lines = [words for line in split_commands(target.command) if (words := _list_words(line))]

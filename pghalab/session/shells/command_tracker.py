@@ -1,6 +1,7 @@
-"""Recognise commands that were typed in shells, and evaluate their results.
+"""Track the commands that the user types in shells, and decide whether they complete a lesson's step.
 
-A command counts by its effect or its output, never by its wording.
+A command counts by its effect or its output, never by its wording. A step's "own command" is the one that the lesson
+prints for it. A dialogue is an interactive program such as `psql`.
 """
 
 from __future__ import annotations
@@ -87,7 +88,7 @@ class CommandTracker:
         self._expected: dict[str, CommandTarget] = {}
         """For each step, its command as it was last inserted at a prompt."""
         self.unfinished_step = ""
-        """The step of which a presentation is still to enter more commands, so that it has no result yet."""
+        """The step whose commands a presentation is typing one by one. It is not judged before the last one."""
         self._recent: deque[tuple[str, ShellCommand]] = deque(maxlen=MAX_RECENT_COMMANDS)
         """The last commands that ended, each with the step that was open."""
         self._unchecked: list[tuple[str, ShellCommand]] = []
@@ -98,7 +99,8 @@ class CommandTracker:
     def create_parser(self, marked: Callable[[str], object] = lambda reason: None) -> ShellCommandParser:
         """Return a parser for one more terminal.
 
-        `marked` is called when the parser can no longer see commands, when it can again, and when the prompt changes.
+        The callback `marked` gets the reason when the parser can no longer see commands. It gets an empty string when
+        the parser can see them again, and when the prompt changes its user or node.
         """
         parser = ShellCommandParser(began=self._began, ended=self._ended, marked=marked, journal=self._journal)
         self._terminals.add(parser)
@@ -129,7 +131,10 @@ class CommandTracker:
         return any(parser.has_input or parser.running is not None for parser in self._terminals)
 
     def expect(self, step_id: str, target: CommandTarget) -> None:
-        """Recognise this as the step's own command, because it was inserted at a prompt. It starts a new run."""
+        """Treat `target` as the step's own command, because pghalab has inserted it at a prompt.
+
+        The commands that were typed for the step before are forgotten.
+        """
         self.forget([step_id])
         self._expected[step_id] = target
         self._exercise_log.note_inserted(step_id)
@@ -303,7 +308,7 @@ class CommandTracker:
             state.bus.publish(StatesChanged(frozenset([step_id])))
 
     def _runs_next_line(self, command: ShellCommand, step_command: str) -> bool:
-        """Return whether the shell of a command already runs the next line of the step's command."""
+        """Return whether the shell in which `command` ran is already running the next line of the step's command."""
         running = (parser.running for parser in self._terminals)
         return any(
             nested is not None and nested.shell == command.shell and _is_part(nested, step_command)
@@ -331,7 +336,7 @@ class CommandTracker:
     async def _follow_judgement(
         self, backend: Backend, run: LiveRun, ended: CommandResult | None, output: str, waited: float
     ) -> bool:
-        """Apply the course's judgement of a finished command to its run, and return whether the step is done."""
+        """Run the step's checks after a finished command, update `run`, and return whether the step is done."""
         state = self._state
         runs = self._task_runner.runs
         refusal = find_patronictl_refusal(state.course.step(run.step), run.command, output)
@@ -400,7 +405,7 @@ class CommandTracker:
         return join_commands(lines)
 
     def find_misplaced(self, step_id: str) -> tuple[Diagnosis, ...]:
-        """Report that the step's own command was typed on the wrong node or as the wrong user."""
+        """Return a diagnosis if the step's own command was typed on the wrong node or as the wrong user."""
         state = self._state
         command = self.misplaced_commands.get(step_id)
         if command is None or state.is_done(step_id):
@@ -448,7 +453,10 @@ class CommandTracker:
         return find_in_output(command.node, command.command, command.output, role)
 
     def _find_refusal(self, step_id: str, command: ShellCommand) -> str:
-        """Return Patroni's refusal of a typed command, in an open step whose own command asks it for such an action."""
+        """Return the refusal that `patronictl` has printed for a typed command; otherwise an empty string.
+
+        It counts only for a step that is not done, and whose own command requests an action that Patroni can refuse.
+        """
         if not step_id or self._state.is_done(step_id):
             return ""
         step = self._state.course.step(step_id)
@@ -548,7 +556,7 @@ def _list_possible_outputs(step: Step, command: ShellCommand) -> list[str]:
 
 
 def _stops_step(step: Step, command: ShellCommand) -> bool:
-    """Return whether the step's later commands must not follow this one."""
+    """Return whether a command has failed or was refused by Patroni, so that the step's later commands must not run."""
     if not is_watched(step, command.command):
         return False
     return bool(command.status or find_patronictl_refusal(step, command.command, command.output))
@@ -567,11 +575,11 @@ def _is_step_command(step: Step, target: CommandTarget | None, text: str) -> boo
 
 
 def _is_part(command: ShellCommand, whole: str) -> bool:
-    """Return whether a command is contained in another."""
+    """Return whether a typed command is a part of the longer command `whole`."""
     words = " ".join(split_command(command.command))
     return bool(words) and words in " ".join(split_command(whole))
 
 
 def _is_unread(command: ShellCommand, whole: str) -> bool:
-    """Return whether a command runs a program of another one, and its pager was left before the end."""
+    """Return whether a typed command runs a program that `whole` names, and its pager was quit before the end."""
     return command.has_unread_pages and command.command.split()[0] in whole.split()

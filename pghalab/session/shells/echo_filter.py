@@ -15,7 +15,7 @@ from typing import NamedTuple
 from pghalab.text import HeadTailBuffer
 
 MAX_PENDING_ECHOES = 128
-"""Keys that wait for their echo. A program can turn the echo off."""
+"""The most inputs whose echo is still expected. A program can turn the echo off, so it may never come."""
 MAX_SEARCHED_CHARACTERS = 32_768
 """Characters of output after which an echo is no longer expected."""
 _CONTROL_ECHOES = str.maketrans({"\x7f": "\b \b", "\x1b": "^["})

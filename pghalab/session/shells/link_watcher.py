@@ -1,4 +1,4 @@
-"""Follow the SSH links of a lab for the shells on its nodes."""
+"""Track the state of the SSH connection ("link") to each node, so that a lost shell can be reopened."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class LinkWatcher:
             event.set()
 
     async def wait_until(self, holds: Callable[[], bool]) -> None:
-        """Wait until a condition holds, checking it after each change of a link."""
+        """Wait until a condition is true, checking it after each change of a link."""
         while not holds():
             await self._changed.wait()
 

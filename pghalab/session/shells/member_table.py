@@ -13,7 +13,7 @@ _TITLE = rb"\+ (Cluster: \S+ \(\w+\)) [-+]*"
 _ROW = rb"\|[^\r\n\x1b]*\|\r+\n"
 _BORDER = rb"\+[-+]+\r+\n"
 _TABLE = re.compile(rb"%s\r+\n(?:(?:%s)+%s){2,}" % (_TITLE, _ROW, _BORDER))
-"""If a cell has several lines, each member has a border of its own."""
+"""Matches a complete table. If a cell has several lines, each member has a border of its own."""
 _UNFINISHED = re.compile(_TITLE + rb"(?:\r+\n[|+][^\r\n\x1b]{0,999}){0,99}\r*\n?\Z")
 _LAST_COLUMN = "Lag"
 """The columns after it, such as the tags, are only there if a member has a value."""

@@ -1,4 +1,4 @@
-"""A step's command that was typed on another node or as another user: what it did there, and the way back."""
+"""Detect a step's command that was typed on the wrong node or as the wrong user, and explain how to recover."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _UNITS = ("etcd", "patroni")
 
 
 def describe_misplaced(command: ShellCommand, target: CommandTarget, cluster: ClusterState) -> tuple[str, str]:
-    """Return the problem, with the effect that the cluster shows now, and the way back."""
+    """Return a text for the problem, which names any service that has stopped since, and a text for the fix."""
     node = "every node" if target.node == EVERY_NODE else target.node
     problem = f"Your command ran as {command.user} on {command.node}; this step needs {target.user} on {node}."
     fix = f"Run it as {target.user} on {node}."
@@ -52,7 +52,7 @@ def _find_health(cluster: ClusterState, node: str) -> NodeHealth | None:
 
 
 def is_misplaced(step: Step, target: CommandTarget, command: ShellCommand) -> bool:
-    """Return whether a command is a step's own, or one of its lines, on another node or as another user.
+    """Return whether a command is the step's command, or one of its lines, on another node or as another user.
 
     Options and the order of the words do not matter: `killall postgres patroni` on the wrong node does harm too.
     """

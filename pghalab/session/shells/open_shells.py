@@ -23,7 +23,7 @@ ShellState = Literal["opening", "open", "lost", "closed"]
 MAX_UNSENT_BYTES = 64 * 1024
 """Bytes that may be typed before a shell is open."""
 LINK_REPORT_SECONDS = 2.0
-"""Seconds to wait for the report of a lost link after a shell ended without an exit status."""
+"""Seconds to wait for the report of a lost SSH connection after a shell ended without an exit status."""
 LEFT_BEHIND = (
     b"\x1b\\\x1b7\x1b[?1049l"
     b"\x1b[?1000l\x1b[?1002l\x1b[?1003l\x1b[?1004l\x1b[?1006l\x1b[?2004l\x1b[?25h\x1b[?1l\x1b>\x1b[0m"
@@ -79,7 +79,7 @@ class Shell:
 
     @property
     def location(self) -> tuple[str, str]:
-        """The node and user of the last prompt, which may be a shell within this one."""
+        """The node and user of the last prompt, which may be that of a nested shell."""
         return self._parser.location or (self.node, self.user)
 
     @property
@@ -89,7 +89,7 @@ class Shell:
 
     @property
     def is_idle(self) -> bool:
-        """It shows a prompt, and no input is pending."""
+        """Whether the shell shows a prompt, and no input is pending."""
         return self.state == "open" and self._parser.is_idle
 
     @property
@@ -99,17 +99,17 @@ class Shell:
 
     @property
     def has_input(self) -> bool:
-        """Something was typed at its prompt, which the user may have deleted again."""
+        """Whether something was typed at the prompt, which the user may have deleted again."""
         return self._parser.has_input
 
     @property
     def enclosing_commands(self) -> list[str]:
-        """The commands that have led to its prompt, such as `su` or `ssh`, outermost first."""
+        """The commands that have opened the current nested shell, such as `su` or `ssh`, outermost first."""
         return self._parser.enclosing_commands
 
     @property
     def profile_read_at(self) -> float:
-        """When it last read the user's profile, as `time.time`."""
+        """When the shell last sourced `~/.profile`, as a Unix timestamp."""
         return self._parser.profile_read_at
 
     @property
@@ -128,7 +128,7 @@ class Shell:
     def write(self, data: bytes) -> None:
         """Send typed input.
 
-        Input is kept until the shell is open, and rejected with a warning while the shell is lost.
+        Input is buffered until the shell is open, and rejected with a warning while the shell is lost.
         """
         if self.state == "opening" and len(self._unsent) + len(data) <= MAX_UNSENT_BYTES:
             self._unsent += data

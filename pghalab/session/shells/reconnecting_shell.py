@@ -50,7 +50,7 @@ class ReconnectingShell:
         self._open_requested.set()
 
     def write(self, data: bytes) -> None:
-        """Send typed input. It is kept while the shell is being opened."""
+        """Send typed input. It is buffered while the shell is being opened."""
         if self._terminal is not None:
             self._terminal.write(data)
             self.parser.enter(data)

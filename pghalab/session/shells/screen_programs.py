@@ -25,11 +25,11 @@ _LEAVE_KEYS: Final[Mapping[str, tuple[str, ...]]] = {
     "top": ("q: quit top",),
     "watch": ("Ctrl+C: quit watch",),
 }
-"""By the name of the process."""
+"""The key hints for quitting each program, by process name."""
 
 
 async def identify_program(command: ShellCommand, nodes: Mapping[str, Node]) -> None:
-    """Set the keys that leave a command's program. They stay empty if its node does not identify it.
+    """Set `command.leave_keys` to the key hints for quitting its program; empty if `ps` does not identify that.
 
     The command's text is not enough: `patronictl edit-config` and `psql` start the program of the user's choice.
     """
@@ -47,7 +47,10 @@ async def identify_program(command: ShellCommand, nodes: Mapping[str, Node]) -> 
 
 
 def find_leave_keys(listing: str, max_age: float) -> tuple[str, ...]:
-    """Return the keys for the only known program that has begun in a terminal's foreground within `max_age` seconds."""
+    """Return the key hints for the known foreground program in a `ps` listing; empty unless there is exactly one.
+
+    Only processes that are at most `max_age` seconds old count.
+    """
     candidates = set()
     for line in listing.splitlines():
         match line.split():

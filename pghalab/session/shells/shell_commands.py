@@ -1,4 +1,7 @@
-"""Split the output of a terminal into commands with their output and exit status."""
+"""Split the output of a terminal into commands with their output and exit status.
+
+The boundaries come from the shell integration marks (OSC 7717) that bash prints on the nodes.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +47,7 @@ _DIALOGUE = re.compile(r"(?:^|[\s;&|])(?:psql|patronictl)\b")
 """Interactive programs: their output includes the whole dialogue."""
 _READS_PROFILE = re.compile(r"(?:\.|source) +\S*\.profile")
 MAX_TYPED_AHEAD_CHARACTERS = 4096
-"""A terminal keeps no more than this for a program that does not read."""
+"""A PTY buffers no more input than this for a program that is not reading."""
 _MAX_QUOTED_CHARACTERS = 40
 """Characters of a command that are quoted in a message."""
 
@@ -60,42 +63,45 @@ class ShellCommand(Run):
     may_have_echo: bool = False
     """Keys were typed while it ran, or just before it began. Their echo cannot always be told from its output."""
     step_target: CommandTarget | None = None
-    """The open step's command when this one began. The leader, and so the step's node, may change meanwhile."""
+    """The command, node and user of the lesson's open step when this command began.
+
+    They are saved because a failover can change the step's node meanwhile.
+    """
     cluster: ClusterState = field(default_factory=ClusterState, compare=False, repr=False)
-    """The cluster when this command began."""
+    """The state of the cluster when this command began."""
     log_file: LogFile | None = None
     printed: HeadTailBuffer = field(default_factory=HeadTailBuffer)
     """Its output as the terminal received it."""
     echo_filter: EchoFilter = field(default_factory=EchoFilter)
     is_full_screen: bool = False
-    """It is showing a screen of its own, as an editor or a pager does."""
+    """The command is using the alternate screen, as an editor or a pager does."""
     reads_cursor_keys: bool = False
-    """It has switched the cursor keys to application mode. `top` does that, but draws on the ordinary screen."""
+    """The command has put the cursor keys in application mode. `top` does that without using the alternate screen."""
     screen_switches: int = 0
     """How often `fills_screen` has changed."""
     leave_keys: tuple[str, ...] | None = None
-    """The keys that leave the program that fills the screen, each with its effect; None until its node is asked."""
+    """The key hints for quitting the full-screen program; None until the program has been identified."""
     _last_printed: str = ""
     """The end of the output, which may be the start of a sequence that switches the screen."""
 
     @property
     def is_dialogue(self) -> bool:
-        """It reads input while it runs, as `psql` and `patronictl switchover` do."""
+        """Whether the command is interactive, as `psql` and `patronictl switchover` are."""
         return bool(_DIALOGUE.search(self.command))
 
     @property
     def fills_screen(self) -> bool:
-        """It draws on all rows of the terminal now."""
+        """Whether the command is drawing on all rows of the terminal now."""
         return self.is_full_screen or self.reads_cursor_keys
 
     @property
     def is_paged(self) -> bool:
-        """Its output goes to `less`."""
+        """Whether the output is piped to `less`."""
         return bool(_PAGED.search(self.command))
 
     @property
     def has_unread_pages(self) -> bool:
-        """Its output goes to `less`, which has not shown the end."""
+        """Whether the output is piped to `less`, which has not shown the end."""
         return self.is_paged and _PAGER_END not in self.printed.text()
 
     @property
@@ -106,7 +112,7 @@ class ShellCommand(Run):
     def read_output(self) -> str:
         """Return the cleaned output so far, without the screens of full-screen programs such as editors.
 
-        The middle of a long output is omitted, and so is the echo of input, except in a dialogue.
+        The middle of a long output is omitted, and so is the echo of input, except for an interactive command.
         """
         return self.read_with_echo() if self.is_dialogue else self.read_without_echo()
 
@@ -202,8 +208,10 @@ class ShellCommandParser:
         marked: Callable[[str], object] = lambda reason: None,
         journal: Callable[[], Journal | None] = lambda: None,
     ) -> None:
-        """`marked` is called when commands can no longer be recognised, with the reason, when they can again, and when
-        the prompt belongs to another user or node.
+        """Create a parser that calls `began` and `ended` with each command.
+
+        The callback `marked` gets the reason when commands can no longer be recognised. It gets an empty string when
+        they can again, and when the prompt changes its user or node.
         """
         self._began = began
         self._ended = ended
@@ -216,7 +224,7 @@ class ShellCommandParser:
         self._entered = False
         """Input was entered since the last prompt."""
         self._typed_ahead = ""
-        """The input after that, until the command begins."""
+        """The input that was typed after Enter, but before the command began."""
         self.has_input = False
         """Something was typed since the last prompt, which the user may have deleted again."""
         self._profile_read_at: dict[str, float] = {}
@@ -224,7 +232,7 @@ class ShellCommandParser:
         self._shell = ""
         """The id of the shell with the last prompt."""
         self.location: tuple[str, str] | None = None
-        """The node and user of the last prompt, also of a shell within the shell."""
+        """The node and user of the last prompt, even if it is that of a nested shell."""
         self.untracked_reason = ""
         """Why commands cannot be recognised now; empty if they can."""
 

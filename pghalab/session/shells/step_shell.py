@@ -1,4 +1,4 @@
-"""Decide whether a shell has the variables that a step's command needs."""
+"""Decide whether a shell has the environment variables that a step's command needs."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ _KEEPS_ENVIRONMENT = re.compile(r"sudo (?:.* )?-E\b")
 
 
 def needs_root_environment(step: Step) -> bool:
-    """Return whether a step needs NODELIST, which only root's login has. It then lists the mistake of losing it."""
+    """Return whether a step needs the variable NODELIST, which only root's login shell has.
+
+    Such a step is recognized by `nodelist-lost` among its diagnoses.
+    """
     return "nodelist-lost" in step.diagnoses
 
 

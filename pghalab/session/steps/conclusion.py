@@ -1,4 +1,4 @@
-"""The conclusion of a lesson on this lab, and when the learner sees it."""
+"""Build the conclusion that ends a lesson, such as its rule to remember, and decide when the learner sees it."""
 
 from __future__ import annotations
 
@@ -9,7 +9,10 @@ from pghalab.session.state import SessionState
 
 
 def read_conclusion(state: SessionState, lesson: Lesson) -> Conclusion | None:
-    """Return a lesson's conclusion with the lab's names. The figures of a replay are not the learner's."""
+    """Return a lesson's conclusion with this lab's names filled in.
+
+    In a replay no step counts as done, because the recorded outages and lost rows are not the learner's.
+    """
     states = {} if state.recorded else state.steps
     conclusion = build_conclusion(
         state.course, lesson, state.predictions(lesson), state.failures, lambda step: states.get(step) == "done"
@@ -18,7 +21,7 @@ def read_conclusion(state: SessionState, lesson: Lesson) -> Conclusion | None:
 
 
 def find_due_conclusion(state: SessionState, step: Step) -> Conclusion | None:
-    """Return the conclusion if a step is the last page of its lesson, and has no answer left to give away."""
+    """Return the conclusion if a step is its lesson's last visible one, and showing it gives no answer away."""
     lesson = state.course.lesson_of(step.id)
     if step is not lesson.pages[-1]:
         return None

@@ -27,8 +27,8 @@ MAX_COMMAND_CHARACTERS: Final = 400
 class ExerciseLog:
     """Follows the work on the exercises.
 
-    Checks also pass if nothing was broken, or if pghalab has repaired it. So an exercise counts as solved by the user
-    only if its fault was there, and they have typed a command since pghalab last ran anything.
+    An exercise's checks also pass if nothing was broken, or if pghalab has repaired the fault. So an exercise counts as
+    solved by the user only if its fault was there, and they have typed a command since pghalab last ran anything.
     """
 
     def __init__(self, state: SessionState, task_runner: TaskRunner) -> None:
@@ -39,7 +39,10 @@ class ExerciseLog:
         state.bus.listen(self._on_event)
 
     def note_command(self, command: ShellCommand) -> None:
-        """Save a command that begins now, if the user is at an open exercise. It may solve that before it ends."""
+        """Save a command that is starting, if the open step is an exercise that is not done.
+
+        It is saved at its start, because it can solve the exercise before it ends.
+        """
         state = self._state
         if state.backend is None or not state.current_step or state.is_done(state.current_step):
             return
@@ -87,7 +90,10 @@ def list_own_commands(state: SessionState, step: Step) -> list[tuple[str, str]]:
 
 
 def _has_fault(runner: Runner, exercise: Step) -> bool:
-    """Return whether a check of an exercise fails. Before the first check, the state of its lesson decides."""
+    """Return whether an exercise's fault is present, which a failing check shows.
+
+    Before the first check, the fault counts as present once its step has run, until the lesson reverts its changes.
+    """
     if results := runner.statuses[exercise.id].results:
         return not all(result.ok for result in results)
     cause = find_cause(runner.course, exercise)

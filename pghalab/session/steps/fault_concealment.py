@@ -1,4 +1,4 @@
-"""What the user sees of the cluster while looking for a fault that a lesson has caused."""
+"""Remove details from the cluster's state that would reveal the fault which the user has to find in an exercise."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def hide_causes(cluster: ClusterState) -> ClusterState:
 
 
 def hide_story(cluster: ClusterState) -> ClusterState:
-    """Return the cluster without anything that was learned from Patroni's logs."""
+    """Return the cluster without the story: the narrated decisions and other facts from Patroni's logs."""
     view = cluster.patroni.value
     # The key of a leader that answers counts down only if its log has shown that it lost etcd.
     if view is not None and view.holder is not None and view.holder.answers:

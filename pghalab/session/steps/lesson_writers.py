@@ -1,4 +1,7 @@
-"""Hide the writers that other lessons have left, whose lost rows would contradict the open lesson."""
+"""Hide the writers that other lessons have left, whose lost rows would contradict the open lesson.
+
+A writer is the sample workload: a named process that inserts numbered rows and counts the lost ones.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,8 @@ _START = re.compile(r"\bwriter start\b(?:[^\n;&|]*?--name[ =](?P<name>[\w-]+))?"
 def hide_other_writers(cluster: ClusterState, course: Course, progress: Progress, shown: Step) -> ClusterState:
     """Return the state without the writers that a lesson before the open one has left.
 
-    A writer stays if it started after the lesson began, belongs to a lesson in `needs`, or has a name of the user.
+    A writer stays if it started after the open lesson began, belongs to a prerequisite lesson (`needs`), or has a name
+    that no step uses.
     """
     lesson = course.lesson_of(shown.id)
     done = [step for step in lesson.steps if step.kind.acts and progress.record(step.id).done]

@@ -1,4 +1,8 @@
-"""What the learner sees of a prediction before its experiment, and with its result."""
+"""Decide when the learner sees the right answer to a prediction.
+
+A prediction is a multiple-choice question about the result of a later step, its experiment. The answer stays hidden
+until that step is done or skipped.
+"""
 
 from __future__ import annotations
 
@@ -22,14 +26,14 @@ class AnsweredPrediction:
 
 
 def describe_hidden_answer(state: SessionState, step: Step) -> str:
-    """Return the text that replaces the verdict on a choice; empty if the answer may be shown."""
+    """Return the text to show instead of "right" or "wrong" while the answer is hidden; otherwise an empty string."""
     if (experiment := state.find_pending_experiment(step)) is not None:
         return state.text(describe_experiment(experiment))
     return SAVED if state.hides_answer(step.id) else ""
 
 
 def list_answered_predictions(state: SessionState, step: Step) -> list[AnsweredPrediction]:
-    """Return the questions to answer on the page of a step: none until it is done or skipped."""
+    """Return the predictions whose answers are revealed at this step; none until the step is done or skipped."""
     answered = []
     for asked in list_tested_questions(state.course, step):
         if isinstance(asked.kind, QuestionStep) and not state.hides_answer(asked.id):

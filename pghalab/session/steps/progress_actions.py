@@ -1,4 +1,8 @@
-"""Record the user's place, and what they read, answer and skip."""
+"""Record the user's position in the course, and what they read, answer and skip.
+
+The position is the step that Continue opens. It moves to another lesson only when the user works there, and not when
+they browse it. A page is a step that the learner sees, and a route is a named selection of lessons.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +53,7 @@ class ProgressActions:
             self._apply(action)
 
     def open_step(self, step_id: str) -> None:
-        """Open a step and run its checks. The user's place follows only within its lesson."""
+        """Open a step and run its checks. The user's position follows only if it is already in the step's lesson."""
         self._state.shown = step_id
         self._apply(lambda runner: self._open_step(runner, step_id))
         self._step_watcher.check_soon()
@@ -64,7 +68,7 @@ class ProgressActions:
             self._task_runner.restore_run(runner, step_id, _find_interrupted_run(runner, step_id))
 
     def set_place(self, step_id: str) -> None:
-        """Continue at this step next time."""
+        """Save this step as the user's position."""
 
         def save(runner: Runner) -> None:
             runner.progress.last = step_id
@@ -72,7 +76,7 @@ class ProgressActions:
         self._save(step_id, save)
 
     def work_on(self, step_id: str) -> None:
-        """Move the user's place into the lesson of a step: to the open step if it is there, or else to this one."""
+        """Move the user's position into a step's lesson: to the open step if it is there, else to `step_id`."""
         state = self._state
         if state.is_at_place(step_id):
             return
@@ -81,12 +85,12 @@ class ProgressActions:
         self.set_place(current if is_open else step_id)
 
     def move_on(self, step_id: str, page_id: str) -> None:
-        """Let the user's place follow from a step to the next page, unless they only look at that lesson."""
+        """Advance the user's position from a step to the next page, unless they are only browsing that lesson."""
         if self._state.find_way_back(step_id) is None:
             self.set_place(page_id)
 
     def _on_event(self, event: SessionEvent) -> None:
-        """Move the user's place to the open lesson once they run a step, type its command, or answer a question."""
+        """Move the user's position to the open lesson once they run a step, type its command, or answer a question."""
         state = self._state
         if state.backend is None or not state.shown:
             return
@@ -104,7 +108,7 @@ class ProgressActions:
             self.work_on(state.shown)
 
     def follow_route(self, route: str) -> None:
-        """Choose a route, and continue on it instead of in a lesson beside it; empty for the whole course."""
+        """Choose a route, or the whole course if `route` is empty. A position outside the route moves onto it."""
         state = self._state
         state.route = route
         if not route or (place := state.next_step()) is None:
@@ -122,9 +126,10 @@ class ProgressActions:
             self._save(step_id, lambda runner: runner.tracker.complete(step_id), done=True)
 
     def pass_page(self, step: Step) -> None:
-        """Mark a page as done that the user leaves: a text, or a question that was not asked and so has no answer.
+        """Mark a page as done when the user leaves it, if it has nothing to do.
 
-        An image that pghalab has built counts too, because its page leaves nothing else to do.
+        That applies to a text, to a question that an earlier estimate has replaced, and to the image build if pghalab
+        has already run it.
         """
         if isinstance(step.kind, ReadStep):
             self.mark_read(step.id)
@@ -171,7 +176,8 @@ class ProgressActions:
     def answer(self, step_id: str, choice: int) -> bool:
         """Answer a question, and return whether that completes it.
 
-        Any choice completes a prediction. Another question needs the right one, and waits while that is hidden.
+        Any choice completes a prediction, which a later step answers. Any other question needs the right choice, and is
+        not completed while an instructor hides its answer.
         """
         hidden = self._state.hides_answer(step_id)
         question = self._state.course.step(step_id).kind
@@ -200,7 +206,7 @@ class ProgressActions:
         return self._state.get_record(step_id).choice
 
     def estimate(self, step_id: str, value: float) -> None:
-        """Save an estimate."""
+        """Save the number that the user has guessed at an estimate step, which completes that step."""
 
         def save(runner: Runner) -> None:
             runner.progress.record(step_id).estimate = value
@@ -240,7 +246,10 @@ class ProgressActions:
             action(self._state.backend.runner)
 
     def _save(self, step_id: str, change: Callable[[Runner], object], *, done: bool = False) -> None:
-        """Change what is saved about a step, which is `done` then."""
+        """Apply `change` and save the progress, or queue both until the lab is open.
+
+        `done` means that the change completes the step, which is then shown as done even while the change is queued.
+        """
 
         def change_and_save(runner: Runner) -> None:
             change(runner)

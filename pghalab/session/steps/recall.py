@@ -1,4 +1,7 @@
-"""Ask for a command that the user has typed before, instead of showing it again."""
+"""Ask the user to type a command from memory once they have typed it before, instead of showing it again.
+
+The course lists these commands under `by_heart`, each with its purpose, which is shown instead of the command.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from pghalab.session.steps.step_command import StepCommand
 
 
 def save_typed(state: SessionState, step: Step, run: Run) -> None:
-    """Save which listed commands the user has typed at a step. One that has failed was not typed correctly."""
+    """Save which `by_heart` commands the user has typed at a step. A command that has failed does not count."""
     if state.backend is None or state.read_only or not run.succeeded:
         return
     progress = state.backend.runner.progress
@@ -24,9 +27,9 @@ def save_typed(state: SessionState, step: Step, run: Run) -> None:
 
 
 def ask_for_known(state: SessionState, step: Step, command: StepCommand) -> StepCommand:
-    """Return a step's command, in which the parts are asked for that the user has typed at another step.
+    """Return a step's command with `asked` set to its parts that the user has already typed at another step.
 
-    The step itself does not count, or its command would vanish after an attempt on the wrong node.
+    Typing them at this step does not count, or the command would vanish after an attempt on the wrong node.
     """
     if state.recorded or state.is_done(step.id):
         return command

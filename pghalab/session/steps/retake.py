@@ -1,4 +1,4 @@
-"""Offer the exercises that needed their solution once more, on a later day."""
+"""Offer to repeat an exercise on a later day, if the user needed its solution."""
 
 from __future__ import annotations
 
@@ -12,7 +12,8 @@ from pghalab.session.state import SessionState
 def offer_retakes(state: SessionState, today: date) -> list[Step]:
     """Return the exercises that needed their solution on an earlier day, and note that they were offered.
 
-    Each is offered on one day only. A lesson without an end cannot put back the result of its exercise.
+    Each is offered on one day only. A lesson without a final clean-up step (`end`) is left out, because nothing could
+    revert the changes of its exercise.
     """
     if state.backend is None or state.read_only:
         return []

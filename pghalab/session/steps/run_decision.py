@@ -21,8 +21,8 @@ class RunDecision(NamedTuple):
 def decide_run(state: SessionState, step: Step, last_run: LiveRun | None) -> RunDecision:
     """Return whether the open step runs, or else what has to come first.
 
-    A run ends seconds after the key that started it, when the user may be typing elsewhere. So its question waits in
-    the lesson, and the same key opens it.
+    A run ends seconds after the key that started it, when the user may be typing elsewhere. So a confirmation that the
+    run needs does not pop up. It waits in the lesson, and the same key opens it.
     """
     if state.find_blocking_lesson(state.course.lesson_of(step.id)) is not None:
         # The step would be refused while another lesson is unfinished.

@@ -1,6 +1,8 @@
-"""Run the stage work on the way to a page.
+"""Run the setup steps that come before a page.
 
-The page opens at once, and its stage work runs meanwhile. So no page changes by itself, not even after a failure.
+A page is a step that the learner sees. A setup step is a script that sets up, measures or cleans up, and that the
+learner need not type. The page opens at once, and its setup steps run in the background. So the screen never moves to
+another page by itself, not even after a failure.
 """
 
 from __future__ import annotations
@@ -20,7 +22,7 @@ from pghalab.session.state import SessionState
 from pghalab.session.task_runner import TaskRunner
 
 ENTER_PAUSE_SECONDS = 1.5
-"""Seconds without Enter after stage work, before Enter runs a command again."""
+"""After setup steps, Enter runs a command only once it has not been pressed for this many seconds."""
 
 Prepare = Callable[[Lesson], object]
 """Starts to prepare the lab for a lesson that cannot begin yet, or asks the user first."""
@@ -28,7 +30,7 @@ Prepare = Callable[[Lesson], object]
 
 @dataclass(frozen=True, slots=True)
 class SetupProgress:
-    """The state of the stage work that leads to a page."""
+    """The state of the setup steps before a page."""
 
     step: Step
     """The first step that is not done, or else the last one."""
@@ -36,10 +38,10 @@ class SetupProgress:
 
 
 def list_due_setup_steps(state: SessionState, lesson: Lesson, before: Step | None) -> list[Step]:
-    """Return the stage work that is due before a step of a lesson, or for None before its end.
+    """Return the setup steps that still have to run before a step, or before the lesson's end if `before` is None.
 
-    That is all since the last command. Stage work after a command is due only in a lesson that has begun: a user who
-    only reads a lesson has nothing to clean up.
+    These are all setup steps since the previous command. Those that follow a command are due only if the lesson has
+    begun, because a user who only reads a lesson has nothing to clean up.
     """
     if state.backend is None or (before is not None and before.kind.acts and state.is_done(before.id)):
         return []
@@ -70,7 +72,7 @@ class SetupStepQueue:
         self._open_step = open_step
         self._clock = clock
         self._page_id = ""
-        """The page for which stage work was last started."""
+        """The page for which setup steps were last started."""
         self._step_ids: list[str] = []
         """The steps that were started for that page."""
         self._queue: list[str] = []
@@ -84,13 +86,13 @@ class SetupStepQueue:
 
     @property
     def is_busy(self) -> bool:
-        """Whether stage work is running or queued."""
+        """Whether setup steps are running or queued."""
         return bool(self._queue)
 
     def find_page(self, step: Step, by: int) -> Step | None:
-        """Return the page after or before a step on the user's route; None at its ends.
+        """Return the page after (`by=1`) or before (`by=-1`) a step in the user's lessons; None at their ends.
 
-        Stage work counts as a page if it has failed, and at the start of a lesson, where it shows the introduction.
+        A setup step counts as a page if it has failed, and at the start of a lesson, where it shows the introduction.
         """
         page = self._state.find_neighbour(step, by)
         while page is not None and not is_page(page):
@@ -100,17 +102,17 @@ class SetupStepQueue:
         return page
 
     def list_due(self, page: Step) -> list[Step]:
-        """Return the stage work that has to run before the command of a page; none if this console cannot run it."""
+        """Return the setup steps that have to run before a page's command; none if this console cannot run them."""
         return self._list_before(self._get_lesson(page), page) if page.kind.acts and is_page(page) else []
 
     def _list_ahead(self, step: Step) -> list[Step]:
-        """Return the stage work on the way from a step to the next page, or to the end of its lesson."""
+        """Return the setup steps between a step and the next page, or the end of its lesson."""
         lesson = self._get_lesson(step)
         later = lesson.steps[lesson.steps.index(step) + 1 :]
         return self._list_before(lesson, next(filter(is_page, later), None))
 
     def go_on(self, step: Step, prepare: Prepare | None = None) -> Step | None:
-        """Open the next page, start the stage work on the way, and return the page; None at the end of the route."""
+        """Open the next page, start the setup steps before it, and return the page; None after the last lesson."""
         ahead: list[Step] = []
         if self._list_ahead(step) and self._make_ready(step, prepare):
             ahead = self._list_ahead(step)
@@ -119,12 +121,12 @@ class SetupStepQueue:
             page = self.find_page(page, 1)
         if page is not None:
             self._open_step(page.id)
-        # A replay passes the stage work when the page opens.
+        # In a replay, opening the page has already moved playback past its setup steps.
         self._start(page or step, [work for work in ahead if self._state.is_due(work.id)])
         return page
 
     def catch_up(self, page: Step, prepare: Prepare | None = None) -> bool:
-        """Start the stage work that is due on a page to which the user has browsed, and return whether there is any."""
+        """Start the setup steps that are due on a page to which the user has browsed; return whether there are any."""
         if not self.list_due(page):
             return False
         if self._make_ready(page, prepare):
@@ -132,7 +134,7 @@ class SetupStepQueue:
         return True
 
     def _make_ready(self, step: Step, prepare: Prepare | None) -> bool:
-        """Prepare the lesson of a step if needed, and return whether its stage work can run or wait in the queue."""
+        """Prepare the lesson of a step if needed, and return whether its setup steps can run or wait in the queue."""
         lesson = self._get_lesson(step)
         if prepare is not None and self._needs_preparation(lesson):
             prepare(lesson)
@@ -144,7 +146,7 @@ class SetupStepQueue:
         return is_blocked and not self._task_runner.busy
 
     def get_progress(self, page: Step) -> SetupProgress | None:
-        """Return the state of the stage work to show on a page; None if there is none."""
+        """Return the state of the setup steps to show on a page; None if there is none."""
         course = self._state.course
         if self._queue and self._queue[0] != page.id:
             is_running = self._state.running_step == self._queue[0]
@@ -162,13 +164,13 @@ class SetupStepQueue:
         return SetupProgress(started[-1], "done") if is_done else None
 
     def leads_to(self, page: Step, step_id: str) -> bool:
-        """Return whether a step was started as stage work on the way to a page."""
+        """Return whether a step was started as a setup step for a page."""
         return page.id == self._page_id and step_id in self._step_ids
 
     def hold_enter(self, page: Step) -> bool:
         """Note an Enter that would run a command, and return whether to ignore it.
 
-        A user who waits for stage work tends to press Enter again, and the next command may kill the leader.
+        A user who waits for setup steps tends to press Enter again, and the next command may kill the leader.
         """
         is_held = self.is_busy or self._clock() < self._enter_held_until
         if is_held:
@@ -181,7 +183,7 @@ class SetupStepQueue:
         return page.id == self._enter_held_on and not self._state.is_done(page.id)
 
     async def wait(self) -> None:
-        """Wait until no stage work is running or queued."""
+        """Wait until no setup step is running or queued."""
         await self._idle.wait()
 
     def _get_lesson(self, step: Step) -> Lesson:

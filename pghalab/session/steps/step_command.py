@@ -1,4 +1,4 @@
-"""A step's command as every screen and page shows it."""
+"""Find the command to show for a lesson's step, and its node and user, so that all screens agree."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from pghalab.session.steps.setup_steps import list_due_setup_steps
 
 @dataclass(frozen=True, slots=True)
 class StepCommand:
-    """A command, and where it runs or ran; all empty for an action on the lab itself and for stage work."""
+    """A command, and where it runs or ran; all empty for an action on the lab itself and for a hidden setup step."""
 
     who: str = ""
     """`postgres@pgha1`, `root on every node`."""
     text: str = ""
     unknown: str = ""
-    """Why it names no leader, replica or kept value yet; empty if it can run."""
+    """Why a placeholder (leader, replica, or a value from an earlier output) is unknown; empty if none is."""
     asked: Mapping[str, str] = field(default_factory=dict)
     """The commands in `text` that the user is to type from memory, each with the purpose to show in its place."""
 
@@ -30,8 +30,8 @@ class StepCommand:
 def find_command(state: SessionState, step: Step, run: LiveRun | None, running: ShellCommand | None) -> StepCommand:
     """Return the command that a step has run, or the one that it would run now.
 
-    A later failover does not change the text of a finished step. `run` is its last run, `running` its own command if
-    that runs in a shell now.
+    A later failover does not change the text of a finished step. `run` is its last run, and `running` is the step's
+    command if that is running in a shell now.
     """
     if step.kind.is_setup:
         return StepCommand()
@@ -51,7 +51,8 @@ def find_command(state: SessionState, step: Step, run: LiveRun | None, running: 
     setup_steps = list_due_setup_steps(state, state.course.lesson_of(step.id), step) if unknown else []
     coming = {name for work in setup_steps for name in work.keeps}
     if unknown and coming.issuperset(unknown) and find_placeholders(target.command).isdisjoint(unknown):
-        # The page's own stage work chooses the node. Its name, such as `crashed_leader`, is true only after the step.
+        # A setup step before this page chooses the node. Its name, such as `crashed_leader`, is true only after the
+        # step.
         return StepCommand(target.user, step.kind.to_shell_command(target.command))
     # As manual pages write them: `<leader>`.
     names = {name: f"<{name}>" for name in unknown}

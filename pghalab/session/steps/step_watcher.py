@@ -1,4 +1,7 @@
-"""Compare the step on the screen with the cluster until it is done, and its lesson until that has begun."""
+"""Poll the checks of the step on the screen until they pass, and check whether its lesson can begin.
+
+A check is a test of the live cluster. Polling detects a step that the user completes in any terminal.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +40,7 @@ IDLE_FACTOR = 10.0
 MAX_PAUSE_SECONDS = 20.0
 """Longest pause in seconds after a check."""
 MAX_LATE_EFFECT_SECONDS = 600.0
-"""How long a step is checked after its command while answers are late, even if the user has moved on."""
+"""How long a step is checked again after its command while the nodes answer slowly, even if the user moves on."""
 _WITH_SIDE_EFFECTS = ("login", "marker")
 """Checks with side effects: they write to the database, or to its log when they fail."""
 
@@ -46,7 +49,7 @@ _WITH_SIDE_EFFECTS = ("login", "marker")
 class _Attempt:
     ended_at: float
     resets: int
-    """The number of resets of the progress before it. A later one voids the attempt."""
+    """How often the progress had been reset before the attempt. A later reset voids the attempt."""
 
 
 class StepWatcher:
@@ -59,7 +62,7 @@ class StepWatcher:
         is_user_active: Callable[[], bool],
         on_ready: Callable[[str], object],
     ) -> None:
-        """`on_ready` is called with the open step when a check shows that its lesson can begin, and has not."""
+        """`on_ready` is called with the open step's id when its lesson can begin, but has not begun yet."""
         self._state = state
         self._task_runner = task_runner
         self._is_user_active = is_user_active
@@ -68,9 +71,9 @@ class StepWatcher:
         """Something may have completed the open step."""
         self._checking = asyncio.Lock()
         self._checked_lesson = ""
-        """The lesson whose condition was checked since the last change of the cluster."""
+        """The lesson whose precondition was checked since the last change of the cluster."""
         self._answered_lesson = ""
-        """The lesson to which the obstacle in the state belongs."""
+        """The lesson to which `SessionState.obstacle` refers."""
         self._awaited_step = ""
         """The step whose command has ended, and whose effect may still appear."""
         self._awaited_until = 0.0
@@ -115,7 +118,7 @@ class StepWatcher:
         self._state.publish_notices()
 
     async def _passes_too_early(self, backend: Backend, step_id: str) -> bool:
-        """Return whether the checks of a step have never failed, because its lesson has not broken anything yet."""
+        """Return whether a step's checks pass only because the earlier step that causes its fault has not run yet."""
         runner = backend.runner
         step = runner.course.step(step_id)
         if step.reads_output or self._state.find_missing_cause(step) is None:
@@ -123,7 +126,10 @@ class StepWatcher:
         return all(result.ok for result in (await runner.check([step.id]))[step.id])
 
     def command_ended(self, step: Step) -> None:
-        """Expect that a typed command completes this step soon: until then, its checks may have side effects."""
+        """Note that a typed command may complete this step soon.
+
+        Until the step's timeout, even its checks with side effects are polled.
+        """
         self._awaited_step = step.id
         self._awaited_until = time.monotonic() + step.max_wait()
         self._note_attempt(step.id)
@@ -134,7 +140,7 @@ class StepWatcher:
             self._undecided_steps[step_id] = _Attempt(time.monotonic(), self._state.backend.runner.progress.resets)
 
     async def check_undecided_steps(self, backend: Backend) -> None:
-        """Check the steps again whose result a late answer or a slow machine has left open."""
+        """Check the steps again whose result is still unknown because a node or the machine was slow."""
         for step_id in list(self._undecided_steps):
             if self._state.paused or self._task_runner.busy or step_id in self._state.judged_steps:
                 continue
@@ -188,7 +194,7 @@ class StepWatcher:
             await rest_after(began, 0, MAX_PAUSE_SECONDS, factor=1)
 
     def _expects_effect(self) -> bool:
-        """Return whether the open step may be done without any action: its command has just ended, or it waits."""
+        """Return whether the open step may finish by itself: its command has just ended, or it is a wait step."""
         shown = self._state.shown
         if shown == self._awaited_step and time.monotonic() < self._awaited_until:
             return True
@@ -201,7 +207,7 @@ class StepWatcher:
             return
         step = state.course.step(state.shown)
         lesson = state.course.lesson_of(state.shown)
-        # Before its stage work, the checks of an exercise pass because nothing is broken yet.
+        # Before its setup steps, the checks of an exercise pass because nothing is broken yet.
         may_check = _can_recheck(step) or self._expects_effect() or step.kind.exercise
         can_be_done = may_check and not list_due_setup_steps(state, lesson, step)
         # The changes of an unfinished lesson could complete steps that were never run.
@@ -226,11 +232,11 @@ class StepWatcher:
                 state.bus.publish(ObstacleChanged())
 
     def _is_current(self) -> bool:
-        """Return whether the result of the last check still holds: nothing has happened since it began."""
+        """Return whether the result of the last check is still valid: nothing has happened since it began."""
         return bool(self._checked_lesson) and not self._task_runner.busy
 
     async def _lacks_image(self, backend: Backend, lesson: Lesson) -> bool:
-        """Return whether the image is known to be missing, in a lesson that leads to its build."""
+        """Return whether the node image is known to be missing, in a lesson just before the image is built."""
         build = find_later_build(self._state.course, lesson)
         if build is None or self._state.is_done(build.id) or self._state.without_engine or self._state.recorded:
             return False
@@ -263,7 +269,7 @@ def _can_recheck(step: Step) -> bool:
 
 
 def _summarise_cluster(cluster: ClusterState) -> object:
-    """Return services and roles, without the figures that change all the time."""
+    """Return the services and roles for change detection, without numbers that change all the time."""
     etcd = cluster.etcd.value
     patroni = cluster.patroni.value
     return (

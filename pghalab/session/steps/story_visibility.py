@@ -1,4 +1,7 @@
-"""Decide when a lesson shows the story of a failure, and when that would give something away."""
+"""Decide when a lesson shows the story, the narrated log of Patroni's decisions during a failure.
+
+It is hidden while it would give away the answer to an exercise or a question.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from pghalab.suggested_commands import NIGHT_LAB
 
 
 def is_story_secret(state: SessionState) -> bool:
-    """Return whether the user is to find or predict what the story would show."""
+    """Return whether the story must be hidden, because the user has to find or predict what it would show."""
     if state.presented_question or state.in_exercise or state.lab_name == NIGHT_LAB:
         return True
     if not state.current_step:
@@ -28,7 +31,7 @@ def is_story_secret(state: SessionState) -> bool:
 
 
 def _is_open_riddle(state: SessionState, steps: Sequence[Step]) -> bool:
-    """Return whether the first step causes a failure unseen, and a question about it is still to come."""
+    """Return whether `steps[0]` is a hidden script that causes a failure, and a question about it is unanswered."""
     cause = steps[0]
     if not (cause.disrupts and cause.kind.is_setup):
         return False
@@ -44,7 +47,7 @@ def _is_open_riddle(state: SessionState, steps: Sequence[Step]) -> bool:
 
 
 def is_failure_under_way(state: SessionState, cluster: ClusterState) -> bool:
-    """Return whether a lesson has a story to show now. A cluster without its first leader has none."""
+    """Return whether a lesson has a story to show now. There is none before the cluster's first leader is elected."""
     view = cluster.patroni.value
     if cluster.hides_story or view is None:
         return False
