@@ -1,7 +1,8 @@
-"""A terminal in memory: draws a program's output, and encodes keys, mouse and pastes for it.
+"""An in-memory terminal emulator: it renders a program's output, and encodes keys, mouse events and pastes for it.
 
-libghostty-vt does the work. This package knows neither Textual nor the source of the output. Titles, notifications,
-links and clipboard requests of the program are ignored.
+The C library libghostty-vt, called the engine here, does the work. Start with `TerminalEmulator` below, which combines
+`screen.py`, `keys.py` and `selection.py`; `engine.py` loads the library. This package knows neither Textual nor the
+source of the output. Titles, notifications, links and clipboard requests of the program are ignored.
 """
 
 from __future__ import annotations
@@ -18,11 +19,11 @@ def _ignore(data: bytes) -> None:
 
 
 class TerminalEmulator:
-    """A screen, its selection, and the encoder of the user's input. Raises NoEngineError."""
+    """A screen, its selection, and the encoder of the user's input. Raises NoEngineError if the engine is missing."""
 
     def __init__(self, columns: int, rows: int, reply: Callable[[bytes], None] = _ignore) -> None:
         self.reply = reply
-        """Called with the terminal's replies to the program."""
+        """Called with the terminal's replies to the program's queries, such as for the cursor position."""
         self.screen = Screen(columns, rows, lambda data: self.reply(data))
         self.encoder = InputEncoder(self.screen)
         self.selection = Selection(self.screen)

@@ -1,4 +1,4 @@
-"""Load the terminal engine, libghostty-vt through `pyghostty`, and work around its limits."""
+"""Load the terminal engine, the C library libghostty-vt, through `pyghostty` and cffi, and work around its limits."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ CELL_BITS = 64
 
 
 class NoEngineError(Exception):
-    """This machine has no terminal engine; the text has the reason."""
+    """The terminal engine cannot be loaded on this machine. The message has the reason."""
 
 
 @dataclass(frozen=True, slots=True)
 class Field:
-    """The position of a value in a packed cell of 64 bits: `cell >> shift & mask`."""
+    """A bit field of a terminal cell, which the engine packs into 64 bits: `cell >> shift & mask`."""
 
     shift: int
     mask: int
@@ -28,17 +28,17 @@ class Field:
 
 @dataclass(frozen=True, slots=True)
 class TerminalEngine:
-    """The loaded library, and the layout of its cells, which are read without a call for each cell."""
+    """The loaded library, and the bit layout of its cells, with which Python decodes them without a C call for each."""
 
     pyghostty: Any
     ffi: Any
-    """cffi's, as is `lib`."""
+    """The library's `cffi.FFI` object. `lib` has its C functions and constants."""
     lib: Any
     scroll_viewport: Any
-    """`ghostty_terminal_scroll_viewport`. cffi cannot pass its argument by value, since it is a struct with a union."""
+    """`ghostty_terminal_scroll_viewport` with another signature: cffi cannot pass a struct with a union by value."""
     grid_ref: Any
     track: Any
-    """`ghostty_terminal_grid_ref` and `…_track`, for the same reason."""
+    """`ghostty_terminal_grid_ref_track`. Like `grid_ref`, it is cast because its point argument contains a union."""
     codepoint: Field
     content: Field
     style: Field
@@ -69,7 +69,7 @@ def load_engine() -> TerminalEngine:
 
 
 def _scroll_viewport(ffi: Any, lib: Any) -> Any:
-    """Return the function with another type of argument: a struct of the same layout without the union."""
+    """Return `ghostty_terminal_scroll_viewport`, cast to take a struct of the same layout but without the union."""
     ffi.cdef(
         """
         typedef struct { intptr_t delta; uint64_t unused; } PghalabScrollValue;
@@ -84,14 +84,14 @@ def _scroll_viewport(ffi: Any, lib: Any) -> Any:
 
 
 def _with_point(ffi: Any, lib: Any, name: str, out: str) -> Any:
-    """Return a function that takes a point by value, as pyghostty declares it."""
+    """Return the C function `name`, cast to take pyghostty's union-free point by value. `out` is its output type."""
     return ffi.cast(f"GhosttyResult (*)(GhosttyTerminal, GhosttyPointS, {out}*)", ffi.addressof(lib, name))
 
 
 def _field(ffi: Any, lib: Any, key: int, kind: str) -> Field:
-    """Return the position of a value in a cell.
+    """Return the bit field of a cell that `ghostty_cell_get` reads for `key`; `kind` is the value's C type.
 
-    The layout is not part of the interface, so read the value from 64 cells that have one bit set each.
+    The layout is not part of the library's API, so probe it with 64 cells that have one bit set each.
     """
     out = ffi.new(f"{kind}*")
     values = []
@@ -106,8 +106,11 @@ def _field(ffi: Any, lib: Any, key: int, kind: str) -> Field:
 
 
 _CRASHING_MODE = b"2027"
-"""Grapheme clusters in one cell. With this mode, libghostty-vt 0.1.3 can crash: below a scrolling region, a narrow
-character in the last column is joined to one that makes it wide. The mode is off unless a program sets it."""
+"""The DEC private mode that puts a grapheme cluster into one cell. It is off unless a program sets it.
+
+With this mode, libghostty-vt 0.1.3 can crash: below a scrolling region, a narrow character in the last column is joined
+to one that makes it wide.
+"""
 _SET_MODES = re.compile(rb"\x1b\[[^\x1b\x40-\x7e]*h")
 """A sequence that sets modes. A terminal ignores control characters inside of it."""
 _UNFINISHED = re.compile(rb"\x1b(?:\[[^\x1b\x40-\x7e]*)?\Z")
@@ -116,13 +119,13 @@ _MAX_UNFINISHED_BYTES = 1024
 
 
 class InputFilter:
-    """Removes the mode that can crash the engine from a program's output."""
+    """Removes the escape sequences that set mode 2027, which can crash the engine, from a program's output."""
 
     def __init__(self) -> None:
         self._rest = b""
 
     def filter(self, data: bytes) -> bytes:
-        """Return the output without that mode. An unfinished sequence is returned with the next piece."""
+        """Return a chunk of output without mode 2027. An incomplete escape sequence is held back for the next chunk."""
         if b"\x1b" not in data and not self._rest:
             return data
         data = self._rest + data

@@ -1,4 +1,7 @@
-"""Encode keys, mouse, pastes and focus changes for a program, according to the modes that it set."""
+"""Encode keys, mouse events, pastes and focus changes for a program, according to the terminal modes that it set.
+
+The engine is libghostty-vt, the C library that emulates the terminal.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ NAMED = {
 """The keys that type no character, and the engine's names for them."""
 
 _CTRL_ALIASES = {"i": "tab", "m": "enter", "[": "escape"}
-"""Keys that are the same as Ctrl with a letter, even if the user's terminal can distinguish them."""
+"""The keys that Ctrl with these characters is sent as, even if the user's terminal can distinguish them."""
 
 _EXTENDED_KEY = re.compile(rb"\x1b\[(?:27;\d+;\d+~|[\d:;]+u)")
 """A key in xterm's modifyOtherKeys or in the kitty protocol. A program that enabled neither shows it as text."""
@@ -71,7 +74,7 @@ class InputEncoder:
         self._length = new("size_t*")
 
     def key(self, name: str, modifiers: Modifiers = NO_MODIFIERS) -> bytes:
-        """Return the bytes for a key, which is a name in NAMED or a character; none for an unknown key."""
+        """Return the bytes for a key, which is a name in `NAMED` or a character; empty for an unknown key."""
         if modifiers.ctrl and name in _CTRL_ALIASES:
             name = _CTRL_ALIASES[name]
             modifiers = modifiers._replace(ctrl=False)
@@ -83,11 +86,15 @@ class InputEncoder:
             return b"\x1b" + self.key(name, modifiers._replace(alt=False))
         if not is_extended:
             return data
-        # The engine sends extended keys unasked. An ordinary terminal ignores the modifiers that it cannot express.
+        # The engine sends extended keys even if the program has not enabled them. An ordinary terminal ignores the
+        # modifiers that it cannot express.
         return self.key(name, Modifiers(ctrl=modifiers.ctrl and modifiers.shift))
 
     def _reads_extended_keys(self) -> bool:
-        """Return whether the program has enabled one of the protocols for extended keys. Both change Alt+A."""
+        """Return whether the program has enabled modifyOtherKeys or the kitty protocol.
+
+        Both change the encoding of Alt+A, so that key serves as the test.
+        """
         return _EXTENDED_KEY.fullmatch(self._encode_key("a", Modifiers(alt=True))) is not None
 
     def _encode_key(self, name: str, modifiers: Modifiers) -> bytes:
@@ -117,7 +124,7 @@ class InputEncoder:
         return self._read(result, self._buffer)
 
     def press(self, button: str, x: int, y: int, modifiers: Modifiers = NO_MODIFIERS) -> bytes:
-        """Return the bytes for a pressed button of BUTTONS; none if the program did not enable the mouse."""
+        """Return the bytes for a pressed button of `BUTTONS`; empty if the program did not enable mouse reporting."""
         return self._encode_mouse(self._lib.GHOSTTY_MOUSE_ACTION_PRESS, button, x, y, modifiers)
 
     def release(self, button: str, x: int, y: int, modifiers: Modifiers = NO_MODIFIERS) -> bytes:
@@ -151,9 +158,9 @@ class InputEncoder:
         return self._read(result, self._buffer)
 
     def paste(self, text: str) -> bytes:
-        """Return the bytes for a paste, bracketed if the program enabled that.
+        """Return the bytes for a paste, as a bracketed paste if the program enabled that mode.
 
-        Control characters are removed, so that pasted text cannot end the brackets or press keys.
+        Control characters are removed, so that pasted text cannot end the bracketed paste or inject key presses.
         """
         data = text.replace("\r\n", "\n").encode(errors="replace")
         if not data:
@@ -167,7 +174,7 @@ class InputEncoder:
         return self._read(result, out)
 
     def focus(self, gained: bool) -> bytes:
-        """Return the bytes for a focus change; none if the program did not enable that."""
+        """Return the bytes for a focus change; empty if the program did not enable focus reporting."""
         if not self._screen.modes.focus:
             return b""
         event = self._lib.GHOSTTY_FOCUS_GAINED if gained else self._lib.GHOSTTY_FOCUS_LOST

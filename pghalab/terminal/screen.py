@@ -1,4 +1,8 @@
-"""The screen of a program, with its scrollback."""
+"""The screen of an in-memory terminal, with its scrollback.
+
+The engine is libghostty-vt, the C library that emulates the terminal. A run is a sequence of neighbouring cells with
+the same style.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ Color = None | int | tuple[int, int, int]
 """The default colour, an index of the palette (0 to 255), or red, green and blue."""
 
 MAX_CODE_POINTS = 16
-"""The maximum number of code points in a cell. Of a longer cluster, only the first is shown."""
+"""The maximum number of code points in a cell. Of a longer grapheme cluster, only the first code point is shown."""
 _CELL_BYTES = CELL_BITS // 8
 
 
@@ -49,7 +53,7 @@ Row = tuple[CellRun, ...]
 
 
 class RowDecoder:
-    """Reads rows from the engine. Each terminal needs its own, since it uses memory of the engine."""
+    """Reads rows from the engine. It holds buffers of the engine, so each terminal needs a separate decoder."""
 
     def __init__(self, engine: TerminalEngine) -> None:
         self._engine = engine
@@ -109,7 +113,7 @@ class RowDecoder:
         return CellRun(text, stop - start, self._style_at(start) if style else PLAIN)
 
     def _read_special_run(self, cells: list[int], start: int) -> CellRun:
-        """Return the cluster, the wide character or the cells with only a background colour that begin at a column."""
+        """Return the run at a column that has a grapheme cluster, a wide character or only a background colour."""
         wide = self._engine.wide
         tail = self._lib.GHOSTTY_CELL_WIDE_SPACER_TAIL
         has_tail = start + 1 < len(cells) and wide.of(cells[start + 1]) == tail
@@ -142,7 +146,7 @@ class RowDecoder:
         return CellRun(remove_control_characters(text).strip() or " " * width, width, style)
 
     def _read_grapheme(self) -> str:
-        """Return the cluster in the cell that `_style_at` selected; empty if it is too long."""
+        """Return the grapheme cluster in the cell that `_style_at` selected; empty if it is too long."""
         lib = self._lib
         key = self._lib.GHOSTTY_RENDER_STATE_ROW_CELLS_DATA_GRAPHEMES_LEN
         length = self._engine.ffi.new("uint32_t*")
@@ -167,7 +171,7 @@ class RowDecoder:
 
 @lru_cache(maxsize=4096)
 def _unpack_style(packed: bytes) -> Style:
-    """Return a style from the bytes of its struct. Cached, since there are few and reading each field is slow."""
+    """Return a style from the bytes of its C struct. Cached, since there are few styles and reading fields is slow."""
     engine = load_engine()
     style = engine.ffi.from_buffer("GhosttyStyle*", packed)
     return Style(
@@ -193,14 +197,17 @@ def _unpack_color(engine: TerminalEngine, color: Any) -> Color:
 
 
 MIN_SCROLLBACK_LINES = 10_000
-"""The minimum number of lines in the scrollback, if they have a usual number of styles."""
+"""The number of lines that the scrollback holds at least, unless they have unusually many styles."""
 
 _MAX_LINES = 4 * MIN_SCROLLBACK_LINES
-"""The engine's limit in lines. It must not be reached before the limit in bytes: feeding would be ten times slower."""
+"""The engine's scrollback limit in lines.
+
+It must not be reached before the byte limit, or `feed` is ten times slower.
+"""
 
 
 def _max_bytes(columns: int) -> int:
-    """Return the engine's limit in bytes: 8 for each cell, and the overhead of lines and pages."""
+    """Return the scrollback limit in bytes: 8 for each cell, and the overhead of lines and memory pages."""
     return MIN_SCROLLBACK_LINES * (9 * columns + 256)
 
 
@@ -217,7 +224,7 @@ class Cursor(NamedTuple):
 
 
 class ScrollPosition(NamedTuple):
-    """The number of lines, the first visible one, and the number of visible ones."""
+    """The viewport in the scrollback: the number of all lines, the first visible one, and how many are visible."""
 
     total: int
     first: int
@@ -230,19 +237,19 @@ class ScrollPosition(NamedTuple):
 
 
 class Modes(NamedTuple):
-    """The modes that the program set."""
+    """The terminal modes that the program has set, such as mouse reporting, bracketed paste and focus reporting."""
 
     mouse: bool
     paste: bool
     focus: bool
     alternate: bool
-    """It uses the alternate screen, which has no scrollback."""
+    """The program is using the alternate screen, which has no scrollback."""
     alternate_scroll: bool
     """On the alternate screen, the mouse wheel sends arrow keys."""
 
 
 class Screen:
-    """The screen of a terminal in memory. Raises NoEngineError.
+    """The screen of an in-memory terminal. Raises NoEngineError if the engine is missing.
 
     During `feed`, `reply` is called with the terminal's replies to the program, such as the position of the cursor.
     """
@@ -260,7 +267,7 @@ class Screen:
         self._terminal.on_reply(reply)
         self._filter = InputFilter()
         self.handle = self._terminal._t[0]
-        """The engine's terminal, which InputEncoder and Selection need."""
+        """The engine's C handle of this terminal, which `InputEncoder` and `Selection` need."""
         self._limit_scrollback()
         self._set_option(lib.GHOSTTY_TERMINAL_OPT_KITTY_IMAGE_STORAGE_LIMIT, new("uint64_t*", 0))
         self._state = new("GhosttyRenderState*")
@@ -346,7 +353,7 @@ class Screen:
 
     @property
     def scroll_position(self) -> ScrollPosition:
-        """The visible part of all lines."""
+        """The position of the viewport in the scrollback."""
         self._lib.ghostty_terminal_get(self.handle, self._lib.GHOSTTY_TERMINAL_DATA_SCROLLBAR, self._scrollbar)
         return ScrollPosition(int(self._scrollbar.total), int(self._scrollbar.offset), int(self._scrollbar.len))
 

@@ -1,4 +1,7 @@
-"""Select and search text on a terminal screen."""
+"""Select and search text on a terminal screen.
+
+The engine is libghostty-vt, the C library that emulates the terminal.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,7 @@ class Selection:
         self._pyghostty = engine.pyghostty
         self._anchor: Any = None
         self._anchor_screen: tuple[int, int, bool] = (0, 0, False)
-        """The screen of the anchor: its size, and whether it is the alternate screen."""
+        """The screen on which the selection was started: its size, and whether it is the alternate screen."""
         self._unit = Unit.CELL
         self._selected = False
         """Whether something was selected since the last `clear`."""
