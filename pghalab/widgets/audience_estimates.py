@@ -1,4 +1,4 @@
-"""The audience's estimates on the projector."""
+"""Format the audience's numeric guesses, such as for the length of an outage, for the projector of a presentation."""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The lines at the top of a screen: the mark of a recording, and the most severe problem."""
+"""The banners of a screen: the lab's most severe problem, offers to the user, and the notice that it is a recording.
+
+The lab is the set of containers (nodes) on which the cluster runs. In this module, a `node` parameter is a Textual DOM
+node, through which the user's key bindings are found.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +21,11 @@ from pghalab.widgets.text import plain
 
 
 def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bool = False) -> Content:
-    """Return the banner for the lab's most severe problem; empty if there is none, or if the user looks for it.
+    """Return the banner for the lab's most severe problem, with the key that repairs it.
 
-    A problem that the lesson has caused needs no key, and a banner would move the map while the user watches it.
+    The banner is empty if there is no problem, or if finding it is the user's exercise. It is also empty if the lesson
+    has caused the problem on purpose: that needs no repair, and a banner would move the cluster map while the user
+    watches it.
     """
     if (repair := find_repair(state)) is None or repair.by == "lesson":
         return Content("")
@@ -46,7 +52,10 @@ def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bo
 
 
 def describe_way_back(node: DOMNode, state: SessionState) -> Content:
-    """Return the key that leads back to the user's place; empty unless they only look at the open lesson."""
+    """Return a hint with the key that returns to the user's position in the course.
+
+    It is empty unless the user is only browsing the open lesson.
+    """
     if (place := state.find_way_back(state.shown)) is None:
         return Content("")
     lesson, step = place
@@ -55,14 +64,14 @@ def describe_way_back(node: DOMNode, state: SessionState) -> Content:
 
 
 def offer_build(node: DOMNode, state: SessionState) -> Content:
-    """Return the key that builds the image while the user reads; empty if that is not needed or not possible."""
+    """Return a hint with the key that builds the container image in the background; empty if not needed or possible."""
     if find_early_build(state) is None:
         return Content("")
     return link_keys(node, "The image takes a few minutes. Press {app.repair} to build it while you read.", ACCENT)
 
 
 class RecordedMark(StableStatic):
-    """Shows the recording and its current time, updated twice a second."""
+    """A banner that identifies the recording that replaces the lab, and its playback time. Updated twice a second."""
 
     DEFAULT_CSS = """
     RecordedMark {

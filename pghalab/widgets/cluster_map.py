@@ -1,4 +1,7 @@
-"""The map of the cluster as a widget."""
+"""The widget that draws the map of the cluster: a text diagram with a box for each node.
+
+The strip is the map's compact form, with a few lines and no boxes.
+"""
 
 from __future__ import annotations
 
@@ -18,11 +21,11 @@ from pghalab.cluster.tables import Cell, Line, measure_line
 from pghalab.widgets.common import StableStatic
 
 MAX_HEIGHT_SHARE = 0.4
-"""The part of the screen's height up to which a map without a height of its own draws large boxes."""
+"""The share of the screen's height that a map with `height: auto` may use for large boxes."""
 
 
 class MapView(StableStatic):
-    """Shows the map. With a height other than `auto`, the map is centred, and a strip if its boxes do not fit."""
+    """Shows the map. With a fixed height, the map is centred, and falls back to the strip if its boxes do not fit."""
 
     DEFAULT_CSS = "MapView { height: auto; width: 1fr; text-wrap: nowrap; text-overflow: clip; }"
 
@@ -66,7 +69,10 @@ class MapView(StableStatic):
 
 
 class SelectableMap(MapView):
-    """Shows the map with an overlay, and reports clicks on its nodes. It needs 10 rows, or 13 or 16 for large boxes."""
+    """Shows the map with an overlay (the selected node and failure labels), and reports clicks on its nodes.
+
+    It needs 10 rows, or 13 or 16 for large boxes.
+    """
 
     ALLOW_SELECT = False
 
@@ -83,7 +89,7 @@ class SelectableMap(MapView):
         self._origin = Offset()
 
     def set_overlay(self, overlay: Overlay) -> None:
-        """Show this selection and these labels."""
+        """Show the overlay's selected node and failure labels."""
         if overlay != self._overlay:
             self._overlay = overlay
             self._paint()

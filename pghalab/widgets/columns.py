@@ -10,7 +10,7 @@ GAP = 3
 
 
 def arrange_in_columns(lines: Sequence[Content], width: int, *, height: int = 1) -> list[Content]:
-    """Return the lines in two columns if these fit `width` and one column is higher than `height`, else unchanged."""
+    """Return the lines in two columns if there are more than `height` and both columns fit `width`; else unchanged."""
     half = (len(lines) + 1) // 2
     left = lines[:half]
     right = lines[half:]

@@ -1,4 +1,4 @@
-"""Small widgets and helpers that the other widgets use: scrolling, text that changes often, replaced children."""
+"""Small shared widgets and helpers: keyboard scrolling, cheap text updates, and workarounds for Textual."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from pghalab.widgets.keys import bindings
 
 
 class TextField(Input):
-    """An Input that can be removed while its screen stays open."""
+    """An Input that does not leak memory when it is removed while its screen stays open."""
 
     def on_mount(self) -> None:
         """Remember the signal to which Textual's Input subscribes."""
@@ -31,14 +31,14 @@ class TextField(Input):
 
 
 class Remeasured(Widget):
-    """A widget whose height is measured again after each change. Use it if `on_resize` changes the content.
+    """A mixin that makes Textual measure the height again after each change. Use it if `on_resize` changes the content.
 
-    Textual keeps a height that it has measured while the widget was waiting for a layout, as happens when the terminal
+    Textual caches a height that it has measured while the widget was waiting for a layout, as happens when the terminal
     is resized. Later content would be cut off. List this class after the widget's main base class.
     """
 
     def clear_cached_dimensions(self) -> None:
-        """Also forget the sizes of earlier layouts, for which Textual has no public method."""
+        """Also clear the box model cache of earlier layouts, for which Textual has no public method."""
         super().clear_cached_dimensions()
         self._box_model_cache.clear()
 
@@ -81,7 +81,7 @@ async def _replace_children(widget: Widget, parts: Callable[[], Sequence[Widget]
 
 
 class ScrollKeys(Widget):
-    """Scroll keys, including vi's keys, that work without delay while output is streaming.
+    """A mixin with scroll keys, including vi's, that take effect at once even while output is streaming.
 
     If there is nothing to scroll, the surrounding widget gets the key. List this class after the scrolling widget:
     Textual takes styles only from the first base class.
@@ -123,15 +123,15 @@ class ScrollKeys(Widget):
 
 
 class KeyScroll(VerticalScroll, ScrollKeys, can_focus=True):
-    """A VerticalScroll with these keys, which keeps the user's place when its size changes."""
+    """A VerticalScroll with the keys of `ScrollKeys`, which keeps the same content at the top when it is resized."""
 
     _place: tuple[Widget, float] | None = None
-    """The widget at the top, and the number of its rows above the visible part."""
+    """The scroll anchor: the topmost visible child, and the fraction of its height that is scrolled out of view."""
     _sized = Size(0, 0)
     """The size for which `_place` was noted."""
 
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
-        """Remember the user's place, unless only the size changed."""
+        """Remember the scroll anchor, unless a resize has caused the scrolling."""
         super().watch_scroll_y(old_value, new_value)
         if self.size == self._sized:
             self._place = self._find_place()
@@ -144,7 +144,7 @@ class KeyScroll(VerticalScroll, ScrollKeys, can_focus=True):
         return None
 
     def on_resize(self) -> None:
-        """Return to the user's place after the layout."""
+        """Scroll back to the anchor after the layout."""
         self.call_after_refresh(self._restore_place)
 
     def _restore_place(self) -> None:
@@ -159,5 +159,5 @@ class KeyScroll(VerticalScroll, ScrollKeys, can_focus=True):
 
     @property
     def keeps_place(self) -> bool:
-        """Whether to return to the user's place."""
+        """Whether to scroll back to the anchor after a resize."""
         return True

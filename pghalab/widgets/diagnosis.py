@@ -1,4 +1,4 @@
-"""Show the evidence and the fix of a diagnosis."""
+"""Format the evidence and the fix of a diagnosis, a common mistake that pghalab has found in the cluster."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pghalab.widgets.text import paragraph, plain
 PROBLEM_SIGN = Content.styled("✗ ", BAD)
 NOTICE_SIGN = Content.styled("· ", WARN)
 _STYLES_BY_START = {"- ": BAD, "+ ": OK, "  ": ACCENT}
-"""A line of the user's file, one of the reference, and a command. They keep every character."""
+"""The style of a verbatim line by its prefix: from the user's file, from the last known-good copy, or a command."""
 
 
 def render_advice(advice: str, indent: str) -> Content:

@@ -1,4 +1,4 @@
-"""The top line of a screen."""
+"""The top line of a screen, which summarizes the health of the cluster."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pghalab.widgets.common import StableStatic
 
 
 class Headline(StableStatic):
-    """Shows as many whole statements about the lab as fit. It is red while writes fail or go to two servers."""
+    """Shows as many whole status items as fit. It is red while writes fail or go to two servers (split brain)."""
 
     DEFAULT_CSS = """
     Headline { height: 1; width: 1fr; padding: 0 1; background: $panel; text-wrap: nowrap; text-overflow: ellipsis; }
@@ -22,7 +22,7 @@ class Headline(StableStatic):
         self._line: Line = ()
 
     def show(self, line: Line) -> None:
-        """Show a line of `build_headline`."""
+        """Show a health summary, as returned by `build_headline`."""
         self._line = line
         self._paint()
 

@@ -18,7 +18,7 @@ from pghalab.widgets.outline import Choices
 from pghalab.widgets.text import paragraph, plain, remove_emphasis
 
 MIN_TITLE_COLUMNS = 21
-"""The least width of the titles, so that the columns stay in place while lines are added."""
+"""The minimum width of the titles, so that the columns do not shift when lines are added."""
 TIME_WIDTH = 9
 BAR_WIDTH = 14
 
@@ -38,7 +38,7 @@ class HomeList(Choices):
         self._toggled: set[str] = set()
         """The groups that the user has folded or unfolded."""
         self._rows: dict[str, _Row] = {}
-        """The lines by id. A lesson can stand in two groups, so the id has the keys of the groups around it."""
+        """The lines by id. A lesson can appear in two groups, so the id includes the keys of the enclosing groups."""
 
     @property
     def selected(self) -> HomeEntry | None:
@@ -129,7 +129,7 @@ def _render_progress(done: int, total: int) -> Content:
 
 
 class Preview(Widget):
-    """What the selected line of the home screen contains, as much of it as fits."""
+    """Shows the introduction and the contents of the home screen's selected entry, as far as they fit."""
 
     _entry: HomeEntry | None = None
 
@@ -161,7 +161,10 @@ def _describe_contents(entry: HomeEntry) -> str:
 
 
 def _render_contents(contents: Sequence[HomeEntry], width: int, height: int) -> list[Content]:
-    """Return at most `height` lines, in two columns if needed. What does not fit is counted, first what is done."""
+    """Return the entries in at most `height` lines, in two columns if needed.
+
+    Entries that do not fit are replaced by a count, beginning with the finished ones at the top.
+    """
     if height <= 0:
         return []
     items = [_render_symbol(entry) + plain(entry.title) for entry in contents]

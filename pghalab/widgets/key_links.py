@@ -1,4 +1,7 @@
-"""Texts that name keys, in which a click on a key does the same as pressing it."""
+"""Make key hints clickable, so that a click on a hint does the same as pressing its key.
+
+A text names a key with the id of its action, such as `{lesson.hint}`.
+"""
 
 from __future__ import annotations
 
@@ -17,11 +20,11 @@ _HINT = re.compile(r"((?:Press )?\{[a-z-]+\.[a-z0-9-]+\}(?:[^{}·.,;?\n]*[^{}·.
 _PRESS = re.compile(r"\b[Pp]ress (?=(?:\S|F\d+)[ .,])")
 _BUTTON = "bold $button-color-foreground on $primary"
 _OF_WIDGETS = ("estimate", "question", "quorum", "search", "shell")
-"""Places whose keys work only in the focused widget, which a click leaves."""
+"""The key contexts whose keys work only in the focused widget. A click moves the focus away, so they get no link."""
 
 
 def link_keys(node: DOMNode, text: str, style: str = "") -> Content:
-    """Replace `{lesson.hint}` as `format_keys` does, and let a click on it run the action."""
+    """Replace each placeholder such as `{lesson.hint}` with its key, and let a click on the hint run the action."""
     parts = []
     for part in _HINT.split(text):
         content = plain(format_keys(node, part), style)
@@ -33,7 +36,7 @@ def link_keys(node: DOMNode, text: str, style: str = "") -> Content:
 
 
 def add_leave_key(node: DOMNode, message: Content) -> Content:
-    """Return a message for a user who is in a shell: `Press B` becomes `Press Ctrl-], then B`."""
+    """Return a message with the key that leaves the shell inserted: `Press B` becomes `Press Ctrl-], then B`."""
     parts = message.divide([match.end() for match in _PRESS.finditer(message.plain)])
     return plain(format_keys(node, "{shell.leave}, then ")).join(parts)
 
@@ -49,7 +52,7 @@ def build_key_button(node: DOMNode, text: str) -> Content:
 
 
 def _find_call(name: str) -> str:
-    """Return an action as Textual runs it after a click; empty if a click cannot."""
+    """Return the Textual action string that a click runs for an action id; empty if a click cannot run it."""
     if name == "shell.leave":
         return "screen.area('lesson')"
     place = name.partition(".")[0]

@@ -1,4 +1,4 @@
-"""The table of the help: a screen's most important keys by purpose, and then all others."""
+"""The table of key bindings in the help: a screen's most important keys grouped by purpose, and then all others."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class KeyRow(NamedTuple):
     label: str
 
     def render_keys(self) -> Content:
-        """Return the first key highlighted, and the others quietly."""
+        """Return the first key highlighted, and the others dimmed."""
         first, *others = self.keys
         return Content.assemble((first, f"bold {ACCENT}"), *((f" {key}", QUIET) for key in others))
 
@@ -68,7 +68,7 @@ class KeyTable:
         return [KeyRow(names, label) for label, names in by_label.items()]
 
     def render(self, width: int) -> Content:
-        """Return the table. The other keys stand in as many columns as fit."""
+        """Return the table. The less important keys are arranged in two columns if those fit."""
         main = {purpose: rows for purpose, rows in self._main.items() if rows}
         purpose_width = max(map(len, main), default=0) + GAP
         lines = iter(_align([row for rows in main.values() for row in rows]))

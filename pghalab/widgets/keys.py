@@ -1,4 +1,7 @@
-"""Textual bindings for `pghalab.actions`, the names of keys in texts, and the line of keys."""
+"""Textual bindings for `pghalab.actions`, placeholders for keys in texts, and the key bar at the bottom of a screen.
+
+A key context, such as `lesson` or `shell`, is a group of actions. An action's id is `context.name`.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ _ORDER = {name: at for at, name in enumerate(ACTIONS)}
 
 
 def bindings(place: str) -> list[BindingType]:
-    """Return the bindings of a place, with the ids that a keymap uses."""
+    """Return the bindings of a key context, with the action ids by which a keymap overrides them."""
     return [
         Binding(
             action.keys,
@@ -46,12 +49,16 @@ def keys(node: DOMNode, name: str) -> tuple[str, ...]:
 
 
 def key(node: DOMNode, name: str) -> str:
-    """Return the first key of an action, as a text names it."""
+    """Return the first key of an action, formatted for display."""
     return keymap.format_key(keys(node, name)[0])
 
 
 def format_keys(node: DOMNode, text: str) -> str:
-    """Replace `{lesson.hint}` by the current key of that action, and add the lab's name to pghalab commands."""
+    """Replace each placeholder such as `{lesson.hint}` with the current key of that action.
+
+    Also add `--lab NAME` to the pghalab commands in the text, unless the lab (the set of containers) is the default
+    one.
+    """
     return add_lab_option(_NAMED.sub(lambda match: key(node, match.group(1)), text))
 
 
@@ -66,7 +73,7 @@ def label(node: DOMNode, words: str, name: str) -> Content:
 
 
 def sort_bindings(active: dict[str, ActiveBinding]) -> dict[str, ActiveBinding]:
-    """Sort bindings as `actions` does. Textual moves those that a keymap changed to the end."""
+    """Sort bindings in the order of `pghalab.actions`. Textual moves those that a keymap changed to the end."""
     nodes = list(dict.fromkeys(binding.node for binding in active.values()))
     return dict(
         sorted(active.items(), key=lambda item: (nodes.index(item[1].node), _ORDER.get(item[1].binding.id or "", 0)))
@@ -79,18 +86,18 @@ def _keymap(node: DOMNode) -> Keymap:
 
 
 _ALWAYS_SHOWN = 2
-"""The last keys, which are always shown: they leave the screen and open the help."""
+"""The number of keys at the end that are always shown: they leave the screen and open the help."""
 _KEY = "bold $footer-key-foreground"
 _LABEL = "$footer-description-foreground"
 _OFF = "dim"
 _SEPARATOR = "$foreground 20%"
-"""The separator before the key of the palette, at the right end."""
+"""The style of the separator before the command palette's key, at the right end."""
 _HOVERED = "$footer-key-foreground on $block-hover-background"
 
 
 @dataclass
 class LineKey:
-    """A key as the line shows it."""
+    """A key as the key bar shows it."""
 
     key: str
     """Textual's name of the key."""
@@ -107,7 +114,7 @@ class LineKey:
 
 
 class KeyLine(Widget, can_focus=False):
-    """The active keys and their labels, as many as fit in full.
+    """The key bar: shows the active keys and their labels, as many as fit in full.
 
     Textual's Footer cuts a label in half on a narrow screen, and does not keep the most important keys.
     """

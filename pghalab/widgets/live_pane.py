@@ -1,4 +1,9 @@
-"""The live panes: the map, Patroni and etcd, and on request nodes, writers and events."""
+"""The live panes, which show the cluster's current state: the map, Patroni, etcd, nodes, writes and events.
+
+The last three are optional panes, which appear only if the user or the step asks for them. Each pane shows a reading:
+the latest value from one monitored source, with its age and error. A writer is the sample workload, which inserts
+numbered rows. The story is the narrated log of Patroni's decisions during a failure.
+"""
 
 from __future__ import annotations
 
@@ -79,7 +84,7 @@ class LivePane(KeyScroll):
 
     @property
     def state(self) -> str:
-        """`none`, `data`, `stale` or `failed`."""
+        """The state of the pane's data: `none` (not read yet), `data` (current), `stale` or `failed`."""
         if self.reading.value is None:
             return "failed" if self.reading.error else "none"
         return "stale" if self._clock() - self.reading.taken_at > STALE_AFTER_SECONDS else "data"
@@ -102,7 +107,7 @@ class LivePane(KeyScroll):
             self._show_title()
 
     def show_typing(self, is_typing: bool) -> None:
-        """Name the pane's keys only while no shell gets them."""
+        """Hide the pane's key hints while a shell has the focus."""
         self._offers_keys = not is_typing
         self._show_title()
 
@@ -124,7 +129,7 @@ class LivePane(KeyScroll):
             line.update(title, layout=False)
 
     def watch_has_focus(self, has_focus: bool) -> None:
-        """Mark the title while the pane gets the keys."""
+        """Highlight the title while the pane has the focus."""
         super().watch_has_focus(has_focus)
         self._show_title()
 
@@ -137,7 +142,7 @@ class LivePane(KeyScroll):
     @property
     def too_wide(self) -> bool:
         """Whether the table has more columns than fit."""
-        # Each pane asks every second, and a query takes longer than a loop.
+        # This runs every second for each pane, and a DOM query is slower than a loop.
         return any(isinstance(child, Table) and child.too_wide for child in self.children)
 
     def action_scroll_left(self) -> None:
@@ -213,7 +218,7 @@ class MapPane(LivePane):
     TITLE = "Map"
 
     def compose(self) -> ComposeResult:
-        """Create the title, the map and the story, which the screen fills."""
+        """Create the title, the map, and a `StoryView` that the screen updates directly."""
         yield Static(f"{self.key_label}{self.TITLE}", classes="pane-title", markup=False)
         yield MapView()
         yield StoryView()
@@ -282,7 +287,7 @@ class PatroniPane(LivePane):
 
 
 class WritesPane(LivePane):
-    """Shows how the cluster accepts the rows of each program `writer`; available only while one runs."""
+    """Shows whether the inserts of each writer succeed; available only while a writer is running."""
 
     TITLE = "Writes"
 
@@ -346,7 +351,7 @@ class PaneColumn(KeyScroll, can_focus=False):
     """
 
     def __init__(self, *, id: str | None = None, with_events: bool = False) -> None:  # noqa: A002
-        """`with_events` shows the events without a request."""
+        """`with_events` shows the events pane even if the user has not asked for it."""
         super().__init__(id=id)
         self._on_request = set(ON_REQUEST)
         if with_events:
@@ -356,7 +361,7 @@ class PaneColumn(KeyScroll, can_focus=False):
         self._added: Collection[str] = ()
         """The panes that the user asked for."""
         self._watched: Collection[str] = ()
-        """The panes that the step names."""
+        """The panes that the open step asks the learner to watch."""
 
     def compose(self) -> ComposeResult:
         """Create the panes."""
@@ -369,7 +374,7 @@ class PaneColumn(KeyScroll, can_focus=False):
         yield Static("", id="hidden", markup=False)
 
     def on_mount(self) -> None:
-        """Leave out the panes that nothing has asked for."""
+        """Hide the optional panes that neither the user nor the step has asked for."""
         self._display_panes()
 
     @property
@@ -389,7 +394,7 @@ class PaneColumn(KeyScroll, can_focus=False):
         return sum(pane.outer_size.height for pane in panes)
 
     def show_typing(self, is_typing: bool) -> None:
-        """Name the keys of the panes only while no shell gets them."""
+        """Hide the key hints of all panes while a shell has the focus."""
         for pane in self.query_children(LivePane):
             pane.show_typing(is_typing)
         self.hide(self._hidden, self._added)
@@ -407,7 +412,7 @@ class PaneColumn(KeyScroll, can_focus=False):
         self.query_one(EventsPane).set_class(order[-1].id != "events", "-above")
 
     def hide(self, names: Collection[str], added: Collection[str] = ON_REQUEST) -> None:
-        """Hide these panes, and name the keys that restore them. Of those on request, show only the `added` ones."""
+        """Hide the panes in `names`, and list the keys that restore them. `added` has the optional panes to show."""
         self._hidden = names
         self._added = added
         self._display_panes()
@@ -423,7 +428,7 @@ class PaneColumn(KeyScroll, can_focus=False):
             pane.display = pane.available and is_requested and pane.id not in self._hidden
 
     def add(self, name: str) -> None:
-        """Show a pane that is only shown on request."""
+        """Show an optional pane."""
         self.hide(self._hidden, (*self._added, name))
 
     def show(self, cluster: ClusterState) -> None:
@@ -442,6 +447,6 @@ class PaneColumn(KeyScroll, can_focus=False):
             pane.pause(paused)
 
     def tick(self) -> None:
-        """Update the ages."""
+        """Update the displayed age of each pane's data."""
         for pane in self.query_children(LivePane):
             pane.tick()

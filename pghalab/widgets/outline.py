@@ -1,4 +1,4 @@
-"""Lists to choose from, and the outline of the course."""
+"""An option list with vi keys, and the outline of the course: its lessons and steps."""
 
 from __future__ import annotations
 
@@ -51,9 +51,9 @@ class Outline(Choices):
         text: Callable[[str], str] = str,
         route: str = "",
     ) -> None:
-        """Show the course with the steps of `step`'s lesson; `text` inserts the lab's names into titles.
+        """Show the lessons, and the steps of the lesson that contains `step`. `text` fills node names into the titles.
 
-        The lessons of a `route` come first, in its order, and the others are grey.
+        `route` names a selection of lessons. Those come first, in the route's order, and the others are grey.
         """
         prompts: dict[str, Content] = {}
         listed = list_lessons(course, states, route)
@@ -73,7 +73,8 @@ class Outline(Choices):
             if title and lessons
         }
         shown_lessons = [lesson for _, lessons in parts for lesson in lessons]
-        # A part can be optional as a whole. Its lessons may still be what a user came for, so they have no label.
+        # A whole part of the course can be optional. Its lessons may still be what a user came for, so they are not
+        # labelled as optional.
         mixed = {lesson.part for lesson in course.lessons if not lesson.optional}
         recommended = (course.first_failure, *on_route)
         for lesson in shown_lessons:
@@ -89,7 +90,7 @@ class Outline(Choices):
                 beside=bool(on_route) and lesson not in on_route,
             )
             if step is not None and any(step.id == lesson_step.id for lesson_step in lesson.steps):
-                # Stage work has a row only while it is open, as after its failure.
+                # A setup step is listed only while it is the open step, for example after it has failed.
                 shown_ids = {step.id, *(page.id for page in lesson.pages)}
                 for lesson_step in lesson.steps:
                     if lesson_step.id not in shown_ids:

@@ -1,4 +1,7 @@
-"""The top edge of a pane. It is heavy while the pane gets the keys, which shows without colours too."""
+"""The top border of a pane, with its title.
+
+It is heavy while the pane has the focus, which shows without colours too.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +10,7 @@ from textual.content import Content
 from pghalab.widgets.common import StableStatic
 
 _DECORATION_COLUMNS = 4
-"""The piece of the edge and the space on each side of a title."""
+"""The columns around a title: one character of the border and one space on each side."""
 
 
 def draw_title(title: Content, note: Content, width: int, *, has_focus: bool) -> Content:

@@ -1,4 +1,4 @@
-"""The box that is shown while a lab is being prepared."""
+"""The box that is shown while the containers and the cluster for an exercise or the sandbox are being set up."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class PreparationView(Vertical):
         yield StableStatic("", id="note")
 
     def show(self, progress: ProgressLine | None, note: str) -> None:
-        """Show the current part of the preparation, and a note of up to two lines below it."""
+        """Show the current stage of the setup, and a note of up to two lines below it."""
         if progress is None:
             progress = ProgressLine("", 0, 0, "")
         self.query_one(ProgressBar).update(total=progress.of or None, progress=progress.number)

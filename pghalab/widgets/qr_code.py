@@ -9,5 +9,5 @@ from pghalab.widgets.text import plain
 
 
 def render_qr_code(address: str) -> Content:
-    """Return the QR code of an address, dark on light as cameras expect it."""
+    """Return the QR code of a URL, dark on light as cameras expect it."""
     return plain("\n".join(draw_qr_code(address)), "#000000 on #ffffff")

@@ -1,4 +1,4 @@
-"""The story of a failure as a widget."""
+"""The widget that shows the story: the narrated log of Patroni's decisions during a failure."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from pghalab.cluster.story.situation import Situation, explain_situation
 
 MAX_ENTRIES = 100
 MAX_SCREEN_SHARE = 0.3
-"""The part of the screen's height that a story without a height of its own can take."""
+"""The share of the screen's height that a story with `height: auto` can take."""
 
 
 class StoryView(Widget, can_focus=False):
@@ -32,12 +32,13 @@ class StoryView(Widget, can_focus=False):
         self._since: float | None = None
         self._blocks_by_width: dict[int, list[Block]] = {}
         self._end: int | None = None
-        """The number of blocks up to the last visible one, while the user has scrolled back."""
+        """The number of drawn entries up to the last visible one while the user has scrolled back; else None."""
 
     def show(self, cluster: ClusterState, *, since: float | None = None, own: Sequence[ClusterEvent] = ()) -> None:
-        """Show the story from `since`, in seconds, or else the latest one. `own` are more events, merged by time.
+        """Show the story from the Unix time `since`, or else the story of the latest failure.
 
-        Nothing is repainted unless the story changes.
+        `own` are additional events, such as the user's actions, which are merged in by time. Nothing is repainted
+        unless the story changes.
         """
         entries = [] if cluster.hides_story else list_entries(cluster, since, own)[-MAX_ENTRIES:]
         now = None if cluster.hides_story else explain_situation(cluster)
@@ -53,7 +54,10 @@ class StoryView(Widget, can_focus=False):
         self.refresh(layout=self.styles.height is None or self.styles.height.is_auto)
 
     def scroll_lines(self, by: int) -> None:
-        """Scroll by whole entries of at least so many lines; back if negative. At the end, it follows the story."""
+        """Scroll by whole entries that cover at least `by` lines, backwards if negative.
+
+        At the end, follow new entries.
+        """
         blocks = self._draw(self.content_size.width)
         end = min(self._end or len(blocks), len(blocks))
         left = abs(by)
@@ -68,7 +72,7 @@ class StoryView(Widget, can_focus=False):
         self.refresh()
 
     def on_resize(self) -> None:
-        """Fill the rows that a story which is scrolled to its top has gained."""
+        """If the story is scrolled to its top and the widget has grown, fill the new rows with later entries."""
         blocks = self._draw(self.content_size.width)
         while self._end is not None and sum(map(len, blocks[: self._end + 1])) <= self._count_rows(is_scrolled=True):
             self.scroll_lines(1)

@@ -13,7 +13,7 @@ from pghalab.cluster.tables import Column, TableView
 from pghalab.widgets.common import Remeasured
 
 MIN_FREE_CELLS = 10
-"""A table shows only its first column unless more cells than this are free beside it."""
+"""A table shows only its first column unless more than this many character cells are free beside it."""
 
 
 class Table(Static, Remeasured):
@@ -80,9 +80,9 @@ def draw_table(table: TableView, width: int) -> list[Content]:
 def _list_pages(
     columns: Sequence[Column], cells_by_row: Sequence[Sequence[Content]], room: int
 ) -> list[list[tuple[int, int]]]:
-    """Return the pages of columns, each with index and width. Every page begins with the first column.
+    """Split the columns into pages that fit the width `room`. Return each page as pairs of column index and width.
 
-    The first page has the most useful columns.
+    Every page begins with the first column. The first page has the most useful columns.
     """
     rows = [row for row in cells_by_row if len(row) > 1]
     first, *others = [

@@ -1,4 +1,4 @@
-"""Safe display of text from outside the program."""
+"""Text helpers: safe display of untrusted text, and the formatting of paragraphs and node names."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from textual.filter import LineFilter
 from pghalab.text import clean, remove_control_characters
 
 _EMPHASIS = re.compile(r"(`[^`]*`)|(?<![\w*])(\*\*?)(\w(?:[^*]{0,200}[^*\s])?)\2(?![\w*])")
-"""Code, which has no emphasis, or emphasised words."""
+"""Matches a Markdown code span, which is left as it is, or emphasised words."""
 
 
 def plain(text: str, style: str = "") -> Content:
@@ -22,8 +22,7 @@ def plain(text: str, style: str = "") -> Content:
 
 
 class ControlCharacterFilter(LineFilter):
-    """A last filter for everything that is painted, in case `plain` was forgotten: no control character reaches the
-    terminal."""
+    """Removes control characters from everything that is painted, as a safety net in case `plain` was forgotten."""
 
     def apply(self, segments: list[Segment], background: Color) -> list[Segment]:
         """Remove control and invisible characters. Textual's own control segments contain no text."""
@@ -50,7 +49,7 @@ def paragraph(text: str) -> Content:
 
 
 def wrap_after(sign: Content, text: Content, width: int) -> list[Content]:
-    """Return the rows of a text that follows a sign. Its further rows are indented by the width of the sign."""
+    """Wrap a text after a prefix such as a bullet. Further rows get a hanging indent of the width of `sign`."""
     room = width - sign.cell_length
     wrapped = text.wrap(room) if room > 0 else []
     first, *others = wrapped or [text]

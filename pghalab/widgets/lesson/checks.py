@@ -1,4 +1,8 @@
-"""The goals of a step, and the results of its checks."""
+"""The goals of a step, and the results of its checks.
+
+A check tests the live cluster, and its finding is the value that it observed. A goal is the author's sentence that
+labels some checks of a step. The author can also replace the finding of a failed check with a custom message.
+"""
 
 from __future__ import annotations
 
@@ -18,14 +22,14 @@ from pghalab.widgets.common import StableStatic
 from pghalab.widgets.text import format_node_names, paragraph, plain, wrap_after
 
 MAX_REASONS = 3
-"""The most reasons below a goal. The list of checks has all."""
+"""The maximum number of reasons for failure below a goal. The list of checks shows all of them."""
 MAX_OBSERVATIONS = 2
-"""The most observations below one of the lesson's sentences."""
+"""The maximum number of observed values below a custom message."""
 
 
 @dataclass(frozen=True, slots=True)
 class GoalLine:
-    """A goal or another finding, with the sign of its state and the reasons for it."""
+    """A goal, a check or a problem, with the symbol of its state and the reasons for that state."""
 
     sign: Content
     text: Content
@@ -69,18 +73,21 @@ class ChecksView(StableStatic):
         has_begun: bool = False,
         brief: bool = False,
     ) -> None:
-        """Show the goals of a step; `text` inserts the lab's names. Most arguments are as in `show`.
+        """Show the goals of a step. `text` fills the actual node names into a sentence; see `show` for other arguments.
 
-        Before an attempt, a failure is explained only if its check has passed before: others cannot pass yet. A check
-        without a goal is also explained if it alone keeps the step open. `has_begun`: the user has typed other commands
-        or asked for a hint, so the open goals are explained. `is_typed`: no card shows that the checks are running.
+        Before the learner's first attempt, a failure is explained only if its check has passed before, because the
+        other checks cannot pass yet. A check without a goal is also explained if nothing else keeps the step from being
+        done.
+
+        `has_begun`: the user has typed other commands or asked for a hint, so the goals that are not reached are
+        explained. `is_typed`: the command was typed in a shell, so only the goals can show that the checks are running.
         """
         self._passed |= {(result.number, result.node) for result in status.results if result.ok}
 
         def explain(results: Sequence[CheckResult], *, is_due: bool) -> list[Content]:
             due = [result for result in results if is_due or self._has_passed_before(result)]
             shown = [result for result in due if result.is_reworded or not brief]
-            # After a check has failed, the later ones mostly repeat it. The lesson's own words add something.
+            # After a check has failed, the later ones mostly repeat it. Custom messages add something, so they stay.
             return _list_reasons([result for result in shown if result.number == shown[0].number or result.is_reworded])
 
         goals = list_goals(step, status)
@@ -126,10 +133,10 @@ class ChecksView(StableStatic):
         why_none: str = "",
         brief: bool = False,
     ) -> None:
-        """Show the last results of a step's checks; `expected` is their number.
+        """Show the last results of a step's checks; `expected` is the number of checks.
 
-        `untried`: the step was never run. `brief`: show only how many checks pass, and the lesson's own words for the
-        others, because a finding could give away the solution.
+        `untried`: the step was never run. `why_none`: the reason why the step has no checks. `brief`: show only how
+        many checks pass, and the custom messages of the others, because a finding could give away the solution.
         """
         self.lines = []
         self._shows_goals = False
@@ -173,9 +180,9 @@ def _list_reasons(failures: Sequence[CheckResult]) -> list[Content]:
 
 
 def _describe_failure(same: Sequence[CheckResult], *, brief: bool = False) -> Content:
-    """Return a finding with its nodes and the expected state, if `brief` only a short one.
+    """Return the finding that the results in `same` share, with their nodes and the expected value.
 
-    The lesson's own words stay whole.
+    With `brief`, the expected value is left out if it or the finding is long. A custom message is never shortened.
     """
     result = same[0]
     if result.is_reworded:

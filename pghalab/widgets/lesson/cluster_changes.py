@@ -1,4 +1,7 @@
-"""The rows that the cluster gets in the lesson's pane while it is changing."""
+"""A short summary of a changing cluster, shown inside the lesson pane.
+
+It has the changing lines of the cluster map, and the story: the narrated log of Patroni's decisions during a failure.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from pghalab.widgets.story import StoryView
 
 
 class ClusterChanges(Vertical):
-    """Shows the lines of the map that are changing, and the story, which the screen fills."""
+    """Shows the changing lines of the map, and a `StoryView` that the screen updates directly."""
 
     DEFAULT_CSS = """
     ClusterChanges { height: auto; width: 1fr; padding: 0 1; background: $panel 50%; display: none; }
@@ -40,7 +43,7 @@ class ClusterChanges(Vertical):
         return story.get_content_height(self.size, self.app.size, width - self.styles.padding.width)
 
     def set_rows(self, changes: int, story: int) -> None:
-        """Limit the two parts to these rows."""
+        """Set the heights of the changes and of the story. A part with 0 rows is hidden."""
         self.display = changes + story > 0
         for part, rows in ((self.query_one(StableStatic), changes), (self.query_one(StoryView), story)):
             part.display = rows > 0

@@ -1,4 +1,4 @@
-"""A command with its prompt. It is wrapped between words, and a mark shows that a row continues the line above."""
+"""Show a shell command with its prompt, wrapped between words and with a mark on each continuation row."""
 
 from __future__ import annotations
 
@@ -21,20 +21,20 @@ from pghalab.theme import ACCENT, QUIET, WARN
 
 WRAP_MARK = "↪ "
 _WORD = re.compile(r"""(?:" "|' '|\S)+\s*|\s+""")
-"""A space in quotes belongs to its word: at the end of a row, it could not be seen."""
+"""A word with the spaces after it. A quoted space is part of its word, because it is invisible at the end of a row."""
 _PART = re.compile(r"[^,/=&]+[,/=&]*\s*|[,/=&]+\s*")
 """A part of a list, a path or an address."""
 _UNKNOWN = re.compile(r"<([a-z_]+)>")
-"""How a command marks a value that is not known yet."""
+"""The placeholder for a value that is not known yet, such as `<old_leader>`."""
 
 
 def name_unknown(text: str) -> str:
-    """Return a text with words for its unknown values: `postgres@<old_leader>` is `postgres on the old leader`."""
+    """Return a text with its placeholders spelled out: `postgres@<old_leader>` becomes `postgres on the old leader`."""
     return _UNKNOWN.sub(lambda match: name_value(match[1]), text.replace("@<", " on <"))
 
 
 def _format_command(text: str, *, has_unknown: bool) -> Content:
-    """Return a command in which the words for unknown values stand out, because they are not to be typed."""
+    """Return a command whose spelled-out placeholders are highlighted, because they must not be typed literally."""
     pieces = _UNKNOWN.split(text) if has_unknown else [text]
     return Content.assemble(
         *((name_value(piece), f"italic underline {WARN}") if index % 2 else piece for index, piece in enumerate(pieces))
@@ -42,12 +42,12 @@ def _format_command(text: str, *, has_unknown: bool) -> Content:
 
 
 def _format_purpose(purpose: str) -> Content:
-    """Return the purpose of a command that is asked for. Its style tells it from words that are to be typed."""
+    """Return the description that replaces a command to be typed from memory, styled unlike a command."""
     return Content.styled(f"From memory: {clean(purpose)}", f"italic {WARN}")
 
 
 def wrap_command(line: str, width: int) -> list[str]:
-    """Return the rows of a line, which together are the line. All but the first leave room for the mark."""
+    """Wrap a line into rows that concatenate to the line again. All rows but the first leave room for `WRAP_MARK`."""
     room = max(2, width - len(WRAP_MARK))
     rows = [""]
     for word in _split_words(line, room):
@@ -72,7 +72,7 @@ def _split_words(line: str, width: int) -> Iterator[str]:
 
 
 def _split(command: StepCommand, parts: Sequence[str] = ()) -> list[StepCommand]:
-    """Return the parts of a command that get a prompt of their own."""
+    """Split a command into the parts that are each shown after a separate prompt."""
     if not command.text:
         return []
     if command.asked:

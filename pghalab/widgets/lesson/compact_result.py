@@ -1,4 +1,7 @@
-"""Fit the goals of a step, the reason for a failure and the advice into few rows."""
+"""Fit a step's goals, the reason for a failure, the advice and the last hint into the few rows above a shell.
+
+A goal is the author's sentence that labels some checks of a step.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ class CompactResult:
         problems: Sequence[GoalLine] = (),
         hint: Content | None = None,
     ) -> None:
-        """`problems` were found in the lab, and their reasons are the advice."""
+        """`problems` are the mistakes that a diagnosis has found in the cluster. Their `reasons` hold the advice."""
         self._width = max(2, width - 2)
         self._goals = goals
         self._hint = wrap_after(Content(""), hint, self._width) if hint else []
@@ -32,13 +35,13 @@ class CompactResult:
         self._bare_rows = sum(len(wrap_after(goal.sign, goal.text, self._width)) for goal in goals)
         short_rows = len(self._draw_short(len(self._whole))) - len(self._problems) + self._first_problem_rows
         self.goal_rows = min(short_rows, self._bare_rows + 1)
-        """The rows of the goals and the beginning of the reason."""
+        """The rows needed for the goals and for at most one further row of the reason for the failure."""
         self.reason_rows = short_rows - self.goal_rows
         self.advice_rows = len(self._whole) - short_rows
         self.hint_rows = len(self._hint)
 
     def draw(self, rows: int) -> list[Content]:
-        """Return everything if it fits into `rows`, or else the goals with the best reason."""
+        """Return all goals, reasons and advice if they fit into `rows`, or else the goals with only the main reason."""
         return self._whole if len(self._whole) <= rows else self._cut(self._draw_short(rows), rows)
 
     def draw_hint(self, rows: int) -> list[Content]:
@@ -46,7 +49,10 @@ class CompactResult:
         return self._cut(self._hint, rows)
 
     def _draw_short(self, rows: int) -> list[Content]:
-        """Return the goals, and then the problems. Beside mere notices, the first reason follows its goal."""
+        """Return the goals, and then the problems.
+
+        If the problems are only notices, or there are none, the first reason for a failure is appended to its goal.
+        """
         explained = None if self._has_problem else next((goal for goal in self._goals if goal.reasons), None)
         lines = []
         for goal in self._goals:

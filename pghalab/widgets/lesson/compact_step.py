@@ -1,4 +1,7 @@
-"""The short form of a page, which stands above the shell while the user types."""
+"""The compact step view, which replaces a step's full page above the shell while the user is typing.
+
+A goal is the author's sentence that labels some checks of a step.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from pghalab.widgets.lesson.compact_text import CompactText
 
 
 class CompactStepView(Vertical):
-    """Shows what to type, and below it the goals with their reason. The goals stay if a long task scrolls."""
+    """Shows the step's text and command, and below them its goals. The goals stay visible while a long text scrolls."""
 
     DEFAULT_CSS = """
     CompactStepView { height: 1fr; width: 1fr; display: none; }
@@ -38,7 +41,7 @@ class CompactStepView(Vertical):
         command = self.query_one(CommandView)
         command.show(text.command)
         command.display = text.command_rows > 0
-        # With all its rows, the text ends with an empty one.
+        # At its full height, the text ends with an empty row.
         rows = text.max_rows if max_rows >= text.max_rows else len(prose) + text.command_rows
         scroll = self.query_one(VerticalScroll)
         scroll.styles.height = min(rows, max_rows)
@@ -52,7 +55,7 @@ class CompactStepView(Vertical):
 
     @property
     def has_rows_below(self) -> bool:
-        """Whether the task continues below its visible part."""
+        """Whether the text or the command continues below the visible part."""
         scroll = self.query_one(VerticalScroll)
         return (
             self.display

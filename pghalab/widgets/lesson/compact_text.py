@@ -1,4 +1,8 @@
-"""Fit the text of a step into few rows. Its prose and diagrams can be left out, its values never."""
+"""Fit the text and the command of a step into the few rows above a shell.
+
+Paragraphs and diagrams can be left out, but never the command, or a paragraph with a value that the learner needs to
+type it.
+"""
 
 from __future__ import annotations
 
@@ -38,16 +42,16 @@ class CompactText:
         self._all_blocks = (*_draw_blocks(intro, columns), *self._blocks)
         self._required = _find_required(self._text_blocks, command)
         self.min_rows = sum(len(self._text_blocks[index]) for index in self._required) + self.command_rows
-        """The rows of the values."""
+        """The rows of the command and of the paragraphs that cannot be left out."""
         self.whole_rows = sum(map(len, self._all_blocks)) + self.command_rows
         self.max_rows = self.whole_rows + len(self._all_blocks) + min(1, self.command_rows)
         """The rows with an empty one after each block and after the command."""
 
     def draw_prose(self, rows: int) -> list[Content]:
-        """Return the rows above the command, so that both have at most `rows`, or else `min_rows`.
+        """Return the text above the command, shortened so that both fit into `rows`, but never below `min_rows`.
 
-        The empty rows go first, then the lesson's introduction, then the diagrams, and then the step's other blocks
-        from the last to the first.
+        The empty rows are dropped first, then the lesson's introduction, then the diagrams, and then the step's other
+        blocks from the last to the first.
         """
         if rows >= self.max_rows:
             return [row for block in self._all_blocks for row in (*block, _EMPTY_ROW)]
@@ -63,9 +67,10 @@ class CompactText:
 
 
 def _find_required(blocks: Sequence[Block], command: StepCommand | None) -> set[int]:
-    """Return the positions of the blocks that hold values.
+    """Return the indexes of the blocks that the learner needs in order to type the command.
 
-    A visible command has all its values. For one from memory, it is the first block with each of its words.
+    A visible command needs none, and an exercise (no `command`) needs all. A command that is typed from memory needs,
+    for each of its words, the first block that contains it.
     """
     if command is None:
         return set(range(len(blocks)))
@@ -111,7 +116,7 @@ def _draw_item(sign: str, item: Tree, width: int) -> list[Content]:
 
 
 def _draw_table(cells_by_row: Sequence[Sequence[Content]], width: int) -> list[Content]:
-    """Return a table in which only the last column wraps. If the others leave it no room, a row is flowing text."""
+    """Return a table in which only the last column wraps. If the others leave it no room, each row becomes a bullet."""
     widths = [max(cell.cell_length for cell in column) + 2 for column in zip(*cells_by_row, strict=True)]
     is_aligned = sum(widths) <= width or sum(widths[:-1]) <= width // 2
     rows = []
@@ -131,6 +136,6 @@ def _draw_words(part: Tree) -> Content:
     if tag == "br":
         return Content(" ")
     if tag == "a":
-        # The first child is the address.
+        # The first child is the URL.
         children = children[1:]
     return Content.assemble(*map(_draw_words, children)).stylize(_STYLES.get(str(tag), ""))

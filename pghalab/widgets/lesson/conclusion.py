@@ -1,4 +1,8 @@
-"""The framed block at the end of a lesson."""
+"""The framed summary at the end of a lesson.
+
+It has the lesson's rule to remember, the numbers that the learner has measured, such as the outage and the lost rows,
+and a link to the manual.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,10 @@ from pghalab.widgets.text import paragraph, plain, remove_emphasis
 
 
 def format_conclusion(conclusion: Conclusion, width: int) -> Content:
-    """Return the rule, the figures and the link, each as a paragraph. A long URL is wrapped before its anchor."""
+    """Return the rule to remember, the measured numbers and the link to the manual, each as a paragraph.
+
+    A URL that is longer than `width` is wrapped before its `#` fragment.
+    """
     parts = []
     if conclusion.rule:
         parts.append(paragraph(remove_emphasis(conclusion.rule)).stylize("bold"))

@@ -26,11 +26,11 @@ HOW = "Type a number and press Enter. No answer is wrong."
 _EXAMPLES = {"rows": "a whole number, such as 5 or 1200", "seconds": "a number, such as 5 or 2.5"}
 _MAX_INPUT_CHARACTERS = 20
 _LESSON_ACTIONS = ("lesson.hint", "lesson.skip", "lesson.notes", "lesson.why", "app.repair")
-"""The actions whose keys a step, its hints and the top line name."""
+"""The actions whose keys the page or the top line may suggest, so they must work while the field has the focus."""
 
 
 def format_predictions(predictions: Sequence[Prediction], text: Callable[[str], str]) -> Content:
-    """Return each question with its result; `text` inserts the lab's names."""
+    """Return each question with the estimate and the measured value; `text` fills in the actual node names."""
     return Content("\n\n").join(
         Content.assemble(
             paragraph(text(prediction.question.text)).stylize("bold"), "\n", paragraph(text(prediction.describe()))
@@ -40,14 +40,14 @@ def format_predictions(predictions: Sequence[Prediction], text: Callable[[str], 
 
 
 class _NumberField(TextField):
-    """A field that leaves the letters that the step names to the lesson."""
+    """The input for the number. Letters that are bound to `_LESSON_ACTIONS` go to the lesson screen instead."""
 
     def check_consume_key(self, key: str, character: str | None) -> bool:
         """Return whether the key is typed into the field."""
         return super().check_consume_key(key, character) and not self._belongs_to_lesson(key)
 
     def on_key(self, event: Key) -> None:
-        """Pass a letter of the lesson on."""
+        """Let a letter that is bound to a lesson action bubble up instead of typing it."""
         if self._belongs_to_lesson(event.key):
             event.prevent_default()
 

@@ -1,4 +1,4 @@
-"""The last line of a lesson."""
+"""The key bar at the bottom of the lesson screen."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ class KeyHints(StableStatic):
         self.auto_links = False
 
     def show(self, hints: Sequence[str], last: Sequence[str] = (), *, has_button: bool = True) -> None:
-        """Show hints such as `{lesson.hint}: hint`, the first one as a button. The `last` ones stand at the right."""
+        """Show hints such as `{lesson.hint}: hint`, the first one as a button.
+
+        The hints in `last` are right-aligned.
+        """
         width = self.app.size.width - self.styles.padding.width
         if self._shown == (hints, last, has_button, width):
             return

@@ -27,7 +27,7 @@ class LearnerCommands(Vertical):
         yield CommandView()
 
     def show(self, commands: Sequence[tuple[str, str]]) -> None:
-        """Show these commands, each with its shell."""
+        """Show pairs of a prompt, such as `postgres@pgha1`, and the command that was typed there."""
         self.display = bool(commands)
         if commands:
             heading = "Yours" if len(commands) < MAX_COMMANDS else f"Yours, the last {len(commands)}"

@@ -1,4 +1,4 @@
-"""The text of a lesson. Its tables share the width fairly, and long lines of code are wrapped between their parts."""
+"""The Markdown widget for a lesson's text, with balanced table columns and with code wrapped at separators."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _DIFF_STYLES = {"-": "$text-error", "+": "$text-success"}
 
 
 class BalancedTableContent(MarkdownTableContent):
-    """A table that shortens its widest columns first. Textual's own leaves the others one word a line."""
+    """A table that narrows its widest columns first. Textual's table squeezes the other columns to one word a line."""
 
     def on_resize(self) -> None:
         """Choose the widths of the columns."""
@@ -50,7 +50,10 @@ class BalancedTable(MarkdownTable):
 
 
 class WrappedFence(MarkdownFence):
-    """A block of code. Textual's own breaks an address in the middle of a word. A diagram is never wrapped."""
+    """A code block that wraps at separators, where Textual's would split an IP address or a URL.
+
+    Diagrams never wrap.
+    """
 
     DEFAULT_CSS = """
     WrappedFence.-diagram, WrappedFence.-diagram:light { color: $foreground; background: transparent; }
@@ -63,7 +66,7 @@ class WrappedFence(MarkdownFence):
 
     @classmethod
     def highlight(cls, code: str, language: str, ansi: bool = False, dark: bool = False) -> Content:
-        """Return the code in colours. Textual's own has none for the lines of a diff."""
+        """Return the code with syntax highlighting. Unlike Textual's, it also colours the lines of a diff."""
         if is_diagram(language):
             return draw_diagram(code)
         if language != "diff":
@@ -88,7 +91,7 @@ class WrappedFence(MarkdownFence):
 
 
 def draw_diagram(text: str) -> Content:
-    """Return a diagram with dim lines, like those of the map."""
+    """Return a text diagram with dimmed box-drawing lines, as in the cluster map."""
     return Content(text).highlight_regex(LINES, style=QUIET)
 
 
@@ -108,9 +111,9 @@ class LessonText(Markdown):
 
 
 def share_width(preferred: Sequence[int], least: Sequence[int], available: int) -> list[int]:
-    """Return the widths of the columns; empty if all have their preferred width.
+    """Return column widths that fit into `available`; empty if all columns can have their `preferred` width.
 
-    Only the widest are reduced, all to the same width, but no column below its longest word.
+    Only the widest columns are reduced, all to the same width, but none below its entry in `least` (its longest word).
     """
     if sum(preferred) <= available:
         return []

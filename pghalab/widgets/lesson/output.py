@@ -1,4 +1,7 @@
-"""The output of a command, and its comparison with the expected output."""
+"""The output of a command, and its comparison with the expected output.
+
+A long output can be folded: lines that the step's text and checks do not refer to are replaced by a count.
+"""
 
 from __future__ import annotations
 
@@ -70,7 +73,7 @@ def _stack(row: DiffRow) -> Iterator[str]:
 MAX_ROWS = 16
 """The maximum height of a view that scrolls; see `DEFAULT_CSS`."""
 UNLIMITED_ROWS = 10_000
-"""More rows than a folded output has. Its view does not scroll, because the lesson around it does."""
+"""A height limit that a folded output never reaches. Its view does not scroll, because the lesson around it does."""
 END = -1
 
 
@@ -94,7 +97,7 @@ class OutputView(ScrollView, ScrollKeys, Remeasured, can_focus=True):
         words: OutputWords | None = None,
         id: str | None = None,  # noqa: A002
     ) -> None:
-        """`words` name the lines and columns that are never folded."""
+        """`words` select the lines and columns that the step refers to, which are never folded."""
         super().__init__(id=id)
         self._wraps = wraps
         """Whether long lines are wrapped. Otherwise the view scrolls sideways."""
@@ -107,7 +110,7 @@ class OutputView(ScrollView, ScrollKeys, Remeasured, can_focus=True):
         self._follow = True
         self._offers_key = True
         self._place: int | None = None
-        """The line at the top, or `END`, while the lines are wrapped for another width."""
+        """The top line to restore after the lines are wrapped for a new width, or `END`; None if nothing is pending."""
 
     def show(self, lines: Sequence[str], *, whole: bool = True, follow: bool = True) -> None:
         """Show these lines; `follow` keeps showing the end if the user was there.
@@ -133,7 +136,7 @@ class OutputView(ScrollView, ScrollKeys, Remeasured, can_focus=True):
                 self.call_after_refresh(self.scroll_end, animate=False, x_axis=False)
 
     def show_typing(self, is_typing: bool) -> None:
-        """Name the key that shows the folded lines only while it works."""
+        """Hide the hint for the key that shows the folded lines while a shell has the focus and gets that key."""
         self._offers_key = not is_typing
         self._wrap(self._wrap_width)
         self.refresh()
@@ -145,7 +148,7 @@ class OutputView(ScrollView, ScrollKeys, Remeasured, can_focus=True):
             self.refresh(layout=True)
 
     def _rewrap(self, width: int) -> None:
-        """Wrap the lines for another width, and keep the user's place."""
+        """Wrap the lines for another width, and keep the same line at the top."""
         if self._place is None and self._rows:
             self._place = self._top_line
             self.call_after_refresh(self._restore_place)
@@ -153,7 +156,7 @@ class OutputView(ScrollView, ScrollKeys, Remeasured, can_focus=True):
 
     @property
     def _top_line(self) -> int:
-        """The line at the user's place, or `END`."""
+        """The index of the topmost visible line, or `END` if the view is following new output."""
         if self._place is not None:
             return self._place
         if self._follow and self.is_vertical_scroll_end:
@@ -171,7 +174,7 @@ class OutputView(ScrollView, ScrollKeys, Remeasured, can_focus=True):
 
     @property
     def first_named_row(self) -> int:
-        """The number of the first row that the step names; 0 if it names none."""
+        """The index of the first row that the step refers to; 0 if it refers to none."""
         named = {mention.line for mention in self._mentions}
         return next((at for at, row in enumerate(self._rows) if row.line in named), 0)
 
@@ -198,7 +201,7 @@ class OutputView(ScrollView, ScrollKeys, Remeasured, can_focus=True):
 
     @property
     def _folded_height(self) -> int:
-        """The number of rows of a folded output: half as many again as of one that scrolls."""
+        """The height of a folded output: 1.5 times the maximum height of a view that scrolls."""
         max_height = self.styles.base.max_height
         rows = int(max_height.value) if max_height is not None and max_height.unit is Unit.CELLS else MAX_ROWS
         return rows * 3 // 2

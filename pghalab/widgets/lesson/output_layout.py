@@ -1,4 +1,9 @@
-"""Fit an output into its card: wrap long lines, and fold the lines and columns that the step does not name."""
+"""Fit a command's output into limited space: wrap long lines, and fold the lines and columns that do not matter.
+
+To fold is to replace with `⋯`. The parts that matter are mentions: those that the step's text, its checks or its `mark`
+key refer to. `mark` lists strings whose lines the author wants highlighted. A line is a line of the output, and a row
+is a row of the screen.
+"""
 
 from __future__ import annotations
 
@@ -19,11 +24,11 @@ from pghalab.session.output_buffer import MAX_SHOWN_LINES
 from pghalab.text import clean
 
 MAX_UNFOLDED_GAP_ROWS = 2
-"""Up to this many rows stay between two visible ones: the row that replaces them would hardly save room."""
+"""A gap of up to this many rows is not folded, because the row that replaces it would hardly save room."""
 MAX_MENTIONS = 6
-"""If a word is in more lines than this, the text does not point at each of them, and the first one is enough."""
+"""If a word occurs in more lines than this, only the first counts as a mention: the text cannot mean all of them."""
 MARKED_SHARE = 2 / 3
-"""The share of a folded output's height that is filled from its first named row on, if it has marks.
+"""The share of a folded output's height that may be filled from its first mention down, if it has highlighted lines.
 
 The explanation follows the output, so each further row pushes it away from the lines that it explains.
 """
@@ -37,28 +42,28 @@ _CELL = re.compile(r"[^|\s][^|]*?(?= *(?:\||$))")
 
 @dataclass(frozen=True, slots=True)
 class Mention:
-    """A part of an output that the step names."""
+    """A range of characters in one line of an output that the step refers to."""
 
     line: int
     start: int
     end: int
     is_marked: bool = False
-    """The step's `mark` names its line, which is highlighted."""
+    """Whether it matches the step's `mark` key, so that its line is highlighted."""
 
 
 @dataclass(frozen=True, slots=True)
 class OutputWords:
-    """How a step names parts of its output."""
+    """The search terms with which a step refers to parts of its output."""
 
     words: tuple[str, ...] = ()
     patterns: tuple[str, ...] = ()
     text: str = ""
-    """The words of its text, in small letters. It names the line `lost rows   0` if it contains `lost rows`."""
+    """The words of the step's text, in lowercase. The line `lost rows   0` is a mention if they include `lost rows`."""
     marks: tuple[str, ...] = ()
-    """Its `mark`. If the output has one of these, the rest is not searched for."""
+    """The strings of the step's `mark` key. If the output contains one of them, the other terms are ignored."""
 
     def find(self, lines: Sequence[str]) -> tuple[Mention, ...]:
-        """Return the parts of an output that the step names."""
+        """Return the parts of an output that the step refers to."""
         if marked := tuple(self._find_marks(lines)):
             return (*marked, *_find_headings(lines))
         return (
@@ -70,7 +75,7 @@ class OutputWords:
         )
 
     def _find_marks(self, lines: Sequence[str]) -> Iterator[Mention]:
-        """Find the columns that have a mark as their head, and for any other mark the lines that contain it."""
+        """Yield the column headers that equal a mark, and for every other mark the lines that contain it."""
         heads = list(_list_column_heads(lines))
         for mark in self.marks:
             if columns := [head for name, head in heads if name == mark]:
@@ -89,7 +94,7 @@ class OutputWords:
                 yield Mention(at, start, start + len(word))
 
     def _find_patterns(self, lines: Sequence[str]) -> Iterator[Mention]:
-        """Find each match. Of one with several lines, only the ends are meant: the pattern skips what is between."""
+        """Yield the first match of each regex. Of a multi-line match, only the first and the last line count."""
         text = "\n".join(lines)
         for pattern in self.patterns:
             try:
@@ -123,10 +128,10 @@ class OutputWords:
                 yield Mention(at, 0, len(lines[at]))
 
     def find_columns(self, lines: Sequence[str]) -> Iterator[Mention]:
-        """Find the heads of columns that the text names with several words, such as “new leader”.
+        """Yield the column headers of several words, such as “new leader”, that occur in the step's text.
 
-        Single words, such as “state”, are in most texts without pointing at a column. If not all columns fit, these
-        yield to the other mentions.
+        Single words, such as “state”, are in most texts without referring to a column. If not all columns fit, these
+        have a lower priority than the other mentions.
         """
         for name, head in _list_column_heads(lines):
             if " " in name and f" {name.lower()} " in self.text:
@@ -134,22 +139,25 @@ class OutputWords:
 
 
 def _list_column_heads(lines: Sequence[str]) -> Iterator[tuple[str, Mention]]:
-    """Yield the name and the place of each column's head."""
+    """Yield the name and the position of each column header."""
     for at, (line, below) in enumerate(pairwise(lines)):
         if _BORDER.fullmatch(below):
             yield from ((cell[0], Mention(at, *cell.span())) for cell in _CELL.finditer(line))
 
 
 def _find_headings(lines: Sequence[str]) -> list[Mention]:
-    """Find the lines that name a node or a file. Without one, its lines would seem to belong to the one before."""
+    """Return the headings that name a node or a file.
+
+    If one were folded, its lines would seem to be of the previous one.
+    """
     headings = [Mention(at, 0, len(line)) for at, line in enumerate(lines) if _HEADING.match(line)]
     return headings if len(headings) <= MAX_MENTIONS else []
 
 
 def find_output_words(lesson: Lesson, step: Step, text: Callable[[str], str] = str) -> OutputWords:
-    """Return how a step's text, its `output` checks and the lesson's estimates name parts of its output.
+    """Return the search terms from a step's text, its `output` checks, and the lesson's estimate questions.
 
-    `text` fills in the lab's names.
+    `text` fills in the actual node names.
     """
     prose = text(remove_diagrams(f"{step.prose}\n{step.after}"))
     words = {" ".join(match[2].split()) for match in _CODE.finditer(prose)}
@@ -174,7 +182,7 @@ class OutputRow:
     continues: bool = False
     """Whether it continues the line of the row before."""
     line: int = -1
-    """The number of its line; -1 for a row that replaces others."""
+    """The index of its line in the output; -1 for a row that stands for folded rows."""
     start: int = 0
     """The column of the line at which it begins."""
     is_marked: bool = False
@@ -189,10 +197,11 @@ def lay_out(
     key: str = "",
     fills: bool = False,
 ) -> list[OutputRow]:
-    """Return the rows that show these lines.
+    """Return the screen rows that show these lines.
 
-    Beyond `height`, if it is not 0, rows without a mention are folded; `key` names the key that shows all. `fills`: the
-    explanation has its own room, so `MARKED_SHARE` does not apply.
+    If there are more than `height` rows, and `height` is not 0, rows without a mention are folded. `key` is the hint
+    for the key that shows all rows. Set `fills` if the explanation is shown elsewhere, so that `MARKED_SHARE` does not
+    apply.
     """
     tables = _fold_tables(lines, width, mentions)
     marked = {mention.line for mention in mentions if mention.is_marked}
@@ -211,13 +220,13 @@ def lay_out(
         for at, row in enumerate(rows)
         if row.line in mentioned and (row.line in tables or any(_is_in_row(mention, row) for mention in mentions))
     ]
-    # A table makes no sense without its head.
+    # A table makes no sense without its header.
     named += [at for at, row in enumerate(rows) if not row.continues and _is_head(lines, row.line, mentioned)]
     return _fold_rows(rows, height, named, key, fills=fills)
 
 
 def _is_head(lines: Sequence[str], at: int, mentioned: Collection[int]) -> bool:
-    """Return whether a line is the head of a table in which a line is mentioned."""
+    """Return whether a line is the header of a table in which a line is mentioned."""
     if at + 1 == len(lines) or not _BORDER.fullmatch(lines[at + 1]):
         return False
     body = takewhile(lambda number: "|" in lines[number], range(at + 2, len(lines)))
@@ -231,7 +240,10 @@ def _is_in_row(mention: Mention, row: OutputRow) -> bool:
 def _fold_rows(
     rows: Sequence[OutputRow], height: int, named: Collection[int], key: str, *, fills: bool
 ) -> list[OutputRow]:
-    """Keep the named rows. As far as there is room, add those around marked ones, or else the first and last ones."""
+    """Fold the rows to about `height`, and always keep those whose indexes are in `named`.
+
+    Remaining room goes to the neighbours of highlighted rows, or without highlights to the first and last rows.
+    """
     last = len(rows) - 1
     marked = [at for at in named if rows[at].is_marked]
     if marked:
@@ -266,14 +278,14 @@ def _fold_rows(
 
 
 def _count_rows(visible: Collection[int], first: int, last: int) -> int:
-    """Return how many rows the numbers `first` to `last` take when the gaps between the visible ones are folded."""
+    """Return the height of the rows `first` to `last` after the gaps between the `visible` rows are folded."""
     shown = sorted(at for at in visible if at >= first)
     gaps = (after - before - 1 for before, after in pairwise([*shown, last + 1]))
     return len(shown) + sum(1 if gap > MAX_UNFOLDED_GAP_ROWS else gap for gap in gaps)
 
 
 def _count_gaps(visible: Collection[int], last: int) -> int:
-    """Return the number of gaps between the visible ones of the numbers 0 to `last`."""
+    """Return the number of gaps that the `visible` indexes leave in the range from 0 to `last`."""
     return sum(after - before > 1 for before, after in pairwise([-1, *sorted(visible), last + 1]))
 
 
@@ -312,7 +324,7 @@ def _is_framed(line: str) -> bool:
 # Tables
 
 _BORDER = re.compile(r"\+?-+(?:\+-+)+\+?")
-"""The line below the head of a table: of `patronictl` and `etcdctl`, or of `psql`."""
+"""The line below the header of a table of `patronictl`, `etcdctl` or `psql`."""
 
 
 def has_table(output: str) -> bool:
@@ -321,9 +333,9 @@ def has_table(output: str) -> bool:
 
 
 def _fold_tables(lines: Sequence[str], width: int, mentions: Collection[Mention]) -> dict[int, str]:
-    """Return the lines of tables that are too wide, by number.
+    """Return the lines of the tables that are wider than `width`, by line index.
 
-    If a mentioned column would be cut off, others are folded.
+    If a mentioned column would be cut off, other columns are folded.
     """
     table_lines: dict[int, str] = {}
     for at, border in enumerate(lines):
@@ -348,7 +360,7 @@ def _fold_tables(lines: Sequence[str], width: int, mentions: Collection[Mention]
 
 
 def _is_row(line: str, bounds: Sequence[int]) -> bool:
-    """Return whether a line belongs to the table with these borders. Its title covers some of them."""
+    """Return whether a line belongs to the table with column borders at `bounds`. A title line covers some borders."""
     inner = [at for at in bounds if 0 <= at < len(line)]
     return _is_title(line) or (len(inner) > 1 and all(line[at] in "|+" for at in inner))
 

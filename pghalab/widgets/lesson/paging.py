@@ -18,7 +18,10 @@ def find_row(view: Widget, part: Widget) -> int:
 
 
 def locate_diagrams(view: Widget) -> dict[Widget, range]:
-    """Return the rows of a view's content that each diagram has. The frame of a conclusion counts as one."""
+    """Return the range of rows that each diagram occupies in a view.
+
+    A lesson's framed conclusion counts as a diagram.
+    """
     rows_by_diagram = {}
     for diagram in view.query(".-diagram, .conclusion"):
         top = find_row(view, diagram)
@@ -27,7 +30,10 @@ def locate_diagrams(view: Widget) -> dict[Widget, range]:
 
 
 def find_page_starts(last_start: int, height: int, diagrams: Sequence[range]) -> list[int]:
-    """Return the first row of each page. `diagrams` has the rows of each diagram."""
+    """Return the first row of each page.
+
+    `last_start` is the maximum scroll offset; `diagrams` has each diagram's rows.
+    """
     starts = [0]
     while (start := starts[-1]) < last_start:
         usual = min(last_start, start + max(1, height - REPEATED_ROWS))

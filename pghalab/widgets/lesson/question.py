@@ -1,4 +1,4 @@
-"""A question with choices, and the interactive quorum table."""
+"""A multiple-choice question, and the interactive table that shows how many etcd members a quorum needs."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def _format_right_answer(question: QuestionStep, text: Callable[[str], str]) -> 
 
 
 class _Choices(OptionList):
-    """No choice is highlighted at first, since the user may press Enter once too often."""
+    """The list of choices. None is highlighted at first, since the user may press Enter once too often."""
 
     ALLOW_MAXIMIZE = False
     """Maximizing enlarges the whole step instead."""
@@ -80,9 +80,9 @@ class QuestionCard(Vertical):
     """
     BINDINGS: ClassVar[list[BindingType]] = bindings("question")
     hidden_note: reactive[str] = reactive("")
-    """The text that replaces the verdict while the right answer is hidden; empty if it is not."""
+    """The text shown instead of "Right" or "Not quite" while the right answer is hidden; empty if it is not hidden."""
     earlier_guess: reactive[Prediction | None] = reactive(None, init=False)
-    """The user's estimate of the same value, which replaces the choices."""
+    """The user's estimate of the same value in an earlier lesson. If set, it is shown instead of the choices."""
 
     class Answered(Message):
         """The user selected a choice."""
@@ -107,7 +107,7 @@ class QuestionCard(Vertical):
         )
 
     def recall(self, choice: int) -> None:
-        """Show the answer of an earlier visit, without scrolling, unless the user has answered again."""
+        """Show the user's saved answer, without scrolling, unless they have answered again."""
         if self._answer is None and choice < len(self.question.choices):
             self._explain(choice)
 
@@ -118,7 +118,7 @@ class QuestionCard(Vertical):
         self.call_after_refresh(self.query_one(".explain", Static).scroll_visible, animate=False)
 
     def watch_hidden_note(self) -> None:
-        """Explain the user's choice as soon as that is allowed."""
+        """Update the explanation of the user's choice when the right answer is hidden or revealed."""
         if self._answer is not None:
             self._explain(self._answer)
 
@@ -224,7 +224,7 @@ class QuorumTable(Vertical, can_focus=True):
 
     @property
     def view(self) -> EtcdView:
-        """The members as the live etcd pane's arithmetic expects them."""
+        """The simulated members as an `EtcdView`, which computes the quorum as it does for the real cluster."""
         return EtcdView((), self.members, self.members - self.failed)
 
     def _repaint(self) -> None:

@@ -1,6 +1,7 @@
-"""A failover from the recording of the course, played at the beginning of lesson 1.
+"""An animation of a failover from the recording of the course, played at the beginning of lesson 1.
 
-The outage is cut to a fixed length, because a later lesson asks the learner to predict it.
+It shows the roles of three servers, and a strip with the orders: the rows that the sample workload inserts. The outage
+is cut to a fixed length, because a later lesson asks the learner to predict it.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ _OUTAGE = "×××  ⋯ cut ⋯  ×××"
 """The strip of the orders gets one of these characters in each frame."""
 FRAMES_PER_SECOND = 4
 _GAP = re.compile(r"^longest gap .*, (\w+) to (\w+)$", re.MULTILINE)
-"""The line of the writer's report with the old leader and the new one."""
+"""The line of the workload's report that names the old leader and the new one."""
 
 Role = Literal["leader", "replica", "dead"]
 
@@ -69,7 +70,7 @@ _LOOKS: dict[Role, tuple[str, str]] = {"leader": ("leader", OK), "replica": ("re
 
 
 def draw(moments: list[FrameRoles]) -> Content:
-    """Draw the servers in the last of these moments, and a cell for each of them."""
+    """Draw the servers' roles in the last of these frames, and the strip of orders with one cell for each frame."""
     now = moments[-1]
     if not now.accepts_writes:
         text = "The orders have stopped: no server accepts writes."
@@ -102,7 +103,7 @@ class RecordedFailover(Vertical):
         self._shown = 0
         self._timer: Timer | None = None
         self._picture = Static()
-        """It is removed before this widget, whose timer can still fire."""
+        """Held directly, not queried, because it is unmounted before this widget, whose timer can still fire."""
 
     def compose(self) -> ComposeResult:
         """Create the picture and the button."""
@@ -132,7 +133,7 @@ class RecordedFailover(Vertical):
 
     def _play(self) -> None:
         if self._timer is not None:
-            # The console itself has no animations, so only the user's wish counts.
+            # The console always turns Textual's animations off, so read the user's preference from the environment.
             self._shown = len(self._moments) - 1 if os.environ.get("TEXTUAL_ANIMATIONS") == "none" else 0
             self._advance()
             self._timer.resume()

@@ -1,4 +1,9 @@
-"""The view of one step of a lesson."""
+"""The full page of one step of a lesson: its text, command, output, checks, hints and explanation.
+
+A goal is the author's sentence that labels some checks of a step. A diagnosis is a common mistake that pghalab has
+found in the lab, the containers on which the cluster runs. “Why?” is a collapsible section with answers to common
+questions.
+"""
 
 from __future__ import annotations
 
@@ -53,11 +58,11 @@ if TYPE_CHECKING:
 Part = TypeVar("Part", bound=Widget)
 
 RESULTS = "StepCard, StepCard OutputView, ChecksView, .predictions, .answers, .after, .correction"
-"""The widgets that show the result of a run."""
+"""The CSS selector of the widgets that show the result of a run."""
 SETTLED_AFTER_SECONDS = 0.9
-"""Seconds after which a widget that did not move is considered in place."""
+"""Seconds without a layout change after which the view stops scrolling with the results."""
 TABLE_HEAD_ROWS = 3
-"""The rows of a table that stay above the first one that the step names."""
+"""The rows of a table that stay visible above the first row that the step refers to."""
 log = logging.getLogger(__name__)
 
 JUST_BEGUN_SECONDS = 1.0
@@ -93,10 +98,13 @@ class StepView(KeyScroll, can_focus=True):
     """
 
     class Changed(Message):
-        """The results, the hints or the position have changed, on which the task and the keys depend."""
+        """The results, the hints or the scroll position have changed.
+
+        The compact view and the key bar depend on them.
+        """
 
         def can_replace(self, message: Message) -> bool:
-            """Let one message stand for several in a row."""
+            """Coalesce consecutive messages."""
             return isinstance(message, StepView.Changed)
 
     def __init__(self, *, id: str | None = None) -> None:  # noqa: A002
@@ -110,11 +118,11 @@ class StepView(KeyScroll, can_focus=True):
         """The command and the fixes are hidden, because they solve an exercise."""
         self._hides_checks = False
         self.is_asking = False
-        """Whether the step asks for a command instead of showing it."""
+        """Whether the command is hidden, so that the learner types it from memory."""
         self.has_typed = False
         """Whether the user has typed a command during this step."""
         self._earlier_run: LiveRun | None = None
-        """The step's last run when it was opened. Its output may have left the shell."""
+        """The step's last run at the time the page was opened. Its output may no longer be visible in the shell."""
         self._is_opening = False
         self.ready = False
         """Whether all parts of the step exist. They do not while another step is loaded."""
@@ -140,7 +148,7 @@ class StepView(KeyScroll, can_focus=True):
         """Whether a shell beside the step has the focus."""
 
     def show_typing(self, typing: bool) -> None:
-        """Show whether a shell or the step gets the keys."""
+        """Adapt the key hints to whether a shell has the keyboard focus."""
         self.is_typing = typing
         self.set_class(typing, "-typing")
         self._show_typing()
@@ -158,11 +166,14 @@ class StepView(KeyScroll, can_focus=True):
         return format_keys(self, f"What a healthy lab prints{key}")
 
     def note_command(self) -> None:
-        """Note that the user has typed a command. Even if it is not the step's own, it may be an attempt."""
+        """Record that the user has typed a command.
+
+        Even if it differs from the step's command, it may be an attempt.
+        """
         self.has_typed = True
 
     async def show(self, lesson: Lesson, step: Step, text: Callable[[str], str]) -> None:
-        """Show another step; `text` inserts the lab's names into lesson text."""
+        """Show another step; `text` fills the actual node names and addresses into the lesson's text."""
         if self.step is None or step.id != self.step.id:
             self._is_opening = True
             self.has_typed = False
@@ -238,7 +249,7 @@ class StepView(KeyScroll, can_focus=True):
         return parts
 
     def conceal(self, step: Step, concealed: bool) -> None:
-        """Hide the solution of an exercise, or show it. During a change of the page, another step can still be here."""
+        """Hide or show the solution of an exercise. Ignored if the view still shows another step than `step`."""
         if self.step is None or self.step.id != step.id:
             return
         self.concealed = concealed
@@ -276,7 +287,7 @@ class StepView(KeyScroll, can_focus=True):
         self._post_change()
 
     def show_own_commands(self, commands: Sequence[tuple[str, str]]) -> None:
-        """Show the commands that the user has typed for an exercise, each with its shell."""
+        """Show the commands that the user has typed for an exercise, as pairs of `user@node` and command."""
         for card in self._list_parts(StepCard):
             card.show_own_commands(commands, ran_solution=self._run is not None and not self._run.typed)
 
@@ -300,9 +311,10 @@ class StepView(KeyScroll, can_focus=True):
     def show_run(
         self, run: LiveRun | None, *, may_run: bool, busy: bool, hides_checks: bool, is_checking: bool
     ) -> None:
-        """Show the state of the run and the goals or checks.
+        """Show the state of the run, and the goals or checks.
 
-        `hides_checks`: no finding may name the fault. `is_checking`: the findings are older than the last command.
+        `hides_checks`: leave out what the checks have observed, which could give away the fault. `is_checking`: the
+        checks are running again, so their last results are older than the last command.
         """
         if self.step is None or not self.ready:
             return
@@ -317,11 +329,12 @@ class StepView(KeyScroll, can_focus=True):
             self._is_opening = False
             self._earlier_run = run
         is_in_shell = run is not None and run.typed and run is not self._earlier_run
-        # The shell shows the same output, but without marks.
+        # The shell shows the same output, so hide it here, unless the step highlights some of its lines.
         self.set_class(is_in_shell and not self.step.mark, "-typed")
         self._hides_checks = hides_checks
         self._is_checking = is_checking
-        # The reason stands below its goal. If a node cannot be checked, the run's reason adds what to do.
+        # The reason for a failure is already shown below its goal. If a node cannot be checked, the run's reason adds
+        # what to do.
         is_explained = self.step.has_goals and run is not None and all(result.known for result in run.results)
         for card in self.query_children(StepCard):
             card.show(run, may_run=may_run, busy=busy, status=status, hides_checks=hides_checks or is_explained)
@@ -330,7 +343,7 @@ class StepView(KeyScroll, can_focus=True):
             self.call_after_refresh(self._scroll_to_results)
 
     def show_output(self) -> None:
-        """Show the new output of the run. This is called several times a second, and keys wait for it."""
+        """Show the new output of the run. It must be fast: it runs several times a second, and delays key handling."""
         for card in self._list_parts(StepCard):
             card.tick()
         if self._follows_results:
@@ -376,13 +389,13 @@ class StepView(KeyScroll, can_focus=True):
                     why_none=self._text(step.kind.card.no_check) if step.kind.card else "",
                     brief=self._hides_checks,
                 )
-            # The checks of stage work are about the lab's machinery, which matters only if it fails.
+            # The checks of a setup step test the lab's internals, which matter to the learner only if the step fails.
             if step.kind.is_setup and not step.has_goals:
                 view.display = view.display and run is not None and run.outcome == "failed"
         self._post_change()
 
     def create_result(self, width: int) -> CompactResult:
-        """Return the goals, the problems and the last hint, for the task above a shell."""
+        """Return the goals, the problems and the last hint for the compact step view, which is shown above a shell."""
         goals = [
             GoalLine(line.sign, add_leave_key(self, line.text), [add_leave_key(self, text) for text in line.reasons])
             for view in self._list_parts(ChecksView)
@@ -398,12 +411,12 @@ class StepView(KeyScroll, can_focus=True):
         return CompactResult(width, goals, problems, hint)
 
     def hide_answer(self, note: str) -> None:
-        """Show a note instead of the verdict on the user's choice; an empty one shows the verdict."""
+        """Show a note instead of whether the user's choice is right. An empty note reveals the result."""
         for card in self._list_parts(QuestionCard):
             card.hidden_note = note
 
     def show_answered_predictions(self, predictions: Sequence[AnsweredPrediction]) -> None:
-        """Show the questions that this step has answered."""
+        """Show the user's earlier predictions whose answers this step has revealed."""
         for view in self._list_parts(StableStatic):
             if view.has_class("answers"):
                 view.display = bool(predictions)
@@ -440,7 +453,7 @@ class StepView(KeyScroll, can_focus=True):
         self._post_change()
 
     def recall_answer(self, choice: int) -> None:
-        """Show the answer of an earlier visit."""
+        """Show the answer that the user chose at an earlier visit of this step."""
         for card in self._list_parts(QuestionCard):
             card.recall(choice)
 
@@ -506,9 +519,9 @@ class StepView(KeyScroll, can_focus=True):
         return problems
 
     def show_diagnoses(self, diagnoses: Sequence[Diagnosis], *, asked: bool, scroll: bool = True) -> None:
-        """Show mistakes that were found in the lab. If `asked`, report also that there are none.
+        """Show the mistakes that were found in the lab, and scroll to them if `scroll` is set.
 
-        `scroll` scrolls to them.
+        If the user `asked` for the diagnosis, also report when there are none.
         """
         if not self.ready:
             return
@@ -542,7 +555,7 @@ class StepView(KeyScroll, can_focus=True):
                     self.call_after_refresh(target.scroll_visible, animate=False)
 
     def show_corrections(self, visible: bool) -> None:
-        """Show or hide where the tutorial is wrong, in every step."""
+        """Show or hide the notes on errors in the published tutorial that the course follows, in every step."""
         self._corrections_shown = visible
         self._update_corrections()
 
@@ -601,7 +614,8 @@ class StepView(KeyScroll, can_focus=True):
         self._scrolled_to = self.scroll_y
 
     def _list_results(self) -> list[Widget]:
-        # A widget without a layout would be reached by a later scroll, which would look like the user's own.
+        # Skip widgets that are not laid out yet. Textual would scroll to them later, which would look as if the user
+        # had scrolled.
         return [part for part in self.query(RESULTS) if part.display and part.size] if self.ready else []
 
     def _keep_output_in_view(self) -> None:
@@ -654,7 +668,7 @@ class StepView(KeyScroll, can_focus=True):
 
     @property
     def is_in_field(self) -> bool:
-        """Whether the field of an estimate gets the keys."""
+        """Whether the input field of an estimate question has the keyboard focus."""
         return any(card.has_focus_within for card in self._list_parts(EstimateCard))
 
     def toggle_expected(self) -> bool:
@@ -683,7 +697,7 @@ class StepView(KeyScroll, can_focus=True):
                 self._follows_results = False
 
     def on_key(self, event: Key) -> None:
-        """Let the letters of an open question and of the quorum table work, also while the text has the focus."""
+        """Forward the letter keys of an unanswered question and of the quorum table while this view has the focus."""
         if not self.has_focus:
             return
         is_open = self._status is not None and not self._status.done
@@ -697,11 +711,11 @@ class StepView(KeyScroll, can_focus=True):
                         widget.call_later(widget.run_action, action.action)
 
     def on_descendant_focus(self) -> None:
-        """Update the keys: the lesson's keys do not work in a field."""
+        """Update the key bar, because the lesson's keys do not work in an input field."""
         self._post_change()
 
     def on_descendant_blur(self) -> None:
-        """Update the keys."""
+        """Update the key bar."""
         self.call_after_refresh(self._post_change)
 
     def on_resize(self) -> None:
@@ -710,7 +724,7 @@ class StepView(KeyScroll, can_focus=True):
 
     @property
     def keeps_place(self) -> bool:
-        """Keep the user's place when the size changes, unless the view follows a run."""
+        """Whether to keep the scroll position on a resize: not while the view is following the results of a run."""
         return not self._follows_results
 
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:

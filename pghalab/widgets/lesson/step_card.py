@@ -1,4 +1,4 @@
-"""The card of a step that does something, with its output."""
+"""The card of a step that runs something: a block with its command, buttons, status and output."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from pghalab.widgets.text import plain
 
 
 class TaskProgressBar(ProgressBar):
-    """The progress of a running task. Hidden if the task does not report any."""
+    """The progress of a running step or lab command. Hidden if it does not report any."""
 
     DEFAULT_CSS = """
     TaskProgressBar { height: 1; width: 1fr; padding: 0 1; display: none; }
@@ -40,7 +40,7 @@ class TaskProgressBar(ProgressBar):
         super().__init__(total=1, show_percentage=False, show_eta=False)
 
     def show(self, part: ProgressLine | None) -> None:
-        """Show the current part; None hides the bar."""
+        """Show the progress as stage N of M; None hides the bar."""
         self.display = part is not None
         if part is not None:
             # Half of the current part counts as done.
@@ -48,7 +48,7 @@ class TaskProgressBar(ProgressBar):
 
 
 MAX_NOTES = 2
-"""The maximum number of explained differences on the card."""
+"""The maximum number of notes on the card that explain a difference from the expected output."""
 LIVE_LINES = 100
 """The number of lines that are shown while the step runs. The layout of all lines would delay keys."""
 
@@ -76,7 +76,7 @@ class StepCard(Vertical):
     """
 
     def __init__(self, card: StepCardSpec, words: OutputWords | None = None) -> None:
-        """`words` are how the step names parts of its output."""
+        """`words` select the parts of the output that the step refers to, which stay visible when it is folded."""
         super().__init__()
         self.card = card
         self._words = words
@@ -113,8 +113,8 @@ class StepCard(Vertical):
     def _button(self, words: str, name: str, action: str, variant: ButtonVariant = "default") -> Button:
         text = label(self, words, f"lesson.{name}")
         button = Button(text, id=name, variant=variant, compact=True, action=f"screen.{action}")
-        # Each has a key. While the step runs, a clicked one is disabled, and the focus would move to the next one: then
-        # Enter would press that, instead of continuing.
+        # Each button has a key, so it needs no focus. While the step runs, a clicked button is disabled, and the focus
+        # would move to the next button. Enter would then press that button instead of continuing.
         button.can_focus = False
         return button
 
@@ -140,7 +140,10 @@ class StepCard(Vertical):
             view.show(command)
 
     def show_own_commands(self, commands: Sequence[tuple[str, str]], *, ran_solution: bool) -> None:
-        """Show the user's commands beside the solution. The ones that ran last stand above the status and output."""
+        """Show the user's commands beside the solution.
+
+        Whichever ran last is placed directly above the status and output.
+        """
         own = self.query_one(LearnerCommands)
         heading = self.query_one(".ours")
         own.show(commands)
@@ -149,7 +152,7 @@ class StepCard(Vertical):
             self.move_child(own, before=heading if ran_solution else self.query_one(".status"))
 
     def conceal(self, concealed: bool) -> None:
-        """Show the task instead of the command, which is the solution; or show the command again."""
+        """Show the exercise's instruction instead of its command, which is the solution; or show the command again."""
         if concealed == self._concealed:
             return
         self._concealed = concealed
@@ -184,7 +187,8 @@ class StepCard(Vertical):
         failed = run is not None and run.outcome in ("failed", "refused") and not status.done
         self.set_class(failed, "-failed")
         line = self.query_one(".status", StableStatic)
-        # The title and the goals show the state of a typed command. Only its error is news.
+        # For a command that was typed in a shell, the step's title and checks show the state. This line only adds its
+        # error.
         line.display = run is not None and (not run.typed or bool(run.status) or not (hides_checks or status.done))
         self.query_one(TaskProgressBar).show(run.progress if run is not None and run.active else None)
         if run is None:
@@ -193,7 +197,7 @@ class StepCard(Vertical):
         self._show_output(run)
 
     def show_typing(self, is_typing: bool) -> None:
-        """Offer the card's keys only while no shell gets them."""
+        """Hide the buttons while a shell has the focus, and add the key that leaves the shell to the hints."""
         self._is_typing = is_typing
         self.set_class(is_typing, "-typing")
         self.query_one(OutputView).show_typing(is_typing)
@@ -258,7 +262,8 @@ class StepCard(Vertical):
         """Name the keys that show the rest of the output."""
         too_wide = any(view.too_wide for view in self.query_children(OutputView))
         sideways = "{lesson.left} {lesson.right} sideways · " if too_wide else ""
-        # Until the end, the number would change with each update. Out of view, that makes Textual arrange the screen.
+        # During the run, the number would change with each update. While the line is out of view, each change makes
+        # Textual lay out the screen.
         dropped = 0 if run.active else run.buffer.dropped
         lost = f"{dropped} lines in the middle not kept · " if dropped else ""
         name = run.log.name if run.log is not None else ""
@@ -279,7 +284,7 @@ def _describe_comparison(comparison: OutputComparison, wide: str) -> Content:
 
 
 def describe_run(run: LiveRun, status: StepStatus, *, hides_checks: bool = False) -> Content:
-    """Return the status of a step, and the facts about its last run. The status alone says whether it is done."""
+    """Return the status of a step, with details of its last run. Only `status` decides whether it is shown as done."""
     if run.active or run.awaits_effect:
         return Content.styled(f"◐ {run.activity}", WARN)
     sign, style = state_symbol(status.state)

@@ -1,4 +1,4 @@
-"""The top line of a lesson."""
+"""The top line of the lesson screen."""
 
 from __future__ import annotations
 
@@ -15,14 +15,17 @@ _GAP_COLUMNS = 2
 
 
 class TopLine(StableStatic):
-    """Shows the user's place in the course, and the cluster while its map is out of view."""
+    """Shows the user's position in the course, and a summary of the cluster while the cluster map is out of view."""
 
     DEFAULT_CSS = """
     TopLine { height: 1; width: 1fr; padding: 0 1; background: $panel; text-wrap: nowrap; text-overflow: ellipsis; }
     """
 
     def show(self, title: str, place: str, step: str, *, lab: str, cluster: ClusterState | None) -> None:
-        """Show the lesson's title, its place on the route if that fits, and the step; then the cluster or the lab."""
+        """Show the lesson's title, its position among the lessons (`place`) if that fits, and the step's number.
+
+        The right end has a summary of `cluster`, or else the name of the lab (the set of containers).
+        """
         width = self.app.size.width - self.styles.padding.width
         if cluster is not None and cluster.nodes.value is not None:
             right = line_content(draw_summary(cluster, width // 2))

@@ -1,4 +1,8 @@
-"""The live panes that a step watches, below its page while the cluster has no column of its own."""
+"""Copies of the live panes that a step asks the learner to watch, shown below it if the cluster's column is hidden.
+
+Live panes show the current state of the cluster, such as its map and the members of Patroni and etcd. The strip is the
+map's compact form, without a box for each node.
+"""
 
 from __future__ import annotations
 
@@ -33,9 +37,9 @@ class WatchedPanes(StableStatic):
 def draw_panes(
     panes: Sequence[LivePane], width: int, height: int, height_with_boxes: int
 ) -> dict[LivePane, list[Content]]:
-    """Return the rows of the panes that fit whole into a height together. Earlier ones come first.
+    """Return the rows of each pane that fits completely into the shared `height`. Earlier panes have priority.
 
-    The map is a strip, unless all fit into `height_with_boxes` with its boxes.
+    The map is drawn as a strip, unless all these panes fit into `height_with_boxes` with the full map.
     """
     rows_by_pane = {}
     used = 0

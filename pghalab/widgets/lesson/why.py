@@ -1,4 +1,4 @@
-"""The folded “Why?” of a step: the questions that its presenter's notes answer."""
+"""The collapsible “Why?” section of a step: common questions with their answers, taken from the presenter's notes."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class WhyView(Static):
         self._show()
 
     def show_typing(self, is_typing: bool) -> None:
-        """Name the keys that show the answers, from a shell or from the lesson."""
+        """Update the key hint. While a shell has the focus, it begins with the key that leaves the shell."""
         self._key = "{shell.leave}, then {lesson.why}" if is_typing else "{lesson.why}"
         self._show()
 

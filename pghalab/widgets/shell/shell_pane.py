@@ -1,4 +1,4 @@
-"""The shells beside a lesson, in tabs."""
+"""The pane with the SSH shells on the cluster's nodes, each in a tab."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ SIZE = (80, 24)
 _STATE_MARKS = {"opening": ("◐ ", WARN), "open": ("", ""), "lost": ("✗ ", BAD), "closed": ("■ ", QUIET)}
 _TAB_MARGIN_COLUMNS = 3
 _NEW_TAB_COLUMNS = 8
-"""The button for another shell, and enough of the edge to show the focus."""
+"""The columns reserved for the "+" button, and for enough of the border to show the focus."""
 
 
 class Tab(Button, can_focus=False):
@@ -51,7 +51,10 @@ class Tab(Button, can_focus=False):
 
 
 def name_shells(shells: Sequence[Shell]) -> list[str]:
-    """Return a name for each shell that no other has: its prompt, the login that has led to it, and a number."""
+    """Return a unique name for each shell, such as `postgres@pgha2 via pgha1 (2)`.
+
+    `via` names the original node or user after `ssh` or `su`, and a number tells equal names apart.
+    """
     names = []
     counts: Counter[str] = Counter()
     for shell in shells:
@@ -82,16 +85,16 @@ class ShellPane(Vertical):
     """
     ALLOW_MAXIMIZE = True
     QUIET: ClassVar[bool] = False
-    """Whether messages about a lost shell are kept out of its terminal."""
+    """Whether messages about a lost connection are kept out of the shell's terminal."""
     PROMPT_LIMIT: ClassVar[float | None] = 10.0
-    """Seconds to wait for a prompt; None: as long as the shell's connection lives."""
+    """The timeout in seconds for a prompt; None waits as long as the shell is connected."""
 
     @dataclass
     class Left(Message):
         """The user wants to leave the shells, or the last one was closed."""
 
         to: str = "lesson"
-        """Where to go: `lesson` or `live`."""
+        """The area to focus: `lesson`, or `live` for the cluster's panes."""
 
     def __init__(self, session: Session, *, id: str | None = None) -> None:  # noqa: A002
         super().__init__(id=id)
@@ -105,10 +108,10 @@ class ShellPane(Vertical):
         """Keys that were typed before the shell was ready."""
         self._is_holding = False
         self._replaced_placeholder: TerminalView | None = None
-        """The last empty terminal that a shell has replaced. A key may still be in its queue."""
+        """The last placeholder terminal that a shell has replaced. A key may still be in its message queue."""
 
     def compose(self) -> ComposeResult:
-        """Create the edge with the tabs. Each shell adds its tab and its terminal."""
+        """Create the tab bar. Each shell adds its tab and its terminal later."""
         button = Button("+", id="shell-new", compact=True, action="screen.another_shell")
         button.can_focus = False
         yield Horizontal(button, id="shell-tabs")
@@ -144,10 +147,10 @@ class ShellPane(Vertical):
         return len(self._tabs)
 
     def show_focus(self, *, has_keys: bool) -> None:
-        """Mark the edge while the shell gets the keys."""
+        """Highlight the tab bar while a shell has the keyboard focus."""
         edge = self.query_one("#shell-tabs")
         edge.set_class(has_keys, "-focused")
-        # Textual does not repaint for another hatch.
+        # Textual does not repaint when only the `hatch` style changes.
         edge.refresh()
 
     def on_resize(self) -> None:
@@ -163,12 +166,15 @@ class ShellPane(Vertical):
         return [tab.shell for tab in tabs if tab.shell.location == (node, user) and tab.shell.state != "closed"]
 
     def is_at_empty_prompt(self, shell: Shell) -> bool:
-        """Return whether a shell is waiting for a command, and nothing stands at its prompt."""
+        """Return whether a shell is waiting for a command, and nothing has been typed at its prompt."""
         return shell.is_idle and (not shell.has_input or self._views[shell.number].shows_empty_prompt)
 
     @contextmanager
     def hold_input(self) -> Iterator[None]:
-        """Keep the user's keys until the block has ended. If it fails, they are dropped: the shell is the wrong one."""
+        """Buffer the user's keys during a `with` block, and then send them to the current shell.
+
+        If the block raises, the keys are dropped, because they would reach the wrong shell.
+        """
         self._is_holding = True
         try:
             yield
@@ -185,7 +191,7 @@ class ShellPane(Vertical):
             self._typed_ahead = b""
 
     def open_placeholder(self) -> None:
-        """Focus an empty terminal that keeps the following keys for the shell that is about to open."""
+        """Focus an empty placeholder terminal, which buffers the user's keys for the shell that is about to open."""
         if PLACEHOLDER not in self._views:
             self._views[PLACEHOLDER] = TerminalView(self._send_input)
             self.mount(self._views[PLACEHOLDER])
@@ -194,7 +200,7 @@ class ShellPane(Vertical):
         self.screen.set_focus(self._views[PLACEHOLDER])
 
     def close_placeholder(self, instead: Shell | None = None) -> None:
-        """Remove the empty terminal, and select this shell or the newest one instead."""
+        """Remove the placeholder terminal, and select the shell `instead`, or else the newest shell."""
         view = self._views.pop(PLACEHOLDER, None)
         if instead is None:
             self._typed_ahead = b""
@@ -233,7 +239,10 @@ class ShellPane(Vertical):
         return shell
 
     async def become(self, user: User, shell: Shell) -> None:
-        """Become a user in root's shell, and keep the environment of root's login; raises LabError, TimeoutError."""
+        """Switch a root shell to postgres if that is `user`, keeping root's environment.
+
+        Raises LabError, TimeoutError.
+        """
         if user == "postgres" and (view := self._views.get(shell.number)) is not None:
             await self.wait_until(shell, view, lambda: shell.state == "open" and view.accepts_pastes)
             shell.write(AS_POSTGRES.encode() + b"\r")
@@ -271,7 +280,10 @@ class ShellPane(Vertical):
             view.paste(text)
 
     async def wait_until(self, shell: Shell, view: TerminalView, holds: Callable[[], bool]) -> None:
-        """Wait until a condition of a shell holds; raises LabError if the shell ends before, and TimeoutError."""
+        """Poll until `holds()` is true.
+
+        Raises LabError if the shell ends first, and TimeoutError after `PROMPT_LIMIT`.
+        """
         async with asyncio.timeout(self.PROMPT_LIMIT):
             while not holds():
                 if view.missing:
@@ -359,6 +371,6 @@ class ShellPane(Vertical):
 
 
 PLACEHOLDER = 0
-"""The number of the shell that is about to open."""
+"""The shell number under which the placeholder terminal is stored until its shell has opened."""
 PROMPT_POLL_SECONDS = 0.02
 """Seconds between two checks for a prompt."""

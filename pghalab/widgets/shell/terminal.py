@@ -1,7 +1,7 @@
-"""A terminal widget: draws a program's output and sends it the user's input.
+"""A terminal widget, which draws a program's output and sends it the user's input.
 
 It does not know where the output comes from: pass it to `feed`, and give the widget a function that sends the input.
-`Resized` reports the size.
+`Resized` reports the size. The engine is libghostty-vt, the C library that emulates the terminal.
 """
 
 from __future__ import annotations
@@ -38,29 +38,32 @@ MIN_FRAME_SECONDS = 1 / 60
 """Shortest time in seconds between two frames with little output."""
 
 SMALL_OUTPUT_BYTES = 4 * 1024
-"""Bytes of output that are drawn in no time. More is about a screen of text."""
+"""The output of one frame that still counts as little, in bytes. This is about one screen of text."""
 
 LONG_FRAME_SECONDS = 1 / 40
-"""Pause in seconds after a frame with more output than that, which repaints the whole screen."""
+"""The pause in seconds after a frame with more than `SMALL_OUTPUT_BYTES`, which repaints the whole screen."""
 
 SLICE_BYTES = 32 * 1024
-"""Bytes that are fed between two checks of the time."""
+"""The size of the chunks that are fed to the emulator. The frame's time budget is checked after each chunk."""
 
 MAX_FEEDING_SECONDS = 0.008
-"""Seconds that one frame spends on feeding. The rest waits for the next frame, so that keys are answered in between."""
+"""The time budget of one frame for feeding the emulator. The rest waits, so that keys are handled between frames."""
 
 MAX_BACKLOG_BYTES = 256 * 1024
-"""Bytes that may wait to be drawn before `receive` makes the caller wait."""
+"""The maximum backlog of undrawn output, above which `receive` applies backpressure."""
 
 COMPRESS_AFTER_SECONDS = 2.0
 """Seconds without output after which the scrollback is compressed."""
 
 MAX_REPLIES = 4096
-"""Most bytes that the terminal answers the program in one frame; further answers are dropped."""
+"""The maximum bytes of replies, such as cursor reports, sent to the program in one frame. Further ones are dropped."""
 
 
 class OutputThrottle:
-    """Feeds a terminal; calls `paint` after each frame and `answer` with the terminal's replies to the program."""
+    """Feeds output to a terminal emulator at a limited frame rate.
+
+    After each frame, it calls `answer` with the terminal's replies to the program, if there are any, and then `paint`.
+    """
 
     def __init__(self, paint: Callable[[], None], answer: Callable[[bytes], None]) -> None:
         self.terminal: TerminalEmulator | None = None
@@ -68,7 +71,7 @@ class OutputThrottle:
         self._answer = answer
         self._waiting: deque[bytes] = deque()
         self._drawn = asyncio.Event()
-        """Set while little output waits to be drawn, and once the throttle is closed."""
+        """Set while the backlog is within `MAX_BACKLOG_BYTES`, and once the throttle is closed."""
         self._replies = bytearray()
         self._next_frame = 0.0
         """The earliest time of the next frame."""
@@ -95,7 +98,10 @@ class OutputThrottle:
             self._schedule()
 
     def receive(self, data: bytes) -> Awaitable[object] | None:
-        """Feed output. If much is waiting to be drawn, return an awaitable that ends when there is room for more."""
+        """Feed output, with backpressure.
+
+        If the backlog is too large, return an awaitable that ends when it has shrunk.
+        """
         self.feed(data)
         if self.terminal is None or self.backlog <= MAX_BACKLOG_BYTES:
             return None
@@ -161,14 +167,14 @@ OWN_KEYS = ("shell.page-up", "shell.page-down", "shell.search", "shell.copy")
 
 
 class TerminalView(Widget, can_focus=True):
-    """Draws a terminal. While it has the focus, the program gets every key that the place `shell` does not use."""
+    """Draws a terminal. While it has the focus, the program gets every key that is not bound to a `shell.*` action."""
 
     DEFAULT_CSS = """
     TerminalView { height: 1fr; background: $background; color: $foreground; }
     """
     ALLOW_SELECT: ClassVar[bool] = False
     takes_every_key: ClassVar[bool] = True
-    """The program also gets the console's global keys."""
+    """Makes the app send even its global keys to the program."""
 
     @dataclass
     class Resized(Message):
@@ -184,7 +190,7 @@ class TerminalView(Widget, can_focus=True):
 
         view: TerminalView
         to: str = "lesson"
-        """Where to go: `lesson` or `live`."""
+        """The area to focus: `lesson`, or `live` for the cluster's panes."""
 
     @dataclass
     class Typed(Message):
@@ -217,7 +223,7 @@ class TerminalView(Widget, can_focus=True):
         super().__init__()
         self._send = send
         self.watched = False
-        """Whether the user watches someone else type. Then the cursor looks as if the terminal had the focus."""
+        """Whether an audience is watching a presentation type here. Then the cursor is drawn as if it had the focus."""
         self.missing = ""
         """Why this machine has no terminal engine; empty if it has one."""
         self._throttle = OutputThrottle(self.show, self.send_input)
@@ -271,7 +277,7 @@ class TerminalView(Widget, can_focus=True):
 
     @property
     def shows_empty_prompt(self) -> bool:
-        """Whether the last line on the screen is a prompt of the nodes without any input."""
+        """Whether the last line on the screen is a bash prompt of the form `user@host…$` or `…#`, without any input."""
         return self.terminal is not None and _EMPTY_PROMPT.search(self.terminal.screen.text.rstrip()) is not None
 
     def paste(self, text: str) -> None:
@@ -285,9 +291,10 @@ class TerminalView(Widget, can_focus=True):
         self._throttle.feed(data)
 
     def receive(self, data: bytes) -> Awaitable[object] | None:
-        """Draw output. If much is waiting, return an awaitable that ends when there is room for more.
+        """Draw output, with backpressure.
 
-        Waiting slows the node down, so that an interrupt takes effect soon.
+        If the backlog is too large, return an awaitable that ends when it has shrunk. Awaiting it slows the remote
+        program down, so that Ctrl+C takes effect soon.
         """
         return self._throttle.receive(data)
 
@@ -354,7 +361,7 @@ class TerminalView(Widget, can_focus=True):
             self._send(self, data)
 
     def _find_exit(self, key: str) -> str:
-        """Return where a key that leaves the shell goes; empty for other keys."""
+        """Return the area that a key for leaving the shell focuses, `lesson` or `live`; empty for other keys."""
         if key in keys(self, "shell.cluster"):
             return "live"
         return "lesson" if key in keys(self, "shell.leave") else ""

@@ -125,7 +125,11 @@ class Mouse:
             self._view.copy()
 
     def wheel(self, event: events.MouseEvent, up: bool, terminal: TerminalEmulator) -> None:
-        """Send a step of the wheel to the program, as arrow keys if it shows its own screen, or scroll."""
+        """Handle a step of the mouse wheel.
+
+        Report it if the program has enabled mouse reporting. Otherwise send arrow keys on the alternate screen, or
+        scroll the scrollback.
+        """
         at = event.get_content_offset_capture(self._view)
         modes = terminal.screen.modes
         if modes.mouse and not event.shift:

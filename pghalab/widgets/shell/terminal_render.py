@@ -1,4 +1,7 @@
-"""Render a terminal's rows as Textual strips."""
+"""Render a terminal's rows as Textual strips.
+
+The engine is libghostty-vt, the C library that emulates the terminal.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +50,7 @@ def _color(color: Color) -> RichColor | None:
 
 
 def render_row(screen: Screen, y: int, width: int, base: RichStyle, *, hollow: bool = False) -> list[Segment]:
-    """Return one row of a screen as of its last update, `width` cells wide."""
+    """Return one row of a screen as of its last update, `width` cells wide. `hollow` draws the cursor as unfocused."""
     if y >= len(screen.lines):
         return [Segment(" " * width, base)]
     row = screen.lines[y]
