@@ -1,4 +1,4 @@
-"""The page of an answer."""
+"""The screen that shows an answer: the course's how-to page for one question, as found by the search."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from pghalab.widgets.text import plain
 
 
 class AnswerScreen(ConsoleScreen):
-    """Shows one answer. It needs no lab, and does not move the user's place."""
+    """Shows one answer. It needs no running lab, and does not change the user's position in the course."""
 
     DEFAULT_CSS = """
     AnswerScreen #head { height: auto; padding: 0 1; text-style: bold; background: $panel; }
@@ -36,7 +36,7 @@ class AnswerScreen(ConsoleScreen):
     BINDINGS: ClassVar[list[BindingType]] = bindings("answer")
 
     def __init__(self, course: Course, answer: Answer, notes: Sequence[str] = ()) -> None:
-        """`notes` are sentences about the user's text, such as the line that the answer explains."""
+        """`notes` are shown above the answer, and comment on the search text, such as which pasted line it explains."""
         super().__init__()
         self._course = course
         self._answer = answer
@@ -58,28 +58,32 @@ class AnswerScreen(ConsoleScreen):
         if part.kind == "heading":
             return Static(plain(part.text.lstrip("# ")), classes=part.kind)
         if part.kind == "code":
-            # A selection of this text has no line breaks but its own.
+            # Unlike Markdown code, this text gets no line breaks from wrapping when it is selected and copied.
             code = plain(part.text).highlight_regex(to_pattern(self._answer.placeholders), style=f"bold {ACCENT}")
             return Static(code, classes=part.kind)
         return LessonText(part.text, classes=part.kind)
 
     def on_mount(self) -> None:
-        """Let the keys scroll."""
+        """Focus the text, so that the arrow keys scroll it."""
         self.query_one(KeyScroll).focus()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """Hide the keys for a lesson or commands that the answer does not have."""
+        """Hide the Practise key if the answer has no lesson, and the Copy key if it has no commands."""
         return {"practise": self._practice is not None, "copy": bool(self._commands)}.get(action, True)
 
     def action_practise(self) -> None:
-        """Open the lesson of the answer."""
+        """Open the lesson that practises this answer."""
         if self._practice is not None:
             console = self.console
             console.pop_screen()
             console.open_step(self._practice.id)
 
     def action_copy(self) -> None:
-        """Copy the commands. Those of a procedure come one by one, so that no paste runs past a failed check."""
+        """Copy the answer's commands.
+
+        For a multi-step procedure, each press copies only the next command, so that a paste cannot run past a failed
+        check.
+        """
         if not self._answer.is_procedure:
             self.console.copy("\n".join(self._commands), "the commands")
             return

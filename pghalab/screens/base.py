@@ -1,4 +1,7 @@
-"""The base class of the screens, and the session's events as Textual messages."""
+"""The base class of the screens, and the session's events as Textual messages.
+
+The session holds the console's state and runs its commands, independently of any screen.
+"""
 
 from __future__ import annotations
 
@@ -42,14 +45,14 @@ Method = TypeVar("Method", bound=Callable[..., Any])
 
 
 class SessionMessage(Message, Generic[E], bubble=False):
-    """A Textual message with one session event. Each listener gets its own message, so it does not bubble."""
+    """A Textual message that wraps one session event. Each listener gets a separate copy, so it does not bubble."""
 
     def __init__(self, event: E) -> None:
         super().__init__()
         self.event = event
 
     def can_replace(self, message: Message) -> bool:
-        """Drop repeated events, and older states of the cluster, that are still in the queue."""
+        """Coalesce queued messages: a repeated event or a newer cluster state replaces the older message."""
         if type(message) is not type(self) or not isinstance(message, SessionMessage):
             return False
         return isinstance(self.event, ClusterUpdated) or message.event == self.event
@@ -59,7 +62,7 @@ _MESSAGES: dict[type[SessionEvent], type[SessionMessage[Any]]] = {}
 
 
 def _message_class(kind: type[SessionEvent]) -> type[SessionMessage[Any]]:
-    """Return the message class of an event class, so that `on` can tell the events apart."""
+    """Return the cached message class for an event class, so that Textual's `on` can tell the events apart."""
     if kind not in _MESSAGES:
 
         class EventMessage(SessionMessage[Any], bubble=False):
@@ -91,7 +94,7 @@ class ConsoleScreen(Screen[None]):
     """A screen that receives the session's events."""
 
     SKIPPED_WHEN_COVERED: ClassVar[tuple[type[SessionEvent], ...]] = FREQUENT
-    """The events that the screen does not need while another one covers it, because it updates itself later."""
+    """The events that are dropped while another screen covers this one. The screen refreshes itself when it resumes."""
 
     class Notified(Message, bubble=False):
         """The app has a new notification."""
@@ -101,7 +104,7 @@ class ConsoleScreen(Screen[None]):
 
     @property
     def console(self) -> BaseApp:
-        """The app, with its type."""
+        """The app, typed as `BaseApp`."""
         return cast("BaseApp", self.app)
 
     def on_mount(self) -> None:
@@ -124,8 +127,8 @@ class ConsoleScreen(Screen[None]):
             line.update_activity()
 
     def _post_event(self, event: SessionEvent) -> None:
-        # A screen that is not in the stack updates itself when it is shown again. With each message to a covered one,
-        # Textual repaints the whole screen that covers it.
+        # A screen that is not in the stack updates itself when it is shown again. Each message to a covered screen
+        # makes Textual repaint the whole screen that covers it.
         stack = self.app.screen_stack
         if self in stack and not (isinstance(event, self.SKIPPED_WHEN_COVERED) and self.is_covered):
             self.post_message(to_message(event))
@@ -144,7 +147,7 @@ class ConsoleScreen(Screen[None]):
 
     @property
     def active_bindings(self) -> dict[str, ActiveBinding]:
-        """The active bindings that this console may have, in the order of `actions`."""
+        """The active key bindings that the console's policy allows, in the order of `pghalab.actions`."""
         policy = self.console.policy
         active = {
             key: active_binding
@@ -154,10 +157,11 @@ class ConsoleScreen(Screen[None]):
         return sort_bindings(active)
 
     def build_headline(self) -> Line:
-        """Return the lab's condition in one line."""
+        """Return a one-line summary of the health of the lab (the containers that run the cluster)."""
         state = self.console.state
         trouble = str(state.lab_error) if state.lab_error is not None else ""
-        # A participant has only one lab. The page shows their name and the course.
+        # A participant of a class has only one lab, so its name is left out. The web page shows their name and the
+        # course.
         return state.headline(trouble, has_name=not self.console.policy.has_instructor)
 
     def show_notice(self, text: str) -> None:
@@ -170,7 +174,7 @@ class ConsoleScreen(Screen[None]):
         return False
 
     def action_watch(self) -> None:
-        """Open the live cluster."""
+        """Open the full-screen view of the live cluster."""
         from pghalab.screens.cluster import ClusterScreen
 
         self.app.push_screen(ClusterScreen())
@@ -210,12 +214,12 @@ class ActivityLine(Static):
         self._busy = False
 
     def on_mount(self) -> None:
-        """Update first when the screen has all its parts: a running command changes its keys."""
+        """Defer the first update until the screen has all its widgets: a running command changes its bindings."""
         self._timer = self.set_interval(1.0, self.update_activity, pause=True)
         self.call_after_refresh(self.update_activity)
 
     def update_activity(self) -> None:
-        """Update the line now, and every second while a command runs, unless another screen covers it."""
+        """Update the line now, and every second while a command is running, unless another screen covers this one."""
         screen = cast("ConsoleScreen", self.screen)
         is_busy = screen.console.is_busy
         if is_busy and not screen.is_covered:

@@ -1,4 +1,8 @@
-"""The console's app as its screens use it: the session, navigation, dialogs and the clipboard."""
+"""The base class of the console's app, which gives the screens the session, navigation, dialogs and the clipboard.
+
+The session holds the console's state and runs commands on the lab, the containers on which the cluster runs. A
+recording can replace the lab, so that the lessons can be replayed without a container engine.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +45,7 @@ if TYPE_CHECKING:
     from pghalab.session.session import Session
 
 KEY_SECONDS = 0.25
-"""Seconds after which the next key is dispatched even if the widget that had the last one was removed."""
+"""The timeout for `KeyHandled`, which never arrives if the widget that got the key was removed."""
 
 
 LAYOUT_NOTICE_SECONDS = 5.0
@@ -56,11 +60,11 @@ class KeyPress(NamedTuple):
     screen: Screen[Any]
     """The screen on which it happened."""
     number: int
-    """The number of presses so far."""
+    """The sequence number of the press, counted from the start of the app."""
 
 
 class KeyHandled(Message):
-    """Follows a key through the widgets and back to the app."""
+    """A marker that is queued behind a key event. When it has bubbled up to the app, the key has been handled."""
 
 
 class BaseApp(RootApp):
@@ -85,15 +89,15 @@ class BaseApp(RootApp):
         """The app to open after this console is closed."""
         self.state = SessionState(lab_name)
         self.lessons_folder = lessons
-        """None for the course that the user has chosen."""
+        """The directory of the course to load; None for the course that the user has chosen earlier."""
         self._connect = connect
         self._session: Session | None = None
         self.user_keymap: Keymap = {}
-        """The user's own keys, by action id."""
+        """The user's custom key bindings, by action id."""
         self.pane_layout = Layout(layout_file())
         self.pasted_lines = PastedLines()
         self._waiting_keys: deque[Key | Paste] = deque()
-        """What was typed after the key that is being handled."""
+        """The keys and pastes that are queued behind the key that is being handled."""
         self._key_timeout: asyncio.TimerHandle | None = None
         """Set while a key is being handled."""
         self._copied = ""
@@ -102,11 +106,11 @@ class BaseApp(RootApp):
         self._presses = 0
         """The number of keys, pastes and clicks so far."""
         self._layout_explained = float("-inf")
-        """When a key of another keyboard layout was last explained (`time.monotonic`)."""
+        """When the notice about a non-Latin keyboard layout was last shown (`time.monotonic`)."""
 
     @property
     def session(self) -> Session:
-        """The session. The first screen needs only `state`, and so does not wait for the session's many imports."""
+        """The session, created lazily. The first screen needs only `state`, and so does not wait for slow imports."""
         if self._session is None:
             from pghalab.session.session import Session
 
@@ -175,13 +179,13 @@ class BaseApp(RootApp):
         self.push_screen(lesson)
 
     def open_search(self) -> None:
-        """Let the user ask a question."""
+        """Open the search of the course's answers and lessons."""
         from pghalab.screens.lesson.search import create_search
 
         self.push_screen(create_search())
 
     def select_step(self, step_id: str) -> None:
-        """Select a step in the lesson without opening it."""
+        """Move the lesson screen to a step, without bringing that screen to the front."""
         from pghalab.screens.lesson.screen import LessonScreen
 
         if self.is_screen_installed("lesson"):
@@ -190,7 +194,7 @@ class BaseApp(RootApp):
             lesson.go_to(step_id)
 
     def open_tool(self, screen: Screen[None]) -> None:
-        """Open the lab menu or the doctor. One replaces the other, so that they do not pile up."""
+        """Open the lab menu or the doctor (the problem report). One replaces the other, so that they do not pile up."""
         from pghalab.screens.doctor import DoctorScreen
         from pghalab.screens.lab_menu import LabMenuScreen
 
@@ -202,7 +206,7 @@ class BaseApp(RootApp):
             self.push_screen(screen)
 
     async def on_event(self, event: Event) -> None:
-        """Dispatch keys and pastes one after the other: each may move the focus to where the next one belongs."""
+        """Dispatch keys and pastes strictly in sequence, because each may move the focus for the next one."""
         if not isinstance(event, (Key, Paste)) or event.is_forwarded:
             if isinstance(event, MouseDown) and not event.is_forwarded:
                 self._presses += 1
@@ -227,7 +231,7 @@ class BaseApp(RootApp):
             self._key_timeout = loop.call_later(KEY_SECONDS, self.post_message, KeyHandled())
 
     def on_key(self, event: Key) -> None:
-        """Explain a key of another keyboard layout, which no widget and no action uses."""
+        """Suggest a Latin keyboard layout if the user types a non-Latin letter that no widget or action handles."""
         letter = event.character or ""
         if not is_foreign_letter(letter) or event.key in self.screen.active_bindings:
             return
@@ -259,10 +263,11 @@ class BaseApp(RootApp):
         return KeyPress(self.screen, self._presses)
 
     async def open_dialog(self, press: KeyPress, dialog: ModalScreen[Result]) -> Result | None:
-        """Open a dialog that took a moment to prepare, and return its result.
+        """Open a dialog that was prepared asynchronously, and return its result.
 
         `press` is the key press that asked for the dialog. If the user has pressed another key since, the dialog stays
-        closed: it would take the keys that were meant for the screen below, and might read a letter as a yes.
+        closed and None is returned. It would take the keys that were meant for the screen below, and might read a
+        letter as a yes.
         """
         if self.last_press != press:
             self.notify("You pressed a key before the question appeared. Try again.", markup=False)
@@ -270,7 +275,7 @@ class BaseApp(RootApp):
         return await self.push_screen_wait(dialog)
 
     def confirm(self, question: str, yes: str, then: Callable[[], object], *, danger: bool = False) -> None:
-        """Ask for confirmation in direct response to a key, and call `then` on yes."""
+        """Open a confirmation dialog at once, and call `then` if the user agrees. `yes` is the label of that button."""
         from pghalab.screens.dialogs import Confirm
 
         def answered(answer: bool | None) -> None:
@@ -281,19 +286,22 @@ class BaseApp(RootApp):
 
     @property
     def offers_play(self) -> bool:
-        """Whether the user can open "What if?", which needs a terminal and a further lab on the user's machine."""
+        """Whether the user can open "What if?", the failure sandbox.
+
+        It needs a terminal and a second lab on the user's machine.
+        """
         is_own_lab = self.recorded is None and self.state.lab_name not in (NIGHT_LAB, PLAY_LAB)
         return is_own_lab and self.policy.own_machine and not self.is_web
 
     @property
     def offers_recording(self) -> bool:
-        """Whether the lessons cannot run for lack of an engine, and the user can open their recording instead."""
+        """Whether the lessons cannot run without a container engine, and the user can open their recording instead."""
         state = self.state
         is_recorded = state.course.definition.id == BUILTIN
         return state.without_engine and is_recorded and self.policy.allows("home.recorded")
 
     def offer_recording(self, lesson: Lesson) -> None:
-        """Let the user choose between the recording of a lesson and the doctor."""
+        """Offer the recording of a lesson, or the doctor screen, which shows how to set up the container engine."""
         from pghalab.screens.dialogs import Choose
 
         def answered(choice: str | None) -> None:
@@ -306,7 +314,10 @@ class BaseApp(RootApp):
         self.push_screen(Choose("This lesson needs a container engine.", choices), answered)
 
     def prepare_lesson(self, lesson: Lesson) -> None:
-        """Prepare the lab for a lesson, or offer its recording. Ask first if that ends another lesson."""
+        """Bring the lab into the state in which a lesson starts, or offer the lesson's recording instead.
+
+        If that would end another, unfinished lesson, ask for confirmation first.
+        """
         session = self.session
         if self.offers_recording:
             self.offer_recording(lesson)
@@ -316,7 +327,7 @@ class BaseApp(RootApp):
             session.prepare_lesson(lesson)
 
     def copy(self, text: str, what: str) -> None:
-        """Copy text to the clipboard, and report where it can be pasted."""
+        """Copy text to the clipboard, and report where it can be pasted. `what` names it, as in "the output"."""
         if not text:
             self.notify(f"Nothing to copy: {what} is empty.", markup=False)
             return
@@ -328,7 +339,7 @@ class BaseApp(RootApp):
         return self._copied
 
     def copy_to_clipboard(self, text: str) -> None:
-        """Copy the text that Textual itself copies: a selection, or text cut in an editor."""
+        """Handle Textual's built-in copying: of a selection, or of text that is cut in an editor."""
         self._copy(text, "")
 
     @work(group="copy", exclusive=True, exit_on_error=False)

@@ -1,4 +1,7 @@
-"""The console's driver in a browser."""
+"""The Textual driver of a console that is shown in a browser.
+
+The console is a child process of the classroom's web server, and exchanges packets with it over stdin and stdout.
+"""
 
 from __future__ import annotations
 
@@ -18,11 +21,11 @@ from pghalab.screens.input_parser import InputParser
 from pghalab.screens.shutdown import crash_from_thread
 
 EXIT_SECONDS = 75.0
-"""Seconds until the console has to end after its server is gone, also if it hangs."""
+"""The grace period in seconds after the server is gone. Then the process is ended by force, even if it hangs."""
 
 
 class BrowserDriver(WebDriver):
-    """Textual's driver for browsers, for a console that outlives its browser but not its server."""
+    """Textual's web driver, adapted for a console that survives a browser disconnect but exits with its server."""
 
     def __init__(self, app: App[Any], *, debug: bool = False, mouse: bool = True, size: tuple[int, int] | None = None):
         super().__init__(app, debug=debug, mouse=mouse, size=size)
@@ -30,13 +33,16 @@ class BrowserDriver(WebDriver):
         self._writing = Lock()
 
     def start_application_mode(self) -> None:
-        """Start with the focus: a console starts when its page is opened, and only changes of the focus are sent."""
+        """Start with the app focused.
+
+        A console starts when its page is opened, and the browser sends only focus changes.
+        """
         super().start_application_mode()
         self._console.call_later(self._console.post_message, AppFocus())
 
     def write(self, data: str) -> None:
         """Write output, unless the server is gone."""
-        # The input thread writes too, and two long packets would mix.
+        # The input thread writes too, and two long packets would interleave.
         with self._writing, contextlib.suppress(BrokenPipeError):
             super().write(data)
 
@@ -46,19 +52,25 @@ class BrowserDriver(WebDriver):
             super().write_meta(data)
 
     def write_binary_encoded(self, data: tuple[str | bytes, ...]) -> None:
-        """Write a part of a file to the server."""
+        """Write a chunk of a file download to the server."""
         with self._writing, contextlib.suppress(BrokenPipeError):
             super().write_binary_encoded(data)
 
     def on_meta(self, packet_type: str, payload: dict[str, object]) -> None:
-        """Also repaint the whole screen on request, for a browser that has just connected."""
+        """Handle a control packet.
+
+        The additional type `repaint` redraws the screen for a browser that has just connected.
+        """
         if packet_type == "repaint":
             self._console.call_later(self._console.refresh)
         else:
             super().on_meta(packet_type, payload)
 
     def run_input_thread(self) -> None:
-        """Read input until the console ends. Without a server, leave as if a terminal were closed."""
+        """Read input until the console ends.
+
+        If the server is gone, exit through SIGHUP, as if a terminal were closed.
+        """
         try:
             self._read_input()
         except Exception as error:
@@ -74,7 +86,7 @@ class BrowserDriver(WebDriver):
         parser = InputParser()
         packets = ByteStream()
         for data in self._input_reader:
-            # The reader yields no bytes after a pause, which the stream would take for its end.
+            # The reader yields an empty chunk when it times out, which the stream would take for EOF.
             if data:
                 for kind, payload in packets.feed(data):
                     self._handle_packet(parser, kind, payload)

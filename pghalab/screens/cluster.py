@@ -1,4 +1,7 @@
-"""The live cluster on the whole screen."""
+"""The full-screen view of the live cluster.
+
+Live panes show the current state of the cluster, such as its map and the members of Patroni and etcd.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from pghalab.widgets.live_pane import LivePane, PaneColumn
 
 
 class ClusterScreen(PaneScreen):
-    """Shows the lab's condition and the live panes."""
+    """Shows a one-line health summary and the live panes."""
 
     DEFAULT_CSS = """
     ClusterScreen PaneColumn { height: 1fr; }
@@ -25,21 +28,21 @@ class ClusterScreen(PaneScreen):
     NAME: ClassVar[str] = "live"
 
     def compose(self) -> ComposeResult:
-        """Create the condition, the running command, the panes and the keys."""
+        """Create the health summary, the line for the running command, the panes and the key bar."""
         yield Headline(id="condition")
         yield ActivityLine()
         yield PaneColumn(with_events=True)
         yield KeyLine()
 
     def on_mount(self) -> None:
-        """Focus the first pane, and update ages every second."""
+        """Focus the first pane, and update the displayed age of each pane's data every second."""
         panes = self.query_one(PaneColumn)
         self.set_interval(1.0, panes.tick)
         if panes.first is not None:
             panes.first.focus()
 
     def on_screen_resume(self) -> None:
-        """Show the current condition."""
+        """Refresh the health summary."""
         self._show_condition()
 
     @on_session_event(ClusterUpdated, LabOpened, LabErrorChanged)

@@ -1,4 +1,4 @@
-"""A program with one screen beside the console: the presenter's notes, or the board of a class."""
+"""The base class of the apps other than the console, such as the presenter's notes and the dashboard of a class."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ from pghalab.theme import DARK, LIGHT
 
 
 class CompanionApp(RootApp):
-    """An app with the console's themes and the user's keys."""
+    """An app with the console's themes and the user's key bindings."""
 
     ENABLE_COMMAND_PALETTE = False
 
     def __init__(self) -> None:
         super().__init__(driver_class=ConsoleDriver)
         self.user_keymap: Keymap = {}
-        """The user's own keys, by action id."""
+        """The user's custom key bindings, by action id."""
         for theme in (DARK, LIGHT):
             self.register_theme(theme)
         self.animation_level = "none"
@@ -31,7 +31,7 @@ class CompanionApp(RootApp):
         self.theme = theme_name if theme_name in self.available_themes else DARK.name
 
     def on_load(self) -> None:
-        """Load the user's keys."""
+        """Load the user's key bindings."""
         self.user_keymap, _ = keymap.load()
         self.set_keymap({name: ",".join(keys) for name, keys in self.user_keymap.items()})
 
@@ -41,7 +41,7 @@ class CompanionApp(RootApp):
             shutdown.listen(self, self.leave)
 
     async def on_event(self, event: Event) -> None:
-        """Read ambiguous keys as the console does."""
+        """Resolve ambiguous key events, such as Alt versus Escape, as the console does."""
         if isinstance(event, Key) and not event.is_forwarded:
             for key in resolve_key(event, self.screen, self.user_keymap):
                 await super().on_event(key)

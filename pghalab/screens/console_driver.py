@@ -1,4 +1,4 @@
-"""The driver of all apps in a terminal."""
+"""The Textual driver of all of pghalab's apps that run in a terminal."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pghalab.screens.kitty_keys import REPORT_ALTERNATE_KEYS
 from pghalab.screens.shutdown import crash_from_thread, has_terminal
 
 POLL_SECONDS = 0.1
-"""The longest wait for input, after which the thread checks whether it has to end."""
+"""The timeout of `select`, after which the input thread checks whether it has to exit."""
 MAX_READ_BYTES = 4096
 
 

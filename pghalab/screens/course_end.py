@@ -1,4 +1,7 @@
-"""The summary after the last lesson."""
+"""The summary screen after the last lesson of the course or of a route.
+
+A route is a named selection of lessons. It can end with a night, an on-call incident exercise.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,7 @@ from pghalab.widgets.lesson.estimate import format_predictions
 from pghalab.widgets.text import plain
 
 MAX_STEPS_AFTER_ROUTE = 5
-"""The most next steps after a route, whose user has come for a selection."""
+"""The maximum number of suggestions under “Next steps” after a route, whose user wanted only a part of the course."""
 _HOME = ("{end.home}", "the list of lessons; you can repeat every step")
 _DRILL = ("pghalab drill", "does your own application survive a failover?")
 _HANDOUT = ("pghalab journal export", "what you did; with --format html, as a handout")
@@ -65,7 +68,7 @@ class CourseEndScreen(ConsoleScreen):
     BINDINGS: ClassVar[list[BindingType]] = bindings("end")
 
     _night: ListedNight | None = None
-    """The night with which the route ends, if it can be played here."""
+    """The on-call exercise with which the route ends; None unless it can be played in this console."""
 
     @property
     def _route(self) -> Route | None:
@@ -137,11 +140,11 @@ class CourseEndScreen(ConsoleScreen):
 
     @property
     def _offered_night(self) -> ListedNight | None:
-        """The route's night, once its lessons have prepared the user for it."""
+        """The route's on-call exercise, once the user has finished the route's lessons; else None."""
         return self._night if self._has_finished_route else None
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """Hide the key of the night unless one is offered."""
+        """Hide the key that starts the on-call exercise, unless one is offered."""
         return action != "night" or self._offered_night is not None
 
     def _show_part(self, name: str, text: Content | None) -> None:
@@ -150,7 +153,7 @@ class CourseEndScreen(ConsoleScreen):
         part.update(text or "")
 
     def _show_lessons(self, course: Course, course_summary: Summary) -> None:
-        """Show what is finished, and the night that follows."""
+        """Show which lessons are finished, and the on-call exercise that follows the route."""
         state = self.console.session.state
         route = self._route
         is_finished = self._has_finished_route
@@ -178,7 +181,7 @@ class CourseEndScreen(ConsoleScreen):
         return Content("\n").join(lines)
 
     def _show_own_work(self, course: Course, progress: Progress) -> None:
-        """Show how the exercises were solved, and the questions that this answers."""
+        """Show how much help each exercise needed, and which of the course's questions the user can now answer."""
         state = self.console.session.state
         lessons = course.teaching_order if self._route is None else course.find_route(state.route)
         self._show_part("exercises", _describe_exercises(progress, lessons, state.text))
@@ -201,7 +204,7 @@ class CourseEndScreen(ConsoleScreen):
         self._show_part("measured", _describe_measurements(course_summary))
 
     def action_night(self) -> None:
-        """Play the night of the route, after confirmation."""
+        """Start the route's on-call exercise, after confirmation."""
         if (night := self._offered_night) is not None:
             self.call_later(self.run_action, f"app.play_night({night.name!r})")
 
@@ -211,7 +214,10 @@ class CourseEndScreen(ConsoleScreen):
 
 
 def _describe_rest(state: SessionState) -> str:
-    """Return what finishes the course. The screen opens while the last lesson still puts everything back."""
+    """Return a sentence that names the running step, or else tells the user how to continue.
+
+    The screen can open while the last lesson is still reverting its changes.
+    """
     if state.running_step:
         return f"Still running: {state.text(state.course.step(state.running_step).title)}."
     return "Go home to continue."
@@ -311,7 +317,7 @@ def _describe_nights(results: Mapping[str, SavedResult]) -> Content:
 
 
 def _create_list(title: str, entries: Sequence[tuple[str, str]], *, id: str) -> Vertical:  # noqa: A002
-    """Return a list in two columns, so that a long explanation wraps within its own."""
+    """Return a list of keys or commands with their explanations, which wrap within the second column."""
     width = max(len(key) for key, _ in entries)
     rows = [
         Horizontal(Static(plain(f"  {key:<{width}}", f"bold {ACCENT}"), classes="key"), Static(plain(description)))

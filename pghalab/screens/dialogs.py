@@ -1,4 +1,4 @@
-"""The dialogs of the console."""
+"""The modal dialogs of the console: confirmation, choice, command editor, lab settings, help and "About"."""
 
 from __future__ import annotations
 
@@ -127,7 +127,10 @@ class FormDialog(ModalScreen[T | None]):
     DEFAULT_CSS = BOX_CSS
 
     def compose_buttons(self, text: str, action: str) -> ComposeResult:
-        """Create the two buttons. The first has the key of an action such as `edit.run`, and then the id `run`."""
+        """Create the accept button, labelled `text`, and the Cancel button.
+
+        `action` is an action id such as `edit.run`. The accept button shows its key, and gets its last part as the id.
+        """
         place, _, name = action.partition(".")
         with Horizontal(classes="buttons"):
             yield Button(label(self, text, action), id=name, variant="primary", compact=True)
@@ -300,7 +303,7 @@ class SettingsDialog(FormDialog[LabSettings]):
 
 
 class HelpScreen(ModalScreen[None]):
-    """Shows the keys of the screen below."""
+    """Shows the key bindings of the screen from which the help was opened."""
 
     DEFAULT_CSS = """
     HelpScreen { align: center middle; }
@@ -332,7 +335,7 @@ class HelpScreen(ModalScreen[None]):
             yield Static(self._how)
 
     def compose_first(self) -> ComposeResult:
-        """Create what stands above the table."""
+        """Create the widgets above the table. Subclasses override this; by default there are none."""
         yield from ()
 
     def on_resize(self) -> None:

@@ -1,4 +1,7 @@
-"""The doctor: problems of this machine and the lab, with commands that fix them."""
+"""The doctor screen, which lists problems of this machine and of the lab, with commands that fix them.
+
+The lab is the set of containers (nodes) on which the cluster runs.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +43,10 @@ class DoctorScreen(ConsoleScreen):
         self._is_checking = True
         self._has_failed = False
         self._examined: frozenset[str] = frozenset()
-        """The critical problems of the cluster for which the findings name the cause."""
+        """The cluster's critical problems at the last examination.
+
+        The findings cover them, so they are not repeated.
+        """
 
     def compose(self) -> ComposeResult:
         """Create the findings and the lab's problems."""
@@ -82,7 +88,7 @@ class DoctorScreen(ConsoleScreen):
         self._show_title()
 
     def _show_title(self) -> None:
-        """Report success only if the lab has no problem either."""
+        """Show the summary in the title. It reports success only if neither this machine nor the lab has a problem."""
         problems = sum(not finding.ok for finding in self._findings)
         lab = len(self._list_lab_problems())
         if problems:

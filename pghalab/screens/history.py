@@ -1,4 +1,8 @@
-"""The history of the cluster."""
+"""The history screen, which steps back through the recorded states of the cluster.
+
+The journal is the log of the commands that ran and of the cluster's states. A moment is a point in time in that journal
+to which the user can move.
+"""
 
 from __future__ import annotations
 
@@ -32,12 +36,12 @@ from pghalab.widgets.text import plain
 MAX_NEARBY_COMMANDS = 5
 """The number of commands shown before and after the current one."""
 MAX_OUTPUT_LINES = 200
-"""The number of lines that are shown of an output, from its end."""
+"""The maximum number of lines shown of a command's output, counted from its end."""
 READ_MORE_FACTOR = 8
-"""The factor by which more of the journal is read when the user goes further back."""
+"""The factor by which the number of journal lines to read grows when the user goes back past the oldest one."""
 
 Move = Callable[[History, int], int]
-"""Returns the new place among the moments, given the current one."""
+"""A navigation step: returns the index of the moment to show, given the history and the current index."""
 
 
 class HistoryScreen(ConsoleScreen):
@@ -64,7 +68,7 @@ class HistoryScreen(ConsoleScreen):
         self._reading = False
         """Whether earlier moments are being read."""
         self._marks: list[str] = []
-        """The timeline without the mark of the current moment."""
+        """The characters of the timeline bar, without the marker of the current moment."""
         self._place = 0
         self._output = ""
 
@@ -97,7 +101,7 @@ class HistoryScreen(ConsoleScreen):
 
     @work(group="journal", exit_on_error=False)
     async def _read_earlier(self, move: Move) -> None:
-        """Read more of the journal, then move, unless the user has moved meanwhile."""
+        """Read older parts of the journal, then apply `move`, unless the user has navigated meanwhile."""
         backend = self.console.session.state.backend
         history = self._history
         place = self._place
@@ -129,7 +133,7 @@ class HistoryScreen(ConsoleScreen):
     # Navigation
 
     def _move(self, move: Move, *, back: bool) -> None:
-        """Move to another moment. Moving `back` from the first one reads earlier ones."""
+        """Move to another moment. If a move `back` reaches the oldest loaded moment, load older ones first."""
         history = self._history
         if history is None:
             return
@@ -179,7 +183,7 @@ class HistoryScreen(ConsoleScreen):
         )
 
     def _build_marks(self, history: History) -> list[str]:
-        """Return the timeline without the current moment, with one character for as many moments as needed to fit."""
+        """Return the characters of the timeline bar. If the bar is too short, each stands for several moments."""
         count = len(history.moments)
         cells = ["·"] * min(max(10, self.size.width - 2), count)
 
@@ -253,7 +257,7 @@ class HistoryScreen(ConsoleScreen):
         return plain(f"{clock}  {who}{typed}  {command.seconds:.1f} s", OK if command.succeeded else BAD)
 
     def _title(self, step: str) -> str:
-        """Return the title of a step with the lab's names; empty for a step that is not in the course."""
+        """Return a step's title with the actual node names filled in; empty for a step that is not in the course."""
         state = self.console.session.state
         titles = {course_step.id: course_step.title for course_step in state.course.steps}
         return state.text(titles[step]) if step in titles else ""

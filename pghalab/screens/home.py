@@ -1,4 +1,9 @@
-"""The home screen: the lab's condition, where to start or continue, and the lessons."""
+"""The home screen: the health of the lab, where to start or continue, and the lessons.
+
+The lab is the set of containers (nodes) on which the cluster runs. A route is a named selection of lessons. A night is
+an on-call incident exercise (`pghalab night`). The "first failure" is the introductory lesson in which the user kills a
+leader.
+"""
 
 from __future__ import annotations
 
@@ -75,7 +80,10 @@ class HomeScreen(ConsoleScreen):
     def __init__(self) -> None:
         super().__init__()
         self._postponed: Callable[[], object] | None = None
-        """The last action that the user chose while the console was starting, if it had to wait."""
+        """The last action that the user chose before the console had finished loading.
+
+        It is retried on the next event.
+        """
         self._titles = Course((), ())
         self._repair: Repair | None = None
         """The problem of the lab that was shown last."""
@@ -84,12 +92,15 @@ class HomeScreen(ConsoleScreen):
         """The titles of the courses that the user can open instead, by name."""
         self._nights: Sequence[ListedNight] = ()
         self._has_chosen = False
-        """Whether the user has chosen a route here. The whole course is the empty route, so the state does not tell."""
+        """Whether the user has chosen a route on this screen.
+
+        The session's state cannot tell, because an empty route means both "no choice" and "the whole course".
+        """
         self._left_line = 0
-        """The line that the cursor left for the first one."""
+        """The index of the line on which the cursor was before it jumped to the first line."""
 
     def compose(self) -> ComposeResult:
-        """Create the head, the list with its preview, and the keys."""
+        """Create the header, the list with its preview, and the key bar."""
         with Vertical(id="page"):
             with Vertical(id="head"):
                 yield StableStatic(_render_logo(TAGLINE), id="logo")
@@ -110,7 +121,7 @@ class HomeScreen(ConsoleScreen):
 
     @on_session_event(LabOpened)
     def _lab_opened(self, _: SessionMessage[SessionEvent]) -> None:
-        # A recording has its own course, and a participant of a class has the course of the class.
+        # A recording and a class both fix the course, so no other courses or nights are offered there.
         if self.console.recorded is None and self.console.policy.own_machine:
             self._find_other_courses()
             self._find_nights()
@@ -170,7 +181,8 @@ class HomeScreen(ConsoleScreen):
             nights=self._nights,
             other_courses=self._other_courses,
         )
-        # The offer is made once, so the user must see it. In a class, the instructor decides what comes next.
+        # Repeating an exercise is offered on one day only, so the screen must be visible. In a class, the instructor
+        # decides what comes next.
         if not self.is_covered and self.console.policy.own_machine and (retakes := offer_retakes(state, date.today())):
             sections[0].append(menu.describe_retakes(retakes))
         self.query_one(HomeList).show(sections)
@@ -207,7 +219,7 @@ class HomeScreen(ConsoleScreen):
 
     @work(group="nights", thread=True, exit_on_error=False)
     def _find_nights(self) -> None:
-        """List the nights, once the lessons are shown."""
+        """List the on-call exercises, once the lessons are shown."""
         self._nights = list_playable_nights(self.console.state.course)
         self.app.call_from_thread(self._show)
 
@@ -235,7 +247,10 @@ class HomeScreen(ConsoleScreen):
         self.console.open_step(step.id)
 
     def _start_at(self, step: Step) -> None:
-        """Open the step at which the user starts or continues. The first failure builds its cluster meanwhile."""
+        """Open the step at which the user starts or continues.
+
+        At the start of the "first failure" lesson, also build that lesson's cluster in the background.
+        """
         state = self.console.state
         self.console.session.progress_actions.set_place(step.id)
         self._open_step(step)
@@ -247,7 +262,7 @@ class HomeScreen(ConsoleScreen):
 
     @property
     def _is_new(self) -> bool:
-        """Whether the user has not chosen a way into the course yet."""
+        """Whether the user is new: they have neither chosen a route nor begun a lesson."""
         state = self.console.state
         if self._has_chosen or state.route in self._listed_course.definition.routes:
             return False
@@ -257,7 +272,7 @@ class HomeScreen(ConsoleScreen):
         return not state.place and not has_begun(state.steps)
 
     def _start(self) -> None:
-        """Do what the first line offers, once the progress is known."""
+        """Start or continue the course, as the list's first line offers. Wait until the user's progress is loaded."""
         state = self.console.state
         if not state.is_course_loaded or (state.opening and state.course.lessons):
             self._postponed = self._start
@@ -281,7 +296,7 @@ class HomeScreen(ConsoleScreen):
             self._start_at(lesson.steps[0])
 
     def action_route(self) -> None:
-        """Ask which lessons Continue should follow."""
+        """Ask for the route that the Continue entry should follow."""
         state = self.console.state
         if not state.is_course_loaded:
             self._postponed = self.action_route
@@ -312,7 +327,7 @@ class HomeScreen(ConsoleScreen):
         self.console.open_search()
 
     def action_choose(self) -> None:
-        """Switch between the first line and the others."""
+        """Move the cursor to the list's first line, or from there back to its previous line."""
         lines = self.query_one(HomeList)
         if lines.highlighted:
             self._left_line = lines.highlighted

@@ -22,13 +22,16 @@ from pghalab.screens.kitty_keys import normalize_sequence, remove_alternates
 log = logging.getLogger(__name__)
 
 _OLD_MOUSE_REPORT = re.compile(rb"\x1b\[M(?:[^\x1b]{3}|[^\x1b]{0,2}(?=\x1b))")
-"""The button, the column and the row are one byte each. Textual counts characters, so it would take the next key."""
+"""An X10 mouse report, whose button, column and row are one byte each.
+
+Textual counts characters instead of bytes, so it would swallow the next key.
+"""
 _BLANK_MOUSE_REPORT = b"\x1b[M   "
-"""Textual ignores it. It keeps an Escape before the report apart from the key after it."""
+"""Replaces an X10 mouse report. Textual ignores it, but it separates an Escape before it from the key after it."""
 _UNFINISHED_SEQUENCE = re.compile(rb"\x1b(?:O|\[(?:M[^\x1b]{0,2}|[\d:;]{0,1024}))?\Z")
 _UNFINISHED_CHARACTER = re.compile(rb"\x1b?(?:[\xc2-\xdf]|[\xe0-\xef][\x80-\xbf]?|[\xf0-\xf4][\x80-\xbf]{0,2})\Z")
 _INVALID_BYTE = re.compile(r"\x1b?[\udc80-\udcff]")
-"""As decoded with `surrogateescape`. An Escape before the byte stands for Alt, and belongs to the same key."""
+"""A byte that is not UTF-8, as decoded with `surrogateescape`. An Escape before it is Alt, and part of the same key."""
 _KEY_SEQUENCE = re.compile(r"\x1b\[[\d:;]*[A-LN-Za-z~^$@]")
 """A whole CSI sequence in the form that keys have. rxvt ends some with a sign, and `M` belongs to the mouse."""
 _ESCAPED_KEY = re.compile(r"\x1b(?:[^\x1b]|\x1b\[(?!20[01]~)[\d;]*[A-HPQSZa-d~^$@]|\x1bO[A-DFHP-S])")
@@ -67,23 +70,23 @@ class RenamedKey(Key):
     def __init__(self, event: Key, pressed: Key) -> None:
         super().__init__(event.key, event.character)
         self.pressed = pressed
-        """The combination by the keys that were pressed."""
+        """The same combination named by its physical keys, such as `alt+shift+1`."""
 
 
-# Textual derives this name from each class's own name, but widgets handle all keys in `on_key`.
+# Textual derives a handler's name from the event's class name, but widgets handle all keys in `on_key`.
 EscapedKey.handler_name = Key.handler_name
 RenamedKey.handler_name = Key.handler_name
 
 
 class InputParser:
-    """A parser for input that can be split at any byte."""
+    """An incremental parser of terminal input, whose chunks can be split at any byte."""
 
     def __init__(self) -> None:
         self._parser = XTermParser()
         self._unfinished = b""
         self._in_paste = False
         self._deadline = 0.0
-        """When an unfinished sequence stops waiting for its rest. An unfinished character waits for the next byte."""
+        """When an incomplete escape sequence times out (`monotonic`). An incomplete UTF-8 character has no timeout."""
 
     def feed(self, data: bytes) -> Iterator[Message]:
         """Yield the events that these bytes complete."""
@@ -99,7 +102,7 @@ class InputParser:
         self._deadline = monotonic() + ESCAPE_DELAY
 
     def tick(self) -> Iterator[Message]:
-        """Yield the events that a pause completes, such as the key Escape. Call this regularly."""
+        """Yield the events that a timeout completes, such as a lone Escape key. Call this regularly."""
         yield from self._parser.tick()
         if self._in_paste or monotonic() < self._deadline or not _UNFINISHED_SEQUENCE.match(self._unfinished):
             return
@@ -113,7 +116,7 @@ class InputParser:
             self._in_paste = token != BRACKETED_PASTE_END
             yield from self._parse(token)
         elif token == _ESCAPE:
-            # Textual's parser would wait a second time.
+            # The Escape timeout has already passed, and Textual's parser would wait for it again.
             yield Key("escape", _ESCAPE)
         elif not _ESCAPED_KEY.fullmatch(token):
             yield from self._parse(token)
@@ -154,7 +157,11 @@ class InputParser:
         return events
 
     def _replace_parser(self) -> None:
-        """Replace a parser that is stuck. The terminal does not repeat the sizes that locate the mouse."""
+        """Replace Textual's parser when it is stuck.
+
+        Carry over the terminal's sizes, which are needed to locate the mouse and which the terminal does not send
+        again.
+        """
         parser = XTermParser()
         parser.mouse_pixels = self._parser.mouse_pixels
         parser.terminal_size = self._parser.terminal_size

@@ -5,7 +5,10 @@ from __future__ import annotations
 import re
 
 REPORT_ALTERNATE_KEYS = "\x1b[<u\x1b[>29u"
-"""Replaces Textual's flags (25), so that the terminal also reports each key with Shift and in the US layout (4)."""
+"""Replaces Textual's protocol flags (25) with 29, which adds "report alternate keys" (4).
+
+The terminal then also reports each key's shifted character and its character in the US layout.
+"""
 
 _KEY = re.compile(
     r"\x1b\[(?P<code>\d+)(?::(?P<shifted>\d*))?(?::(?P<base>\d*))?(?:;(?P<modifiers>\d*))?(?:;(?P<text>[\d:]*))?u"
@@ -22,7 +25,7 @@ _MODIFIER_CODES = {*range(57358, 57361), *range(57441, 57455)}
 """The lock keys, and Shift, Ctrl, Alt and the like."""
 _KEYPAD_BY_CODE = dict(enumerate("0123456789./*-+\r=,", start=57399))
 _US_KEY_BY_CYRILLIC = dict(zip("йцукенгшщзхъфывапролдячсмить", "qwertyuiop[]asdfghjklzxcvbnm", strict=True))
-"""For terminals that do not report the key of the US layout."""
+"""The US key at the position of each Cyrillic letter, for terminals that do not report the base layout key."""
 _US_SHIFTED_BY_KEY = dict(zip("`1234567890-=[]\\;',./", '~!@#$%^&*()_+{}|:"<>?', strict=True))
 
 
@@ -33,7 +36,7 @@ def _types_text(key: re.Match[str]) -> bool:
         return False
     if not modifiers & _ALT:
         return True
-    # A Mac's Option key types another character. Windows Terminal and VS Code send the key's own one with Alt.
+    # A Mac's Option key types another character. With Alt, Windows Terminal and VS Code send the key's usual character.
     own = chr(int(key["code"]))
     text = _read_text(key)
     # The reported shifted key cannot decide this, because Ghostty repeats there the character that Option types.
@@ -50,7 +53,7 @@ def _read_text(key: re.Match[str]) -> str:
 
 
 def remove_alternates(sequence: str) -> str:
-    """Return a combination as it is reported without alternate keys; empty for text and for other input."""
+    """Return the escape sequence of a key combination without its alternate keys; empty for text and other input."""
     key = _KEY.fullmatch(sequence)
     if key is None or _types_text(key) or not key["modifiers"]:
         return ""

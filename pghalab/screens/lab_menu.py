@@ -1,4 +1,7 @@
-"""The lab menu: commands that create, change and remove the lab, with their output."""
+"""The lab menu: commands that create, change and remove the lab, with their output.
+
+The lab is the set of containers (nodes) on which the cluster runs.
+"""
 
 from __future__ import annotations
 
@@ -51,11 +54,14 @@ class LabMenuScreen(ConsoleScreen):
 
     @property
     def shows_running_command(self) -> bool:
-        """Whether a lab command is running: this screen shows its output, not the output of a step."""
+        """Whether this screen shows the running command.
+
+        It shows the output of lab commands, but not of lesson steps.
+        """
         return self.console.session.task_runner.active is None
 
     def compose(self) -> ComposeResult:
-        """Create the lab's condition, the commands and the output."""
+        """Create the lab's health summary, the list of commands and the output."""
         yield Headline(id="condition")
         yield ActivityLine()
         entries = [entry for entry in MENU_ENTRIES if self.console.policy.allows_entry(entry.title)]
@@ -99,7 +105,7 @@ class LabMenuScreen(ConsoleScreen):
         self.begin(find_entry(str(event.option.id)))
 
     def begin(self, entry: MenuEntry) -> None:
-        """Start an entry, after its dialog or confirmation."""
+        """Run a menu entry, after its dialog or confirmation."""
         if entry.dialog == "settings":
             self._choose_settings(entry)
         elif entry.dialog:

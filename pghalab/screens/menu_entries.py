@@ -1,4 +1,7 @@
-"""The entries of the lab menu, which are in the command palette too."""
+"""The entries of the lab menu, which are in the command palette too.
+
+They create, change and remove the lab, the set of containers (nodes) on which the cluster runs.
+"""
 
 from __future__ import annotations
 
@@ -23,13 +26,13 @@ class MenuEntry:
     title: str
     description: str
     run: Callable[[Any, Report], Awaitable[None]] | None = None
-    """Runs the command on the lab, a real or a recorded one."""
+    """Runs the command, given the lab (real or recorded) and a callback for progress lines."""
     start: Callable[[Session], object] | None = None
     dialog: Literal["", "settings", "name", "snapshot", "lesson"] = ""
     warning: str = ""
-    """What the user has to confirm first."""
+    """The text of the confirmation dialog; empty if there is none."""
     changes: bool = True
-    """Only the console that controls the lab may run it."""
+    """Whether the command changes the lab. If so, a read-only console may not run it."""
 
 
 async def _export(lab: SessionLab, report: Report) -> None:
@@ -107,7 +110,7 @@ def find_entry(title: str) -> MenuEntry:
 
 
 def start_entry(session: Session, entry: MenuEntry, settings: LabSettings | None = None) -> bool:
-    """Start an entry, with other settings of the lab if given. Return False, with a notice, if it is refused."""
+    """Run an entry, after applying `settings` to the lab if given. Return False, with a notice, if it is refused."""
     if entry.start is not None:
         return bool(entry.start(session))
     run = entry.run

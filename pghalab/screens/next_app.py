@@ -1,4 +1,4 @@
-"""The apps for which the user can leave the console."""
+"""The requests with which the console exits so that another app, or another course, is opened."""
 
 from __future__ import annotations
 
@@ -14,19 +14,19 @@ class OpenCourse:
 
 @dataclass(frozen=True, slots=True)
 class OpenNight:
-    """Play a night, and return to the console."""
+    """Run a night (an on-call incident exercise), and then return to the console."""
 
     name: str
 
 
 @dataclass(frozen=True, slots=True)
 class OpenPlayground:
-    """Open "What if?", and return to the console."""
+    """Open "What if?", the sandbox for injecting failures, and then return to the console."""
 
 
 @dataclass(frozen=True, slots=True)
 class OpenRecording:
-    """Open the recorded course instead of the lab."""
+    """Open the console on a recording of the course, which needs no containers."""
 
     step_id: str = ""
     """The step at which it opens; empty for the home screen."""

@@ -1,4 +1,8 @@
-"""The base class of the screens with live panes."""
+"""The base class of the screens with live panes.
+
+Live panes show the current state of the cluster, such as its map and the members of Patroni and etcd. The story is the
+narrated log of Patroni's decisions during a failure.
+"""
 
 from __future__ import annotations
 
@@ -16,19 +20,19 @@ from pghalab.widgets.outline import Outline
 from pghalab.widgets.story import StoryView
 
 MAX_STORY_AGE_SECONDS = 600.0
-"""After this time, a story gives its rows back to the tables. The events still have it."""
+"""The story is hidden when its last entry is older than this, to free its rows. The events pane still has it."""
 
 
 class PaneScreen(ConsoleScreen):
-    """A screen with live panes. Hidden panes are hidden on all of these screens; each remembers its enlarged pane."""
+    """A screen with live panes. Hiding a pane applies to all such screens, but each remembers its maximized pane."""
 
     NAME: ClassVar[str] = ""
     """The name of the screen in the layout file."""
     ALLOW_IN_MAXIMIZED_VIEW = "KeyLine"
-    """The line of keys stays visible, since it names the key that leaves this view."""
+    """The key bar stays visible beside a maximized pane, since it names the key that restores the pane."""
 
     def on_mount(self) -> None:
-        """Restore the saved layout, and show what is known, even if the panes are paused."""
+        """Restore the saved layout, and show the last known cluster state, even if updates are paused."""
         self.apply_layout()
         self._show_panes(self.console.session.state.cluster)
         zoomed = self.console.pane_layout.zoomed.get(self.NAME, "")
@@ -47,7 +51,7 @@ class PaneScreen(ConsoleScreen):
     def _update_panes(self, cluster: ClusterState) -> None:
         paused = self.console.session.state.paused
         self.query_one(PaneColumn).pause(paused)
-        # A pause must not keep a story on the screen that has become a secret.
+        # Even while updates are paused, remove a story that the lesson has begun to hide.
         if not paused or (cluster.hides_story and not self.query_one(LivePane).cluster.hides_story):
             self._show_panes(cluster)
 
@@ -64,7 +68,7 @@ class PaneScreen(ConsoleScreen):
                 story.show(cluster)
 
     def has_story(self, cluster: ClusterState) -> bool:
-        """Return whether the story is worth its rows on this screen."""
+        """Return whether to show the story: the cluster is failing, or the story has a recent entry."""
         return is_failing(cluster) or has_recent_entry(cluster, MAX_STORY_AGE_SECONDS)
 
     def action_pause(self) -> None:

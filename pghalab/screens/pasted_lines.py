@@ -1,4 +1,7 @@
-"""Keep a long text that was pasted into the search, whose input takes only the first line."""
+"""Replace a long or multi-line paste in the search field with a short label, and expand it again for the search.
+
+Textual's input field would keep only the first line.
+"""
 
 from __future__ import annotations
 

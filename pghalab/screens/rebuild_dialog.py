@@ -1,4 +1,8 @@
-"""The question before a lesson whose steps pghalab has run to build the cluster."""
+"""The dialog that offers to reset the lab, so that the user can do a lesson that pghalab has already done for them.
+
+To prepare a later lesson, pghalab runs the lessons that build the cluster. To do one of those manually, the user needs
+the lab (the cluster's containers and data) as it was before: from a snapshot, or newly created.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +22,9 @@ if TYPE_CHECKING:
 
 
 def offer_own_cluster(console: BaseApp, step: Step, *, again: bool = False) -> bool:
-    """Offer a cluster on which the user can do a step that a preparation has passed; return whether it is offered.
+    """Offer to reset the lab if pghalab has already run this step or later ones for the user. Return whether it offers.
 
-    After the user has declined, it is offered only with `again`.
+    After the user has declined once, the offer is repeated only if `again` is set.
     """
     state = console.session.state
     if (state.keeps_cluster and not again) or not console.policy.own_machine or console.session.task_runner.busy:

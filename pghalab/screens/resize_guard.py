@@ -17,7 +17,7 @@ from textual.widget import Widget
 
 
 class ResizeGuard:
-    """Compares the sizes of a screen's widgets after each layout."""
+    """Detects missed Resize events by comparing the size of each widget with its size at the previous layout."""
 
     def __init__(self) -> None:
         self._sizes: WeakKeyDictionary[Widget, Size] = WeakKeyDictionary()

@@ -21,7 +21,7 @@ log = logging.getLogger(__name__)
 
 
 class RootApp(App[int]):
-    """An app that logs its errors, prints no control characters, and orders its tasks alike with every Python."""
+    """An app that logs its errors, prints no control characters, and schedules tasks alike on all Python versions."""
 
     _crash: BaseException | None = None
     """The first unhandled error. Later ones are usually its consequences."""
@@ -39,7 +39,7 @@ class RootApp(App[int]):
         asyncio.get_running_loop().set_task_factory(None)
 
     def on_mount(self) -> None:
-        """Repaint when a stopped process continues, because Textual leaves the screen empty."""
+        """Repaint when the suspended process resumes (SIGCONT), because Textual leaves the screen empty."""
         self.app_resume_signal.subscribe(self, lambda _: self.refresh())
 
     @property
@@ -68,7 +68,7 @@ class RootApp(App[int]):
 
     @contextmanager
     def suspend(self) -> Iterator[None]:
-        """Release the terminal for a block, and take it back even if the block fails."""
+        """Release the terminal during a `with` block, and take it back even if the block raises."""
         with ExitStack() as suspension:
             suspension.enter_context(super().suspend())
             try:

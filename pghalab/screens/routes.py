@@ -1,4 +1,4 @@
-"""The choice of a route through the course."""
+"""Let the user choose a route: a named selection of lessons, which Continue then follows."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 def ask_for_route(console: BaseApp, names: Sequence[str], then: Callable[[], object]) -> None:
-    """Offer these routes, follow the chosen one, and call `then`. The empty name is the whole course."""
+    """Offer the routes in `names`, select the chosen one, and call `then`. The empty name is the whole course."""
     from pghalab.screens.dialogs import Choose
 
     def follow(name: str | None) -> None:
@@ -25,6 +25,6 @@ def ask_for_route(console: BaseApp, names: Sequence[str], then: Callable[[], obj
 
 
 def follow_route(console: BaseApp, name: str) -> None:
-    """Follow a route, in this console and in the next one."""
+    """Select a route, and save the choice for the next start of the console."""
     console.session.progress_actions.follow_route(name)
     console.pane_layout.choose_route(name)

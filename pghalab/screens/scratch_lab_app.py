@@ -1,4 +1,8 @@
-"""The base class of an app that has a lab of its own, and exits only when its nodes have stopped."""
+"""The base class of an app that runs on a scratch lab, and exits only when that lab's nodes have stopped.
+
+A scratch lab is a disposable set of containers (nodes), separate from those of the user's course. The on-call exercises
+and the failure sandbox each use one.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ from pghalab.widgets.text import plain
 
 
 class StoppingScreen(Screen[None]):
-    """The lowest screen, which is seen while the nodes stop."""
+    """The screen at the bottom of the stack, which is visible while the nodes are stopping."""
 
     DEFAULT_CSS = """
     StoppingScreen { align: center middle; }
@@ -33,7 +37,7 @@ class StoppingScreen(Screen[None]):
 
 
 class ScratchLabApp(CompanionApp):
-    """Stops its nodes however it ends: by a key, a signal, a closed terminal or an error."""
+    """An app that stops its nodes on every exit: by a key, a signal, a closed terminal or an error."""
 
     def __init__(self, lab_name: str) -> None:
         super().__init__()
@@ -48,7 +52,7 @@ class ScratchLabApp(CompanionApp):
         return self._leaving is not None
 
     async def stop_nodes(self) -> None:
-        """Stop the nodes, and wait for that. It is also called if they have stopped, or have never started."""
+        """Stop the nodes, and wait until they have stopped. Must be idempotent, and work if they have never started."""
         raise NotImplementedError
 
     def get_default_screen(self) -> Screen[None]:
@@ -56,7 +60,7 @@ class ScratchLabApp(CompanionApp):
         return StoppingScreen()
 
     def on_mount(self) -> None:
-        """Leave on SIGINT as on the other signals."""
+        """Handle SIGINT like SIGTERM and SIGHUP: stop the nodes, then exit."""
         if not self.is_headless:
             asyncio.get_running_loop().add_signal_handler(signal.SIGINT, self.leave, 128 + signal.SIGINT)
 
@@ -71,11 +75,11 @@ class ScratchLabApp(CompanionApp):
             self.push_screen(HelpScreen(self.screen))
 
     async def action_quit(self) -> None:
-        """Leave on Textual's own key."""
+        """Stop the nodes and exit on Textual's built-in quit key."""
         self.leave(0)
 
     def action_help_quit(self) -> None:
-        """Leave on Ctrl+C, unless a shell has the key."""
+        """Stop the nodes and exit on Ctrl+C. A focused shell receives that key instead."""
         self.leave(128 + signal.SIGINT)
 
     def leave(self, code: int) -> None:

@@ -1,4 +1,4 @@
-"""Leave the console cleanly, even if its terminal was closed."""
+"""Exit an app cleanly on a signal, even if its terminal was closed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Save, choose and restore snapshots."""
+"""The dialogs that save, restore and remove snapshots, and that restart a lesson.
+
+A snapshot holds the data of the lab's containers and the user's progress in the course.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ from pghalab.widgets.text import plain
 
 
 class SnapshotName(FormDialog[str]):
-    """Asks for the name of a snapshot; an empty one stands for the current time."""
+    """Asks for the name of a snapshot. An empty name means that it is named after the current time."""
 
     BINDINGS: ClassVar[list[BindingType]] = bindings("snapshot-name")
 
@@ -97,7 +100,7 @@ class Snapshots(ModalScreen[tuple[str, str] | None]):
 
 
 def _is_allowed(console: BaseApp, refusal: str) -> bool:
-    """Return whether the action is allowed; if not, show the reason."""
+    """Return True if `refusal`, the reason why an action is not allowed, is empty. Otherwise, show it as a warning."""
     if refusal:
         console.notify(refusal, severity="warning", markup=False)
     return not refusal

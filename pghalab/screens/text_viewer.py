@@ -1,4 +1,4 @@
-"""A log or an output on the whole screen."""
+"""Full-screen viewers for a command's log file and for its output."""
 
 from __future__ import annotations
 
@@ -69,7 +69,10 @@ class LogScreen(ConsoleScreen):
 
     @work(exclusive=True, exit_on_error=False)
     async def _load(self, page: int, *, last: bool | None = None) -> None:
-        """Load a page and show its first or `last` line, or keep the user's place."""
+        """Load a page of the log; -1 is the final page.
+
+        `last` scrolls to the page's last line if True, and to its first if False. None keeps the scroll position.
+        """
         try:
             text, total, page_number = await asyncio.to_thread(_read_page, self._path, page)
         except OSError as error:
@@ -122,11 +125,11 @@ class TextPage:
 
     title: str
     lines: Callable[[int], Sequence[str]]
-    """Returns the lines for a number of columns."""
+    """Returns the current lines, laid out for the given width in columns."""
 
 
 class WideScreen(ConsoleScreen):
-    """Shows one text at a time without wrapping, so that the mouse selects nothing else."""
+    """Shows one text at a time, unwrapped and alone on the screen, so that a mouse selection includes nothing else."""
 
     DEFAULT_CSS = """
     WideScreen #head { height: 1; width: 1fr; background: $panel; text-wrap: nowrap; text-overflow: ellipsis; }
@@ -148,7 +151,7 @@ class WideScreen(ConsoleScreen):
         yield KeyLine()
 
     def on_mount(self) -> None:
-        """Show the first line, which the lesson refers to first."""
+        """Start at the top of the text, because the lesson explains its first lines first."""
         self.query_one(OutputView).focus()
         self._show()
         self.call_after_refresh(self.action_edge, 0)

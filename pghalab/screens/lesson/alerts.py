@@ -1,4 +1,8 @@
-"""The messages of the lesson screen. They all appear in one place, above the keys."""
+"""The alerts of the lesson screen: status and warning messages, which all appear in one area above the key bar.
+
+The lab is the set of containers (nodes) on which the cluster runs. A page is a step that the learner sees. A setup step
+is a script that pghalab runs between two pages.
+"""
 
 from __future__ import annotations
 
@@ -19,10 +23,13 @@ _STOPS = "{lesson.stop} stops it"
 
 
 class AlertController(LessonController):
-    """Collects the messages about the lab, the shell and the last key."""
+    """Collects the alerts about the lab, the shell, running commands and the last notification."""
 
     def list_alerts(self) -> list[Content]:
-        """Return the messages, the most urgent one first. Beside a task, there is room for only one lasting one."""
+        """Return the alerts, the most urgent one first.
+
+        While the user is typing in a shell, there is room for only the last notification and one persistent alert.
+        """
         screen = self._screen
         state = self._session.state
         alerts = [
@@ -68,7 +75,7 @@ class AlertController(LessonController):
         if state.lab_error is not None:
             return plain(f"✗ {str(state.lab_error).splitlines()[0]}", BAD)
         problem = describe_problem(screen, state, offers_recording=screen.console.offers_recording)
-        # The key that repairs does not work during another task, which may be that very repair.
+        # The repair key does not work while another command is running, which may be that very repair.
         if problem and not self._session.task_runner.busy:
             return problem
         warnings = line_content(join_cells(list_warnings(state.cluster)))
@@ -77,7 +84,7 @@ class AlertController(LessonController):
         return warnings
 
     def _describe_work(self) -> Content:
-        """Return the running task that the page does not show, or else the stage work on the way to the page."""
+        """Return an alert for a running command that the page does not show, or else for the page's setup steps."""
         task_runner = self._session.task_runner
         if task_runner.busy and not self._screen.shows_running_command:
             return self._add_key(plain(task_runner.activity(), WARN), "" if task_runner.stopping else _STOPS)

@@ -1,4 +1,8 @@
-"""Open the details of a step: its output, its checks, its reasons and its notes."""
+"""Show the details of a step: its output, its checks, its “Why?” section and the presenter's notes.
+
+A goal is the author's sentence that labels some checks of a step. The tutorial is the published training that the
+course follows.
+"""
 
 from __future__ import annotations
 
@@ -21,14 +25,14 @@ class DetailController(LessonController):
             self._screen.show_notice("This step has no expected output.")
 
     def toggle_checks(self) -> None:
-        """Show all checks of the step, or only its goals again."""
+        """Switch between the list of all checks of the step and the list of its goals."""
         self._screen.focus_manager.reveal_step()
         if self._screen.step_view.toggle_checks():
             self._screen.show_notice("Steps now show their checks. Press {lesson.checks} to see the goals again.")
         self._screen.show_state()
 
     def toggle_why(self) -> None:
-        """Open or fold the answers to common questions about the step."""
+        """Expand or collapse “Why?”, the answers to common questions about the step."""
         self._screen.focus_manager.reveal_step()
         if self._screen.step_view.toggle_why():
             return
@@ -48,7 +52,7 @@ class DetailController(LessonController):
             self._screen.notify("Presenter's notes are hidden.", markup=False, timeout=2)
 
     def toggle_corrections(self) -> None:
-        """Show or hide where the tutorial is wrong, in every lesson."""
+        """Show or hide the notes on errors in the tutorial, in every lesson."""
         layout = self._screen.console.pane_layout
         layout.show_source_text(not layout.source_text)
         self._screen.step_view.show_corrections(layout.source_text)
@@ -80,7 +84,7 @@ class DetailController(LessonController):
 
 
 def _build_pages(session: Session, step: Step, view: StepView) -> list[TextPage]:
-    """Return the pages that a step has: output, expected output, comparison and command.
+    """Return a step's texts for the full-screen viewer: output, expected output, their comparison and the command.
 
     The comparison comes first if there is an unexpected difference.
     """

@@ -1,4 +1,13 @@
-"""Bring the panes, the alerts and the keys of the lesson screen in line with the state."""
+"""Update the panes, the alerts and the key bar of the lesson screen from the session's state.
+
+A page is the full view of a step. The compact step view shows a step's text, command and goals in a few rows, and
+replaces the full page while the learner types in a shell. A goal is the author's sentence that labels some checks of a
+step.
+
+Live panes show the current state of the cluster, such as its map and the members of Patroni and etcd. A step can ask to
+"watch" some of them, and they are copied below its page when the cluster's column is hidden. The story is the narrated
+log of Patroni's decisions during a failure.
+"""
 
 from __future__ import annotations
 
@@ -51,13 +60,13 @@ if TYPE_CHECKING:
 MAX_ALERT_ROWS = 6
 MAX_WIDE_STORY_ROWS = 8
 MAX_STORY_ROWS = 5
-"""In a narrow terminal. The pane of the map has the whole story."""
+"""The maximum height of the story in a narrow terminal. The map pane has the whole story."""
 MAX_TASK_STORY_ROWS = 3
-"""The last decision with its line of the log, and the present state."""
+"""The height of the story above a shell: Patroni's last decision, its log line, and the present state."""
 
 
 class DisplayController(LessonController):
-    """Measures the parts of the screen, and applies the decisions of `layout` and `keys` to the widgets."""
+    """Measures the parts of the screen, and applies the decisions of `layout.py` and `keys.py` to the widgets."""
 
     def __init__(self, screen: LessonScreen) -> None:
         super().__init__(screen)
@@ -68,8 +77,8 @@ class DisplayController(LessonController):
         self.size = Size(0, 0)
         """The size for which Textual lays out the screen.
 
-        `app.size` changes before the screen gets its Resize. Rows for the new size in the old frame would briefly give
-        the shell a wrong height, and it would lose its scroll position.
+        `app.size` changes before the screen gets its Resize event. Heights that are computed from it too early would
+        briefly give the shell a wrong size, and the shell would lose its scroll position.
         """
 
     @property
@@ -84,7 +93,7 @@ class DisplayController(LessonController):
         card = self._step.kind.card
         width, height = self.size
         if screen.console.recorded is not None:
-            # The mark of the recording has a row of its own.
+            # The banner that marks a recording takes one row.
             height -= 1
         return ScreenState(
             width,
@@ -139,7 +148,7 @@ class DisplayController(LessonController):
         return view.ready and view.step is self._step
 
     def _show_typing(self, is_typing: bool) -> None:
-        """Mark the shell while it gets the keys. The other panes do not offer theirs then."""
+        """Highlight the shell while it has the keyboard focus, and hide the key hints of the other panes meanwhile."""
         if is_typing == self._is_typing:
             return
         self._is_typing = is_typing
@@ -186,7 +195,7 @@ class DisplayController(LessonController):
             state.text(lesson.title),
             describe_place(screen.course, state.route, lesson),
             self._number_step(),
-            # A participant has only one lab.
+            # A participant of a class has only one lab, so its name is left out.
             lab="" if screen.console.policy.has_instructor else state.lab_name,
             cluster=None if self._shows_map(panes) else screen.query_one(MapPane).cluster,
         )
@@ -205,7 +214,7 @@ class DisplayController(LessonController):
         words = state.describe_completion(step.id)
         if not words or len(f"─ {title}  {sign} {words} ─") > self._width:
             words = describe_status(status)
-        # The goals of a task show that it is open.
+        # In the compact step view, the goals already show that the step is not done.
         if status.done or not panes.task:
             title += plain(f"  {sign} {words}", style)
         if step.optional and not status.done:
@@ -242,7 +251,7 @@ class DisplayController(LessonController):
             screen.query_one("#areas").styles.height = used if state.is_narrow else free
 
     def _share_page_rows(self, free: int, needs: Rows, panes: Panes) -> Rows:
-        """Show the watched panes below the page, and return the shares of the other parts."""
+        """Show the watched panes below the page, and return the number of rows that each other part gets."""
         diagram_rows = max((len(diagram.rows) for diagram in self._list_diagrams()), default=0)
         parts = self._screen.step_view.displayed_children
         # A page that is not laid out yet may need every row.
@@ -253,7 +262,8 @@ class DisplayController(LessonController):
             kept_rows = min(page_rows, max(MIN_TEXT_ROWS, diagram_rows))
             least = Rows(title=needs.title, values=kept_rows)
             if isinstance(self._step.kind, ReadStep):
-                # Mere text can scroll above the boxes of the map. A command stays with its goals.
+                # A page with only text may scroll to make room for the full map. A command must stay visible with its
+                # goals.
                 needs = replace(needs, values=kept_rows)
         free, needs = self._show_watched(free, needs, least, panes)
         usual_rows = min(MIN_PAGE_ROWS, page_rows, free * 2 // 3)
@@ -271,12 +281,13 @@ class DisplayController(LessonController):
         return [pane for pane in self._list_watched() if pane.id in names]
 
     def _show_watched(self, free: int, needs: Rows, least: Rows, panes: Panes) -> tuple[int, Rows]:
-        """Show the watched panes that fit. Return the rows that are still free, and the needs of the other parts.
+        """Show the watched panes that fit into `free` rows. Return the rows that are left, and the updated `needs`.
 
-        The other parts keep the rows of `least`. The map has its boxes only if they get all that they need.
+        `needs` has the rows that each other part of the lesson wants, and `least` the rows that it must keep. The map
+        is drawn in full, with a box for each node, only if all of `needs` can still be met.
         """
         is_covered = panes.cluster or self._screen.maximized is not None
-        # Other panes must not take the rows that the text gives up for those that it mentions.
+        # The page gives up rows for the panes that its text mentions, so other panes must not take those rows.
         watched = [] if is_covered else self._list_mentioned() or self._list_watched()
         # The map shows the changes of the cluster itself.
         with_map = replace(needs, changes=0)
@@ -288,7 +299,7 @@ class DisplayController(LessonController):
         return free - len(rows), with_map if has_map else needs
 
     def _scroll_to_mentioned(self, free: int) -> None:
-        """Scroll a low column to the pane that the page mentions, and back on the next page."""
+        """Scroll the cluster's column to the pane that the page mentions, or to its top if the page mentions none."""
         mentioned = self._list_mentioned()
         target = (mentioned[0], free) if mentioned else None
         if target == self._scroll_target:
@@ -301,11 +312,14 @@ class DisplayController(LessonController):
 
     @property
     def _width(self) -> int:
-        """The columns of the lesson. A pane that was hidden has none until the next layout."""
+        """The width of the lesson pane.
+
+        A pane that was hidden has no width until the next layout, so use the screen's.
+        """
         return self._screen.query_one("#lesson").content_size.width or self.size.width
 
     def _measure_cluster(self, state: ScreenState, panes: Panes) -> Rows:
-        """Return the rows that the title and the cluster need in the lesson's pane."""
+        """Return the rows that the title, the summary of cluster changes and the story need in the lesson pane."""
         screen = self._screen
         if not (panes.page or panes.task) or "map" in screen.console.pane_layout.hidden or screen.maximized is not None:
             return Rows(title=1)
@@ -335,7 +349,7 @@ class DisplayController(LessonController):
         return CompactText(text(intro), text(step.prose), None if is_concealed else command, self._width)
 
     def _show_task(self, free: int, needs: Rows, panes: Panes) -> tuple[Rows, int]:
-        """Show the task, and return the share of each part, and the rows that they really use."""
+        """Show the compact step view. Return the rows allotted to each part, and the total number of rows in use."""
         view = self._screen.step_view
         text = self._create_text()
         result = view.create_result(self._width)
@@ -357,9 +371,9 @@ class DisplayController(LessonController):
         return rows, used + rows.title + rows.changes + rows.story + free - rest
 
     def fits_whole_task(self) -> bool:
-        """Return whether the task of a new step would show all text of its page, and the panes that it mentions."""
+        """Return whether the compact view of a new step has room for all its text and the panes that it mentions."""
         if self._list_diagrams():
-            # The task leaves a diagram out if it lacks the rows or the columns.
+            # The compact step view leaves a diagram out if it lacks the rows or the columns.
             return False
         alert_rows = self._show_alerts()
         state = replace(self._read_state(), area="shell", has_shell=True, is_reading=False, alert_rows=alert_rows)

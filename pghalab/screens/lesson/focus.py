@@ -1,4 +1,8 @@
-"""The area of the lesson screen that gets the keys."""
+"""Track which area of the lesson screen has the keyboard focus: the lesson, the shell, the live cluster or the outline.
+
+A page is the full view of a step. The compact step view shows a step's text, command and goals in a few rows, and
+replaces the full page while the learner types in a shell.
+"""
 
 from __future__ import annotations
 
@@ -22,9 +26,10 @@ AREAS = ("lesson", "shell", "live", "outline")
 
 
 class FocusManager:
-    """Selects which area of a lesson gets the keys, or fills the screen.
+    """Selects which area of the lesson screen has the keyboard focus, or is maximized.
 
-    The marks on the screen and the keys both follow `area`. Textual's focus can be lost while a widget is replaced.
+    The focus indicators and the routing of keys both follow `area`, because Textual's focus can be lost while a widget
+    is replaced.
     """
 
     def __init__(self, screen: LessonScreen) -> None:
@@ -33,9 +38,9 @@ class FocusManager:
         self.has_shell = False
         """Whether a shell is open, and the user has not hidden it."""
         self.is_reading = False
-        """Whether the shell gets the keys, but the whole page is shown until the user types."""
+        """Whether the shell has the focus, but the full page replaces the compact step view until the user types."""
         self._pending_moves = 0
-        """The changes of the area that the focus has not followed yet."""
+        """The number of changes of `area` that Textual's focus has not followed yet."""
         self._is_leaving_shell = False
 
     def show(self, area: str, target: Widget | None = None) -> None:
@@ -46,7 +51,10 @@ class FocusManager:
         self._screen.call_after_refresh(self._focus, area, target)
 
     def return_to_page(self) -> None:
-        """Leave the shell for a page that is about to open, and that focuses its own question or text."""
+        """Move from the shell to the lesson area without focusing a widget.
+
+        The page that is about to open does that.
+        """
         self._screen.minimize()
         self._screen.set_focus(None)
         self._set_area("lesson")
@@ -58,13 +66,13 @@ class FocusManager:
         self.set_shell(is_shown=self.has_shell or area == "shell")
 
     def set_shell(self, *, is_shown: bool) -> None:
-        """Give the shell its rows, or take them back."""
+        """Show or hide the shell, and update the layout."""
         self.has_shell = is_shown
         self._screen.set_class(is_shown, "-shell")
         self._screen.display_controller.update()
 
     def set_reading(self, *, is_reading: bool) -> None:
-        """Show the whole page above the shell, or the task again."""
+        """Show the full page above the shell, or else the compact step view."""
         self.is_reading = is_reading
         self._screen.display_controller.update()
 
@@ -78,19 +86,19 @@ class FocusManager:
             self._set_area(area)
 
     def direct_key(self, key: str) -> None:
-        """Make sure that the shell gets a key, if the screen shows that it will."""
+        """Before a key is dispatched, give the shell Textual's focus if the screen shows the shell as focused."""
         if self.area != "shell" or self._is_leaving_shell:
             return
         shells = self._screen.query_one(ShellPane)
         if not shells.has_focus_within and shells.view is not None:
             self._screen.set_focus(shells.view)
-        # The terminal gives up the focus at once, but the next key can arrive before its message.
+        # On these keys, the terminal gives up the focus at once, but the next key can arrive before its `Left` message.
         exits = (*keys(self._screen, "shell.leave"), *keys(self._screen, "shell.cluster"))
         self._is_leaving_shell = self.is_shell_focused and key in exits
 
     @property
     def is_page_covered(self) -> bool:
-        """Whether another pane, or the short form of the task, has taken the place of the page."""
+        """Whether the page is hidden by another pane or by the compact step view."""
         screen = self._screen
         return not screen.display_controller.panes.page or screen.maximized not in (None, screen.query_one("#lesson"))
 
@@ -156,8 +164,11 @@ class FocusManager:
         return True
 
     def toggle_zoom(self) -> bool:
-        """Enlarge the current area to the whole screen, or restore it. Return False for an output, which has its own
-        screen."""
+        """Maximize the current area, or restore it.
+
+        Return False and do nothing if a command's output has the focus, because output has a separate full-screen
+        viewer.
+        """
         screen = self._screen
         if screen.maximized is not None:
             screen.minimize()

@@ -1,4 +1,7 @@
-"""Show hints and diagnoses for a step."""
+"""Show hints and diagnoses for a step.
+
+A diagnosis inspects the lab (the cluster's containers) for the mistakes that learners commonly make in that step.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +42,7 @@ class HintController(LessonController):
         self._repeat = False
         """Whether the lab changed during the diagnosis."""
         self._passed: set[tuple[str, str, str | None]] = set()
-        """The step, name and node of each check that has passed. One that passes on and off counts only once."""
+        """The step, name and node of each check that has passed. A flapping check counts only once."""
 
     def show_next(self) -> None:
         """Show the next hint. From the second hint on, diagnose the lab too."""
@@ -71,7 +74,7 @@ class HintController(LessonController):
                 self.diagnose()
 
     def watch_programs(self) -> None:
-        """Show an error of etcd, Patroni or PostgreSQL while the step is waiting for the effect of a command."""
+        """Watch for errors of etcd, Patroni or PostgreSQL while the step is waiting for a command's effect."""
         step = self._screen.step
         if step.kind.acts and not self._session.state.recorded:
             work = partial(self._watch_programs, step)
@@ -96,17 +99,20 @@ class HintController(LessonController):
     def _show_error(self, error: Diagnosis) -> None:
         screen = self._screen
         if screen.step_view.concealed:
-            # In an exercise, the learner gets the program's words, and draws the conclusion.
+            # In an exercise, show only the program's error message, so that the learner finds the cause.
             text = error.evidence[0] if error.evidence and not error.has_drift else error.problem
             screen.step_view.show_error(text, is_notice=error.severity == "notice")
         else:
             self.diagnose()
 
     def diagnose(self, *, asked: bool = False) -> None:
-        """Show which of the step's common mistakes are present. If `asked`, report also that there are none."""
+        """Show which of the step's common mistakes are present.
+
+        If the user `asked`, also report when there are none.
+        """
         is_running = self._diagnosis is not None and not self._diagnosis.is_finished
         if is_running and self._diagnosed_step is self._screen.step and not asked:
-            # If each key began again, a slow machine would never show a result.
+            # If each key press restarted the diagnosis, a slow machine would never show a result.
             self._repeat = True
         elif self._screen.step.kind.acts:
             self._start(asked, scroll=True)
@@ -119,7 +125,7 @@ class HintController(LessonController):
             self._start(self._asked, scroll=False)
 
     def withdraw_outdated(self) -> None:
-        """Remove the diagnosis and begin a new one when a check first passes, which may have disproved it."""
+        """Remove the diagnosis and start a new one when a check passes for the first time, which may disprove it."""
         step = self._screen.step
         run = self._session.task_runner.runs.get(step.id)
         results = (*self._session.state.statuses[step.id].results, *(run.results if run else ()))
@@ -136,7 +142,8 @@ class HintController(LessonController):
     def _start(self, asked: bool, *, scroll: bool) -> None:
         self._asked = asked
         self._diagnosed_step = self._screen.step
-        # A coroutine would never be awaited if another diagnosis starts before this one.
+        # Pass a function: a coroutine object would never be awaited if another diagnosis cancels this worker before it
+        # starts.
         work = partial(self._diagnose, asked, scroll)
         self._diagnosis = self._screen.run_worker(work, exclusive=True, group="diagnose", exit_on_error=False)
 
@@ -148,7 +155,7 @@ class HintController(LessonController):
         while self._repeat and step is self._screen.step:
             self._repeat = False
             all_diagnoses = () if session.state.is_done(step.id) else await session.diagnose(step.id)
-            # A command in the wrong shell has a notice of its own.
+            # A command that was typed in the wrong shell is reported by a separate alert.
             diagnoses = [diagnosis for diagnosis in all_diagnoses if diagnosis.name != TYPED_ELSEWHERE]
             is_done = session.state.is_done(step.id)
             # The user may have moved to another step, and the mistake may be fixed by now.

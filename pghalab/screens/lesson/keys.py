@@ -1,4 +1,8 @@
-"""Decide what Enter does in a lesson, and which keys the screen offers."""
+"""Decide what Enter does in a lesson, and which key hints the key bar shows.
+
+A page is a step that the learner sees. A setup step is a script that pghalab runs between two pages. In a hint, a
+placeholder such as `{lesson.next}` stands for the key of that action.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +13,10 @@ EnterAction = Literal[
     "nothing", "show page", "show failure", "scroll to command", "reveal", "run", "scroll", "continue"
 ]
 PageKind = Literal["text", "question", "command", "work", "wait"]
-"""`question`: an open one; `command`: the user can type it; `work`: only pghalab can run it."""
+"""What a page expects of the user.
+
+`question`: it has an unanswered question. `command`: the user can type its command. `work`: only pghalab can run it.
+"""
 
 _NEXT = "{lesson.next}: next"
 _BACK = "{lesson.previous}: back"
@@ -19,7 +26,7 @@ _STOP = "{lesson.stop}: stop"
 
 @dataclass(frozen=True, slots=True)
 class LessonPageState:
-    """The facts that decide the effect of the lesson's keys."""
+    """The state of the open page, on which the effect of the lesson's keys depends."""
 
     kind: PageKind = "text"
     area: str = "lesson"
@@ -29,13 +36,13 @@ class LessonPageState:
     """The step has yet to run."""
     is_running: bool = False
     is_busy: bool = False
-    """This step or another task is running."""
+    """This step or another command is running."""
     is_read_only: bool = False
     is_optional: bool = False
     is_concealed: bool = False
-    """The command is the solution of an exercise."""
+    """The command is hidden, because it is the solution of an exercise."""
     is_asked: bool = False
-    """The command is to be typed from memory."""
+    """The command is hidden, so that the learner types it from memory."""
     is_command_visible: bool = True
     is_in_field: bool = False
     needs_answer: bool = False
@@ -51,21 +58,21 @@ class LessonPageState:
 
 @dataclass(frozen=True, slots=True)
 class ShellState:
-    """The facts that decide the effect of the keys in a shell."""
+    """The state of the focused shell, on which the effect of the keys depends."""
 
     is_ready: bool = True
-    """It shows an empty prompt. Otherwise, the key that continues does not work."""
+    """The shell shows an empty prompt. Otherwise, the key that continues the lesson from the shell does not work."""
     is_wrong: bool = False
     """The step's command belongs in another shell."""
     has_rows_below: bool = False
-    """The task or the page above it continues."""
+    """The step's text above the shell continues below its visible part."""
     has_others: bool = False
     leave_keys: tuple[str, ...] = ()
-    """The keys that leave its editor or pager."""
+    """The hints for quitting the editor or pager that is running in the shell; empty if there is none."""
 
 
 def decide_enter(page: LessonPageState) -> EnterAction:
-    """Return the effect of Enter. It runs no command and leaves no text that the user has not seen."""
+    """Return the effect of Enter. It never runs a command, or moves past text, that has not been on the screen."""
     if page.area == "shell":
         return "nothing"
     if not page.is_visible:
@@ -80,7 +87,7 @@ def decide_enter(page: LessonPageState) -> EnterAction:
 
 
 def list_page_keys(page: LessonPageState) -> list[str]:
-    """Return the keys to offer outside a shell, the most useful one first."""
+    """Return the key hints to show while no shell has the focus, the most useful one first."""
     if page.is_in_field:
         return ["Enter: answer", "{estimate.leave}: leave the field"]
     zoom = "{lesson.zoom}: all panes" if page.is_zoomed else "{lesson.zoom}: zoom"
@@ -151,7 +158,7 @@ def _name_action(action: EnterAction, page: LessonPageState) -> str:
 
 
 def list_shell_keys(page: LessonPageState, shell: ShellState) -> list[str]:
-    """Return the keys to offer in a shell. It gets all others."""
+    """Return the key hints to show while a shell has the focus. Other keys are sent to the shell."""
     if shell.leave_keys:
         return [*shell.leave_keys, "{shell.leave}: lesson"]
     keys = []

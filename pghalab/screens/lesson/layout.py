@@ -1,4 +1,9 @@
-"""Decide which panes the lesson screen shows, and how many rows each part gets."""
+"""Decide which panes the lesson screen shows, and how many rows each part gets.
+
+A page is the full view of a step. The compact step view shows a step's text, command and goals in a few rows, and
+replaces the full page while the learner types in a shell. A goal is the author's sentence that labels some checks of a
+step. The story is the narrated log of Patroni's decisions during a failure.
+"""
 
 from __future__ import annotations
 
@@ -7,20 +12,23 @@ from dataclasses import astuple, dataclass, replace
 TWO_PANES_COLUMNS = 100
 THREE_PANES_COLUMNS = 160
 MIN_FRAMED_ROWS = 12
-"""A lower terminal has no top line, no alerts and no line of keys."""
+"""In a terminal with fewer rows, the top line, the alerts and the key bar are left out."""
 FRAME_ROWS = 2
-"""The top line and the line of keys."""
+"""The rows of the top line and the key bar."""
 MIN_SHELL_ROWS = 8
 USUAL_SHELL_ROWS = 12
 PROMPT_ROWS = 2
 """The rows of a shell in which nothing is left to type, while the user reads the explanation."""
 PROGRAM_ROWS = 24
-"""The rows for which editors and pagers are made."""
+"""The terminal height that editors and pagers are designed for."""
 MIN_TASK_ROWS = 4
-"""The rows that the task keeps above an editor: the user needs its values there."""
+"""The rows that the compact step view keeps above an editor, because it shows the values that the user must enter."""
 SHELL_TITLE_ROWS = 1
 MIN_CLUSTER_ROWS = 25
-"""The map and the members of a healthy cluster. The shell does not move while they appear one by one."""
+"""The rows reserved for the map and the member tables of a healthy cluster.
+
+With this reserve, the shell does not move while the members appear one by one.
+"""
 MIN_PAGE_ROWS = 12
 """The rows that a page keeps while the cluster is changing."""
 MIN_TEXT_ROWS = 9
@@ -28,7 +36,7 @@ MIN_TEXT_ROWS = 9
 MIN_CLUSTER_COLUMNS = 48
 """The width of the cluster's column; see `lesson.tcss`."""
 PAGE_FRAME_COLUMNS = 5
-"""The padding and the scrollbar of a page, and the bar beside its explanation."""
+"""The columns taken by a page's padding, its scrollbar, and the bar beside its explanation."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,10 +46,10 @@ class ScreenState:
     width: int
     height: int
     area: str = "lesson"
-    """The area that gets the keys: `lesson`, `shell`, `live` or `outline`."""
+    """The area that has the keyboard focus: `lesson`, `shell`, `live` (the cluster's panes) or `outline`."""
     has_shell: bool = False
     is_reading: bool = False
-    """The shell gets the keys, but the user has asked for the whole page, and has not typed since."""
+    """The shell has the focus, but the user has asked for the full page, and has not typed since."""
     has_program: bool = False
     """An editor or a pager fills the current shell."""
     has_typed_output: bool = False
@@ -49,9 +57,9 @@ class ScreenState:
     has_task: bool = False
     """The step has a command or an exercise, and is not done."""
     has_details: bool = False
-    """The user has opened a part that only the page has, such as the expected output."""
+    """The user has opened a part that the compact step view lacks, such as the expected output."""
     has_cluster: bool = True
-    """A live pane has something to show, and the user has not hidden it."""
+    """A pane with the cluster's live state has something to show, and the user has not hidden it."""
     has_outline: bool = True
     alert_rows: int = 0
     cluster_rows: int = 0
@@ -67,7 +75,7 @@ class ScreenState:
 
 @dataclass(frozen=True, slots=True)
 class Panes:
-    """The visible panes. The task is the short form of the page, and takes its place."""
+    """Which panes are visible. `task` is the compact step view, which is shown instead of `page`, never with it."""
 
     page: bool
     task: bool
@@ -78,14 +86,17 @@ class Panes:
 
 @dataclass(frozen=True, slots=True)
 class Rows:
-    """The rows of the lesson's parts, the most important part first."""
+    """A number of rows for each part of the lesson pane. The fields are ordered by priority, the highest first."""
 
     goals: int = 0
-    """The goals, and the beginning of the reason. They are served first because the values can scroll."""
+    """The goals, and the first row of the reason why one is not reached.
+
+    They come first because the text can scroll.
+    """
     values: int = 0
-    """The command, and the text without which the task cannot be typed."""
+    """The command, and the paragraphs with the values that the user needs to type it."""
     reason: int = 0
-    """The rest of the reason."""
+    """The remaining rows of the reason why a goal is not reached."""
     title: int = 0
     hint: int = 0
     changes: int = 0
@@ -94,7 +105,7 @@ class Rows:
     story: int = 0
     prose: int = 0
     shell: int = 0
-    """Rows of the shell above its minimum. It also gets all that are left at the end."""
+    """The shell's rows beyond its minimum. The shell also gets all rows that are left at the end."""
     spacing: int = 0
 
 
@@ -125,7 +136,7 @@ def _count_page_columns(width: int) -> int:
 
 
 def count_free_rows(state: ScreenState) -> int:
-    """Return the most rows that the panes above the shell can have."""
+    """Return the maximum height of the panes above the shell."""
     rows = state.height
     if state.height >= MIN_FRAMED_ROWS:
         rows -= FRAME_ROWS + state.alert_rows

@@ -1,4 +1,8 @@
-"""Move between the pages and lessons of a course."""
+"""Move between the pages and lessons of a course.
+
+A page is a step that the learner sees. A setup step is a script that pghalab runs between two pages. A route is a named
+selection of lessons. The user's position is the step at which they continue the course.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ from pghalab.session.home.first_failure import list_next_routes
 
 
 class Navigator(LessonController):
-    """Chooses the page to show, and lets the user's place follow."""
+    """Chooses the page to show, and updates the user's position."""
 
     def show_next_page(self) -> None:
         """Go to the next page without running anything."""
@@ -47,7 +51,7 @@ class Navigator(LessonController):
             self._screen.go_to(lessons[index].steps[0].id)
 
     def return_to_place(self) -> None:
-        """Return from a lesson that the user only looks at."""
+        """Return to the user's position from a lesson that they are only browsing."""
         if (place := self._session.state.find_way_back(self._step.id)) is None:
             self._screen.show_notice("You are already in your current lesson.")
             return
@@ -57,7 +61,7 @@ class Navigator(LessonController):
         self._screen.focus_manager.minimize_and_show("lesson")
 
     def go_on(self) -> None:
-        """Go to the next page, and run the stage work on the way."""
+        """Go to the next page, and run the setup steps before it."""
         self._ask_for_route_before(self._go_on)
 
     def _go_on(self) -> None:
@@ -65,7 +69,10 @@ class Navigator(LessonController):
         self._move_on_to(self._session.setup_steps.go_on(self._step, self._screen.console.prepare_lesson))
 
     def _ask_for_route_before(self, move: Callable[[], None]) -> None:
-        """Call `move`. At the end of the first failure, a user without a route chooses one first."""
+        """Call `move`.
+
+        At the end of the introductory failover lesson, first ask a user without a route to choose one.
+        """
         console = self._screen.console
         names = list_next_routes(self._session.state, self._step)
         if names and console.policy.allows("home.route"):

@@ -1,4 +1,10 @@
-"""The lesson screen: one step and the live panes."""
+"""The lesson screen: one step of a lesson, the shells, and panes with the live state of the cluster.
+
+A page is a step that the learner sees. A setup step is a script that pghalab runs between two pages. The compact step
+view shows a step's text, command and goals in a few rows, and replaces the full page while the learner types in a
+shell. A goal is the author's sentence that labels some checks of a step. The lab is the set of containers on which the
+cluster runs.
+"""
 
 from __future__ import annotations
 
@@ -68,16 +74,16 @@ from pghalab.widgets.outline import Outline
 from pghalab.widgets.pane_title import PaneTitle
 
 SAMPLE_NAMES = "pgha1 192.168.50.10 {{auth_method}}"
-"""A text with a lab's own names. If its rendering changes, the step must be rendered again."""
+"""A sample of the names and settings that differ between labs. If its rendering changes, the step is rendered again."""
 
 
 class LessonPane(Vertical):
-    """The step's title with its page or its task."""
+    """The pane with the step's title, and either its full page or the compact step view."""
 
     ALLOW_MAXIMIZE = True
 
     def on_resize(self) -> None:
-        """Let the screen fit the task to the new width."""
+        """Ask the screen to fit the compact step view to the new width."""
         self.post_message(StepView.Changed())
 
 
@@ -109,13 +115,13 @@ class LessonScreen(PaneScreen):
         self._detail_controller = DetailController(self)
         self._is_composed = False
         self._names = ""
-        """The names and kept values with which the current step was rendered."""
+        """The node names, and the values captured from earlier steps' output, with which the step was rendered."""
         self._prose = ""
-        """Its text, with the leader and the replicas of that moment."""
+        """The step's text as it was rendered, with the names of the leader and the replicas at that time."""
         self._rows_seen = 0.0
         """How many rows of the page, from its top, have been on the screen."""
         self._revealed = ""
-        """The id of the step whose command the user has last wanted to see, instead of being asked for it."""
+        """The id of the last step whose command the user chose to see instead of typing it from memory."""
 
     @property
     def course(self) -> Course:
@@ -143,7 +149,7 @@ class LessonScreen(PaneScreen):
         return self._is_composed and self.app.is_running and self.is_attached
 
     def compose(self) -> ComposeResult:
-        """The top line, the three areas, the shells, the alerts and the keys."""
+        """Create the top line, the outline, the lesson, the live panes, the shells, the alerts and the key bar."""
         yield TopLine()
         with Horizontal(id="areas"):
             yield Outline(id="outline")
@@ -207,7 +213,7 @@ class LessonScreen(PaneScreen):
             self.call_after_refresh(self.step_view.show_results)
         run = session.task_runner.runs.get(step.id)
         if not is_page(step) and run is not None and run.outcome in ("failed", "refused"):
-            # It has failed behind its line of progress.
+            # A setup step has failed in the background, where only its progress line was visible.
             self.hint_controller.diagnose()
 
     def _note_rows_seen(self) -> None:
@@ -225,7 +231,7 @@ class LessonScreen(PaneScreen):
         return state.text(SAMPLE_NAMES) + repr(state.values)
 
     def _tick(self) -> None:
-        """Update ages and elapsed times if the screen is open."""
+        """Update the age of the panes' data and the elapsed time of a run, if the screen is visible."""
         if self.has_parts and self in self.app.screen_stack and not self.is_covered:
             self.query_one(PaneColumn).tick()
             self.step_view.tick()
@@ -258,7 +264,7 @@ class LessonScreen(PaneScreen):
         self._update_display()
 
     def _show_run(self) -> None:
-        """Show only the run of the step."""
+        """Update only the widgets that show the step's last run: its command, output and checks."""
         session = self.console.session
         task_runner = session.task_runner
         concealment = session.state.get_concealment(self.step)
@@ -279,7 +285,10 @@ class LessonScreen(PaneScreen):
         self.step_view.show_command(self.find_command())
 
     def find_command(self) -> StepCommand:
-        """Return the step's command. Its known parts are asked for, until it runs or the user wants to see it."""
+        """Return the step's command, with the parts that the user has typed before marked for recall from memory.
+
+        Nothing is marked once the command has run, or the user has chosen to see it.
+        """
         session = self.console.session
         step = self.step
         command = session.get_command(step)
@@ -287,16 +296,16 @@ class LessonScreen(PaneScreen):
         return command if has_run or step.id == self._revealed else ask_for_known(session.state, step, command)
 
     def reveal_command(self) -> None:
-        """Show the whole command, instead of asking for its known parts."""
+        """Show the whole command, including the parts that the user was to type from memory."""
         self._revealed = self._step_id
         self._show_command()
 
     def has_story(self, cluster: ClusterState) -> bool:
-        """Return whether a failure is under way."""
+        """Return whether to show the story, the narrated log of Patroni's decisions: only during a failure."""
         return is_failure_under_way(self.console.session.state, cluster)
 
     def on_resize(self, event: Resize) -> None:
-        """Share the rows again, before Textual lays out the screen."""
+        """Recompute the heights of the panes, before Textual lays out the screen."""
         self.display_controller.size = event.size
         self.display_controller.update()
 
@@ -322,13 +331,13 @@ class LessonScreen(PaneScreen):
             self.focus_manager.follow_focus()
 
     def on_click(self, event: Click) -> None:
-        """Leave the shell after a click on the task. A selection in it leaves the keys where they are."""
+        """Focus the lesson after a click on the compact step view. Selecting text there does not move the focus."""
         is_on_task = event.widget is not None and self.query_one(CompactStepView) in event.widget.ancestors_with_self
         if is_on_task and not self.get_selected_text():
             self.focus_manager.show("lesson")
 
     def note_key(self, event: Key) -> None:
-        """Send the key where the screen shows that it goes."""
+        """Make sure that the key goes to the area that the screen shows as focused."""
         self.focus_manager.direct_key(event.key)
 
     @on_session_event(ClusterUpdated)
@@ -342,7 +351,7 @@ class LessonScreen(PaneScreen):
 
     @on_session_event(CourseRead)
     def _course_reloaded(self, _: SessionMessage[SessionEvent]) -> None:
-        """Show the step as its author has saved it, which may have another id now."""
+        """Show the step again after its author has edited the lesson file. The step's id may have changed."""
         self._step_id = self.step.id
         self._show_step(again=True)
 
@@ -401,7 +410,7 @@ class LessonScreen(PaneScreen):
         return self.step_controller.check_action(action)
 
     def shows(self, step_id: str) -> bool:
-        """Return whether this step is visible, even beside a shell or as a line of progress."""
+        """Return whether a step is visible, also in the compact step view or as the progress line of a setup step."""
         setup_steps = self.console.session.setup_steps
         is_open = self._step_id == step_id and self.query_one("#lesson").is_on_screen
         return is_open or setup_steps.leads_to(self.step, step_id)
@@ -447,7 +456,7 @@ class LessonScreen(PaneScreen):
         self.navigator.return_to_place()
 
     def action_go_on_typing(self) -> None:
-        """Continue without leaving the shell."""
+        """Continue to the next text or page without leaving the shell."""
         self.typing_controller.advance()
 
     # The step's command
@@ -499,7 +508,7 @@ class LessonScreen(PaneScreen):
         self._detail_controller.toggle_checks()
 
     def action_why(self) -> None:
-        """Show or hide “Why?”."""
+        """Show or hide “Why?”, the answers to common questions about the step."""
         self._detail_controller.toggle_why()
 
     def action_notes(self) -> None:
@@ -507,7 +516,7 @@ class LessonScreen(PaneScreen):
         self._detail_controller.toggle_notes()
 
     def action_source_text(self) -> None:
-        """Show or hide the errors in the tutorial."""
+        """Show or hide the notes on errors in the published tutorial that the course follows."""
         self._detail_controller.toggle_corrections()
 
     def action_sideways(self, by: int) -> None:
@@ -579,7 +588,7 @@ class LessonScreen(PaneScreen):
         self.focus_manager.show("live", pane)
 
     def can_hide(self, widget: Widget) -> bool:
-        """Allow hiding live panes, and the outline where it is a column of its own."""
+        """Allow hiding live panes, and the outline if the terminal is wide enough to give it a separate column."""
         return isinstance(widget, LivePane) or self.has_class("-three")
 
     def report_not_hidden(self) -> None:
@@ -598,7 +607,7 @@ class LessonScreen(PaneScreen):
             self.show_notice("This step has printed nothing here.")
 
     def action_find(self) -> None:
-        """Search the answers and the lessons."""
+        """Open the search of the course's how-to answers and lessons."""
         self.console.open_search()
 
     def action_another_shell(self) -> None:

@@ -1,4 +1,7 @@
-"""Offer the answers and the steps that the course's search finds in the command palette."""
+"""Show the results of the course's search in Textual's command palette.
+
+The results are lessons, steps and answers. An answer is the course's how-to page for one question.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ from pghalab.theme import WARN
 from pghalab.widgets.text import plain
 
 _BEST_SCORE = 0.5
-"""Any word is enough for a hit, so the palette's own commands come first."""
+"""The score of the best hit. It is low, because any matching word gives a hit and the palette's commands must win."""
 
 
 class _Entry(NamedTuple):
@@ -31,7 +34,7 @@ class _Entry(NamedTuple):
 
 
 class LessonSearch(Provider):
-    """Offers the lesson that a text names, then the answers, and below them other lessons and steps."""
+    """Lists the lesson that the query names, then the matching answers, and then other lessons and steps."""
 
     _indexing: asyncio.Task[CourseSearch] | None = None
 
@@ -52,7 +55,7 @@ class LessonSearch(Provider):
             self._indexing = None
 
     async def discover(self) -> Hits:
-        """Yield all questions, before anything is typed."""
+        """Yield the question of every answer, which the palette lists before anything is typed."""
         course = self._console.session.state.course
         for entry in self._list_entries(course, _list_all_questions(course)):
             yield DiscoveryHit(plain(entry.title), entry.open, entry.title, escape(entry.description))
@@ -62,7 +65,7 @@ class LessonSearch(Provider):
         course = self._console.session.state.course
         if self._indexing is None:
             return
-        # Each key cancels the search before it.
+        # Each key press cancels the previous search, which must not cancel the indexing.
         index = await asyncio.shield(self._indexing)
         results = index.search(self._console.pasted_lines.expand(query))
         for rank, entry in enumerate(self._list_entries(course, results), 1):
@@ -99,11 +102,11 @@ class LessonSearch(Provider):
 
 
 class QuestionSearch(LessonSearch):
-    """If nothing matches, also names the words that the course does not know, and offers all questions."""
+    """A search that, if nothing matches, names the query's unknown words and lists all questions."""
 
     def _list_entries(self, course: Course, results: Results) -> Iterator[_Entry]:
         entries = list(super()._list_entries(course, results))
-        # Without an answer, no page shows the notes.
+        # An answer's screen shows the notes about the query. Without an answer, they become entries of the list.
         if not results.answers and results.lesson is None:
             for note in filter(None, (*results.notes, results.notice)):
                 yield _Entry(note, "Enter lists all questions", self._console.open_search, WARN)
@@ -125,5 +128,5 @@ def _list_all_questions(course: Course) -> Results:
 
 
 def create_search() -> CommandPalette:
-    """Return the screen of the key `/`."""
+    """Return the search palette, which the key `/` opens."""
     return CommandPalette(providers=[QuestionSearch], placeholder="Ask a question, or paste an error message")

@@ -1,4 +1,8 @@
-"""The shells beside a lesson and on the whole screen."""
+"""The SSH shells on the lab's nodes: embedded beside a lesson, or run in the user's whole terminal.
+
+The lab is the set of containers (nodes) on which the cluster runs. A setup step is a script that pghalab runs before a
+step that the learner sees.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +44,7 @@ class ShellArea(ShellPane):
     """Opens, enters and leaves shells, and inserts a step's command at a prompt."""
 
     _shown_run: LiveRun | None = None
-    """The last typed command that the lesson scrolled to."""
+    """The run of the last typed command to whose result the lesson has scrolled."""
     _was_ready = False
     """Whether the last output has left the current shell at an empty prompt."""
     _had_program = False
@@ -56,7 +60,11 @@ class ShellArea(ShellPane):
         return self.screen
 
     def output_listener(self, view: TerminalView) -> Listener:
-        """Return a listener that fits Patroni's table into the terminal, and notices when a prompt comes or goes."""
+        """Return the callback that draws a shell's output.
+
+        It fits the table of `patronictl list` into the terminal, and updates the screen when the prompt appears or
+        goes.
+        """
         tables = MemberTableFilter()
 
         def draw(data: bytes) -> Awaitable[object] | None:
@@ -76,7 +84,7 @@ class ShellArea(ShellPane):
         return None if self.shell is None else self.shell.screen_command
 
     def _follow_program(self) -> None:
-        """Share the rows again when an editor or a pager opens or ends, and identify a new one."""
+        """Update the layout when an editor or a pager opens or ends, and find out which program has opened."""
         command = self.screen_command
         if (command is not None) != self._had_program:
             self._had_program = command is not None
@@ -127,7 +135,7 @@ class ShellArea(ShellPane):
         return ""
 
     def describe_problem(self) -> Content:
-        """Return a warning about the shell that gets the keys; empty if there is none."""
+        """Return a warning about the focused shell; empty if there is none."""
         shell = self.shell
         if shell is None or self._lesson.focus_manager.area != "shell":
             return Content("")
@@ -155,7 +163,8 @@ class ShellArea(ShellPane):
     def enter(self) -> None:
         """Focus a shell of the step's node and user. Otherwise, a learner would type `kill` on the wrong server.
 
-        A step that shows no command suggests its shell only once, and then leaves the choice to the user.
+        If the step shows no command, its shell is selected only the first time. After that, the user's choice of shell
+        stays.
         """
         session = self._session
         step = self._lesson.step
@@ -164,7 +173,8 @@ class ShellArea(ShellPane):
         self._entered_for = step.id, location
         has_node = location is not None or bool(find_placeholders(session.state.get_target(step).node))
         if session.setup_steps.is_busy and has_node:
-            # The step needs what the stage work prepares, which may even be its node. So the keys that follow wait.
+            # The step needs the result of the setup steps, which may even determine its node. So buffer the keys that
+            # follow.
             self._show_shells()
             self.open_placeholder()
             self._start_worker(self._enter_after_setup())
@@ -251,7 +261,7 @@ class ShellArea(ShellPane):
 
     @on(TerminalView.FullScreenRequested)
     def _on_full_screen(self, event: TerminalView.FullScreenRequested) -> None:
-        # Without a terminal engine, a shell works only on the whole screen.
+        # Without the terminal emulator library, a shell works only on the whole screen.
         event.stop()
         if (shell := self.shell) is not None:
             self._start_worker(open_shell(self._lesson.console, shell.node, shell.user))
@@ -265,7 +275,7 @@ class ShellArea(ShellPane):
         step = screen.step
         await session.setup_steps.wait()
         if session.setup_steps.list_due(step):
-            # The stage work has failed, and its line shows that.
+            # A setup step has failed, and its progress line shows that.
             self.close_placeholder()
             self.leave()
             return
@@ -329,13 +339,16 @@ class ShellArea(ShellPane):
         return await self.open(node, "root")
 
     def _find_target(self) -> tuple[str, User] | None:
-        """Return node and user for the step's command, as `_find_shell_target` does."""
+        """Return the node and user of the shell for the open step; None, with a notice, if no shell can be opened."""
         location = self._session.get_shell_location(self._lesson.step)
         target = CommandTarget() if location is None else CommandTarget(*location)
         return self._find_shell_target(target)
 
     def _find_shell_target(self, target: CommandTarget) -> tuple[str, User] | None:
-        """Return node and user for a command, by default the first node and postgres; None without a lab."""
+        """Return the node and user for a command, by default the first node and postgres.
+
+        Return None, with a notice, if the lab is not open, the console is read-only or the node is not running.
+        """
         session = self._lesson.console.session
         backend = session.state.backend
         if backend is None or session.state.read_only:

@@ -1,4 +1,8 @@
-"""Run, edit, copy and insert the command of the open step."""
+"""Run, edit, copy and insert the command of the open step.
+
+The lab is the set of containers on which the cluster runs. A page is a step that the learner sees. A setup step is a
+script that pghalab runs between two pages.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +53,7 @@ class StepController(LessonController):
         return True
 
     def run_step(self) -> None:
-        """Run the step, or open the pending question of its last run."""
+        """Run the step, or open the confirmation dialog that its last run is waiting for."""
         screen = self._screen
         state = self._session.state
         step = self._step
@@ -77,7 +81,7 @@ class StepController(LessonController):
                 self._run()
 
     async def _offer_repeat(self) -> None:
-        """Offer to run a finished step again, or to restart its lesson if that has put everything back."""
+        """Offer to run a finished step again, or to restart the lesson if it has already reverted its changes."""
         session = self._session
         press = self._screen.console.last_press
         lesson = self._screen.lesson
@@ -126,7 +130,7 @@ class StepController(LessonController):
             self._screen.step_view.show_results()
 
     def read_page(self) -> LessonPageState:
-        """Return the facts that decide the effect of the keys."""
+        """Return the state of the open page, on which the effect of the keys depends."""
         screen = self._screen
         session = self._session
         step = self._step
@@ -160,7 +164,7 @@ class StepController(LessonController):
         )
 
     def find_kind(self) -> PageKind:
-        """Return what the open page expects of the user."""
+        """Return the kind of the open page: plain text, a question, a command to type, a script or a wait."""
         state = self._session.state
         step = self._step
         card = step.kind.card
@@ -172,7 +176,7 @@ class StepController(LessonController):
         return "wait" if card.subject == "wait" else "work"
 
     def advance(self) -> None:
-        """Carry out Enter."""
+        """Handle Enter: scroll, reveal or run the command, or continue to the next page."""
         screen = self._screen
         # The key can arrive before the page has shown its command.
         page = replace(self.read_page(), is_asked=bool(screen.find_command().asked))
@@ -204,7 +208,7 @@ class StepController(LessonController):
                 self.run_step()
 
     def _waits_for_setup(self) -> bool:
-        """Start the stage work that is due, and return whether the command has to wait for it."""
+        """Start the setup steps that are due, and return whether the step's command has to wait for them."""
         return self._session.setup_steps.hold_enter(self._step) or self._catch_up()
 
     def edit_command(self) -> None:
@@ -225,7 +229,10 @@ class StepController(LessonController):
             self._screen.show_state()
 
     def copy_command(self) -> None:
-        """Copy the command with the current leader; copy nothing if the leader is unknown."""
+        """Copy the command with the current leader's name filled in.
+
+        If that leader is unknown, show a warning instead.
+        """
         self._start_worker(self._copy_command, "copy")
 
     async def _copy_command(self) -> None:

@@ -1,4 +1,7 @@
-"""The key with which a learner goes from page to page without leaving the shell."""
+"""Handle the continue key (Ctrl+O by default), with which a learner advances without leaving the shell.
+
+A page is a step that the learner sees.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ from pghalab.widgets.lesson.compact_step import CompactStepView
 
 
 class TypingController(LessonController):
-    """Shows what is left to read on a page. From a finished step, it opens the next page and that page's shell."""
+    """Shows the unread part of a page. If the step is finished, it opens the next page and that page's shell."""
 
     @property
     def _shells(self) -> ShellArea:
@@ -18,14 +21,17 @@ class TypingController(LessonController):
 
     @property
     def takes_key(self) -> bool:
-        """Whether the key is meant for the lesson. Otherwise a program is running in the shell, and gets it."""
+        """Whether the lesson handles the continue key.
+
+        If a program is running in the focused shell, it gets the key.
+        """
         if not self._screen.focus_manager.is_shell_focused:
             return True
         shell = self._shells.shell
         return shell is None or shell.state == "opening" or shell.is_idle
 
     def read_shell(self) -> ShellState:
-        """Return the facts that decide the effect of the keys in the shell."""
+        """Return the state of the current shell, on which the effect of the keys depends."""
         screen = self._screen
         shells = self._shells
         if screen.focus_manager.is_page_covered:
@@ -42,7 +48,7 @@ class TypingController(LessonController):
         )
 
     def advance(self) -> None:
-        """Show the rest of the page. Then go to the next one if the step is done, or else to the step's shell."""
+        """Show the rest of the page. If all is read, go to the next page if the step is done, or else to its shell."""
         screen = self._screen
         is_in_shell = screen.focus_manager.is_shell_focused
         shell = self._shells.shell
@@ -50,7 +56,7 @@ class TypingController(LessonController):
             # The key was pressed twice, and the first one is still opening the shell.
             return
         if is_in_shell and shell is not None and not self._shells.is_at_empty_prompt(shell):
-            # bash would run the line for this key.
+            # bash binds this key to running the current line, so it must not be passed on.
             screen.show_notice("Run or delete the text at the prompt first.")
         elif is_in_shell and self._shells.is_wrong_shell:
             self._shells.enter()
@@ -119,7 +125,10 @@ class TypingController(LessonController):
             self._screen.step_controller.advance()
 
     def _look_for_mistakes(self) -> None:
-        """Diagnose the lab after an attempt. In an exercise, only the last hint does that."""
+        """Look for common mistakes after the learner has typed a command.
+
+        In an exercise, only the last hint does that.
+        """
         if self._screen.step_view.has_typed and not self._is_finished and not self._step.kind.exercise:
             self._screen.hint_controller.diagnose()
 
@@ -128,7 +137,7 @@ class TypingController(LessonController):
         finished = self._step
         screen.navigator.go_on()
         if self._step is finished:
-            # It was the last page, and the end of the route covers it.
+            # It was the last page, and the summary screen or the choice of further lessons has opened above it.
             return
         if self._has_command:
             self._shells.enter()

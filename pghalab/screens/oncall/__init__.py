@@ -1,1 +1,6 @@
-"""The screens of a night on call. They are an app of their own, because the console would show the cause."""
+"""The screens of a night, an on-call incident exercise (`pghalab night`).
+
+They are a separate app, because the console's live panes would show the cause of the incident. Start with `app.py`,
+which polls the attempt and opens the screen of its phase: `preparation.py`, `incident.py` and `ending.py`. From there,
+the player opens `debrief.py`. The exercise itself is run by `pghalab.oncall`.
+"""

@@ -1,4 +1,7 @@
-"""The app of a night: it shows the screen of each phase, and exits only when the nodes have stopped."""
+"""The app of a night (on-call incident exercise), which shows the screen for each phase of an attempt.
+
+It exits only when the exercise's containers (nodes) have stopped.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,7 @@ UPDATE_SECONDS = 0.2
 
 
 class NightApp(ScratchLabApp):
-    """Plays a night, as often as the player wants."""
+    """Runs one attempt at a night after another, until the player quits."""
 
     TITLE = "pghalab night"
     CSS_PATH: ClassVar = [Path(__file__).parents[2] / "app.tcss", Path(__file__).with_name("night.tcss")]
@@ -60,7 +63,7 @@ class NightApp(ScratchLabApp):
             await session.run()
         except Exception as error:
             self.error = error
-            # A result stays on the screen, and the error follows it.
+            # If the attempt has a result, keep showing it. The error is reported after the app has exited.
             if self.session.attempt.phase != "over":
                 self.leave(0)
         finally:
@@ -107,11 +110,11 @@ class NightApp(ScratchLabApp):
             self.push_screen(Confirm("Leave the night? It ends without a result.", "Leave", danger=True), leave)
 
     async def action_quit(self) -> None:
-        """Leave on Textual's own key."""
+        """Leave on Textual's built-in quit key."""
         self.action_leave_night()
 
     def action_help_quit(self) -> None:
-        """Leave on Ctrl+C, unless the shell has the key."""
+        """Leave on Ctrl+C. A focused shell receives that key instead."""
         self.action_leave_night(0 if self.session.attempt.phase == "over" else 128 + signal.SIGINT)
 
     async def stop_nodes(self) -> None:

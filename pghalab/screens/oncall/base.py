@@ -1,4 +1,4 @@
-"""The base class of a night's screens."""
+"""The base class of the screens of a night (on-call incident exercise)."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class NightScreen(Screen[None]):
-    """A screen that shows one attempt."""
+    """A screen that shows one attempt at the exercise."""
 
     def __init__(self, session: NightSession) -> None:
         super().__init__()
@@ -24,12 +24,12 @@ class NightScreen(Screen[None]):
 
     @property
     def night_app(self) -> NightApp:
-        """The app, with its type."""
+        """The app, typed as `NightApp`."""
         return cast("NightApp", self.app)
 
     @property
     def active_bindings(self) -> dict[str, ActiveBinding]:
-        """The active bindings in the order of `actions`."""
+        """The active key bindings, in the order in which `pghalab.actions` lists them."""
         return sort_bindings(super().active_bindings)
 
     def on_mount(self) -> None:

@@ -1,4 +1,4 @@
-"""The morning after a night: its debrief, and one solution."""
+"""The screens after a night (on-call incident exercise): the debrief, and a sample solution."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from pghalab.widgets.text import plain
 
 _INLINE_STYLES = {"em": "italic", "strong": "bold"}
 _CLEAN = ("-won", "✓", OK)
-"""The class of the headline, its sign, and the color of the result."""
+"""The CSS class of the headline, its symbol, and the color of the result."""
 _FLAWED = ("-flawed", "!", WARN)
 _LOST = ("-lost", "✗", BAD)
 
@@ -33,13 +33,13 @@ class AfterNightScreen(NightScreen):
     AUTO_FOCUS = "KeyScroll"
 
     def action_play_again(self) -> None:
-        """Return to the evening."""
+        """Start a new attempt from the exercise's initial state."""
         if self.is_active:
             self.night_app.begin()
 
 
 class DebriefScreen(AfterNightScreen):
-    """Shows the result, the timeline and the night's lesson."""
+    """Shows the result, the timeline of the player's commands, and the author's explanation of the incident."""
 
     BINDINGS: ClassVar[list[BindingType]] = bindings("debrief")
 
@@ -72,7 +72,7 @@ class DebriefScreen(AfterNightScreen):
         yield KeyLine()
 
     def action_show_solution(self) -> None:
-        """Show one solution."""
+        """Show the sample solution."""
         if self.is_active:
             self.night_app.has_seen_solution = True
             self.app.push_screen(SolutionScreen(self.session))

@@ -1,4 +1,8 @@
-"""The ending of a night, which the player only watches."""
+"""The last phase of a night (on-call incident exercise), which the player only watches.
+
+After the player's time, a script plays the rest of the night to test whether the cluster is safe. A chart shows the
+orders, the rows that the sample workload inserts.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,7 @@ from pghalab.widgets.text import plain
 
 
 class EndingScreen(NightScreen):
-    """Shows the lines of the ending as they come, and a large chart of the orders."""
+    """Shows the output of the ending's script as it arrives, and a large chart of the orders."""
 
     BINDINGS: ClassVar[list[BindingType]] = bindings("night-ending")
 
@@ -41,7 +45,7 @@ class EndingScreen(NightScreen):
         yield KeyLine()
 
     def on_mount(self) -> None:
-        """Hide the ending after the second call, because it is not repeated."""
+        """Hide the script's title and output if the player was paged again, because the script runs only once."""
         self.query("#title, #story").set(display=not self.attempt.rang_again)
 
     def show(self) -> None:
@@ -63,7 +67,7 @@ class EndingScreen(NightScreen):
             self.refresh_bindings()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """Offer the debrief when the night is counted."""
+        """Offer the debrief once the result has been computed."""
         return self._is_over if action == "open_debrief" else True
 
     def action_open_debrief(self) -> None:
@@ -74,7 +78,7 @@ class EndingScreen(NightScreen):
 
 def _render_lines(text: str) -> Content:
     """Return the lines so far, the latest in bold."""
-    # The nodes' programs keep these words, because the checks of nights look for them.
+    # The nodes' programs must print the old wording, because the checks of the exercises match it.
     text = text.replace("The shop sells, on ", "The shop is taking orders on ")
     text = text.replace("The shop sells.", "The shop is taking orders.")
     earlier, newline, latest = text.rstrip().rpartition("\n")

@@ -1,4 +1,8 @@
-"""The screen on which the player works: the alert, the shell, the shop's orders and the time that is left."""
+"""The incident screen of a night (on-call exercise): the alert, the shell, a chart of orders and the time left.
+
+Orders are the rows that the sample workload inserts. Pages are the documents beside the shell, such as the alert, the
+runbook and the hints. The "second call" pages the player again if the workload is down after they have gone to bed.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +45,7 @@ MIN_WIDE_COLUMNS = 160
 """From this width on, the pages are beside the shell."""
 MAX_PAGE_COLUMNS = 76
 SHELL_COLUMNS = 110
-"""The width that `patronictl list` needs with a tag. Without one, it needs 86."""
+"""The width that `patronictl list` needs if a member has a tag. Without tags, it needs 86 columns."""
 HINTS = "Colleague"
 
 
@@ -75,7 +79,7 @@ class IncidentScreen(NightScreen):
         yield KeyLine()
 
     def on_mount(self) -> None:
-        """Fill the pages, and give the keys to the shell."""
+        """Fill the pages, and focus the shell."""
         session = self.session
         pages = [SidePage("Alert", LessonText(session.names.adapt_prose(self.attempt.night.begin.prose)))]
         pages += [SidePage(name.capitalize(), Static(plain(text))) for name, text in session.files.items()]
@@ -83,7 +87,7 @@ class IncidentScreen(NightScreen):
             pages.insert(0, SidePage("Solution", *compose_solution(session)))
         self._pages.add(*pages)
         self.set_focus(self._view)
-        # After the layout, so that the shell begins with its size.
+        # Connect after the layout, so that the shell's PTY starts with the right size.
         self.call_after_refresh(self._connect)
         self.app.bell()
 
@@ -118,7 +122,7 @@ class IncidentScreen(NightScreen):
             self.app.bell()
 
     def _show_program(self) -> None:
-        """Give an editor or a pager most rows of the page, and show the keys that leave it."""
+        """While an editor or a pager is open, give the shell more rows, and show the keys that quit the program."""
         command = self._shell.parser.screen_command
         self.set_class(command is not None, "-program")
         if command is None:
@@ -155,7 +159,7 @@ class IncidentScreen(NightScreen):
         self.action_focus_shell()
 
     def action_focus_shell(self) -> None:
-        """Give the keys to the shell."""
+        """Focus the shell."""
         self.set_focus(self._view)
 
     def action_phone(self) -> None:
@@ -233,7 +237,10 @@ class IncidentScreen(NightScreen):
 
     @on(TerminalView.FullScreenRequested)
     async def _fill_with_shell(self) -> None:
-        """Without a terminal engine, run a shell in the whole terminal until it ends or the time is over."""
+        """Run a shell in the user's whole terminal until it ends or the time is over.
+
+        This is the fallback for machines without the terminal emulator library.
+        """
         begin = self.attempt.night.begin
         try:
             with self.app.suspend(), self.app.batch_update():

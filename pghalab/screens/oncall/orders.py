@@ -1,4 +1,7 @@
-"""The shop's orders during a night, as a chart with a bar for each second."""
+"""A chart of the orders during a night (on-call incident exercise), with a bar for each second.
+
+The shop is the sample workload, which inserts numbered rows (orders).
+"""
 
 from __future__ import annotations
 
@@ -17,11 +20,14 @@ from pghalab.widgets.text import plain
 
 _BLOCKS = " ▁▂▃▄▅▆▇█"
 _HEADROOM = 1.15
-"""The height of the chart, as a multiple of the shop's rate."""
+"""The top of the chart's scale, as a multiple of the shop's target rate."""
 
 
 def describe_shop(shop: WriterStatus | None) -> Content:
-    """Return whether the shop sells. Its error and its server are left out, because they can show the cause."""
+    """Return a status line that shows whether the shop is taking orders.
+
+    It leaves out the shop's error and server, which could give away the cause of the incident.
+    """
     if shop is None:
         return plain("? No figures from the shop", QUIET)
     if not shop.runs:
@@ -57,7 +63,7 @@ def draw_bars(per_second: Sequence[int], rate: int, width: int, height: int) -> 
 
 
 class OrdersChart(Widget):
-    """Shows the state of the shop and the chart: side by side in one row, else the state below the chart."""
+    """Shows the shop's status and the chart: beside each other if there is only one row, else the status below."""
 
     DEFAULT_CSS = "OrdersChart { height: 1; padding: 0 1; text-wrap: nowrap; }"
     STATE_WIDTH = 33
@@ -75,7 +81,7 @@ class OrdersChart(Widget):
         shop = self._shop
         width, height = self.content_size
         state = describe_shop(shop)
-        # The seconds of a stopped program are not the last ones.
+        # The counts of a stopped program are old, and would be drawn as the latest seconds.
         counts = shop.per_second if shop is not None and shop.runs else ()
         rate = shop.rate if shop is not None and shop.runs else 0
         if height > 1:

@@ -1,4 +1,7 @@
-"""The pages beside the shell: the alert, the note, the runbook, the colleague's hints and the solution."""
+"""The documents (pages) beside the shell in a night, an on-call incident exercise.
+
+They are the alert, a note, the runbook, the hints from a simulated colleague, and the solution.
+"""
 
 from __future__ import annotations
 
@@ -41,10 +44,10 @@ class Pages(Vertical):
         super().__init__()
         self._pages: list[SidePage] = []
         self._current = 0
-        """The index of the current page. One past the last, only the tabs are shown."""
+        """The index of the current page. If it is one past the last page, only the tabs are shown."""
 
     def compose(self) -> ComposeResult:
-        """Create the tabs and the place for the pages."""
+        """Create the tabs and the container for the pages."""
         yield Static("", id="tabs")
         yield PageScroll()
 
@@ -65,7 +68,10 @@ class Pages(Vertical):
         self.call_after_refresh(part.scroll_visible, animate=False)
 
     def turn(self) -> None:
-        """Show the rest of the current page, or the next page. After the last one, the shell gets the room."""
+        """Scroll the current page down, or show the next page.
+
+        After the last one, hide the pages to enlarge the shell.
+        """
         scroll = self.query_one(PageScroll)
         end = self._pages[self._current].virtual_region.bottom if self._current < len(self._pages) else 0
         if end > scroll.scroll_y + scroll.size.height:
@@ -73,7 +79,7 @@ class Pages(Vertical):
             return
         index = self._current + 1
         if self.screen.has_class("-wide"):
-            # Pages that are in view already need no key.
+            # Skip the pages that are already fully visible.
             bottom = scroll.scroll_y + scroll.size.height
             while index < len(self._pages) and self._pages[index].virtual_region.bottom <= bottom:
                 index += 1

@@ -1,4 +1,4 @@
-"""The screen on which the player waits for the lab before a night."""
+"""The screen on which the player waits while the cluster for a night (on-call incident exercise) is set up."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ Make the cluster safe, then go back to bed. The rest of the night shows whether 
 
 
 class NightPreparationScreen(NightScreen):
-    """Shows the rules and the progress of the preparation."""
+    """Shows how the exercise works, and the progress of its setup."""
 
     BINDINGS: ClassVar[list[BindingType]] = bindings("night-start")
 
@@ -32,7 +32,7 @@ class NightPreparationScreen(NightScreen):
         yield KeyLine()
 
     def show(self) -> None:
-        """Show the current part of the preparation, the time so far, and what holds it up."""
+        """Show the current stage of the setup, the elapsed time, and the reason for any delay."""
         session = self.session
         if session.is_waiting != self._was_waiting:
             self._was_waiting = session.is_waiting
@@ -50,7 +50,7 @@ class NightPreparationScreen(NightScreen):
         return FIRST_START if session.is_first else ""
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """Offer to begin only once the lab is built."""
+        """Offer to begin only once the cluster is ready."""
         return self.session.is_waiting if action == "begin" else True
 
     def action_begin(self) -> None:

@@ -1,4 +1,4 @@
-"""The app of “What if?”."""
+"""The app of “What if?” (`pghalab play`), the sandbox in which the user injects failures into a cluster."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _FIRST_START = "This is the first start, so the cluster has to be built. That ta
 
 
 class StartScreen(Screen[None]):
-    """Shows the progress of the start."""
+    """Shows the progress while the cluster is starting."""
 
     BINDINGS: ClassVar[list[BindingType]] = bindings("play-start")
 
@@ -38,7 +38,7 @@ class StartScreen(Screen[None]):
         yield KeyLine()
 
     def show(self, session: PlaySession) -> None:
-        """Show the current part of the start, and the reason for a delay."""
+        """Show the current stage of the startup, and the reason for any delay."""
         note = _FIRST_START if session.is_first else ""
         if session.obstacle:
             note = f"The lab is not ready. {session.obstacle}"
@@ -70,7 +70,7 @@ class PlayApp(ScratchLabApp):
         try:
             await self.session.run()
         except Exception as error:
-            # The command raises it when the terminal is restored.
+            # The CLI command raises this error again after the terminal has been restored.
             self.error = error
             self.leave(0)
 
@@ -91,7 +91,7 @@ class PlayApp(ScratchLabApp):
             screen.show(session)
 
     def action_help(self) -> None:
-        """Show the meaning of the settings, and the keys."""
+        """Show the help, which explains the Patroni settings that the user can change, and the keys."""
         if not isinstance(self.screen, PlayHelp):
             self.push_screen(PlayHelp(self.screen))
 

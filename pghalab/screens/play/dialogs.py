@@ -1,4 +1,7 @@
-"""A machine's menu, the field for a guess, and the help."""
+"""The dialogs of “What if?”, the failure sandbox: a node's menu of moves, the field for a guess, and the help.
+
+A move is an action on one node, such as cutting its power or bringing it back.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,7 @@ _MEANINGS_BY_SETTING = {
 
 
 class MoveList(Choices):
-    """A list in which the page keys of a remote select nothing."""
+    """A list that ignores Page Up and Page Down, so that a presentation remote cannot select a move."""
 
     def action_page_down(self) -> None:
         """Ignore the key."""
@@ -39,7 +42,7 @@ class MoveList(Choices):
 
 
 class MoveMenu(ModalScreen[Move | None]):
-    """Asks for a move. Nothing is selected at first, so a second Enter breaks nothing."""
+    """Asks for a move. Nothing is selected at first, so an accidental second Enter injects no failure."""
 
     DEFAULT_CSS = BOX_CSS
     BINDINGS: ClassVar[list[BindingType]] = bindings("choose")
@@ -90,7 +93,7 @@ class MoveMenu(ModalScreen[Move | None]):
 
 
 class GuessDialog(FormDialog[int]):
-    """Asks for the figure of a question."""
+    """Asks for a guess at an experiment's result: the outage, the lost rows or the number of writable servers."""
 
     BINDINGS: ClassVar[list[BindingType]] = bindings("guess")
 
@@ -114,7 +117,7 @@ class GuessDialog(FormDialog[int]):
 
 
 class PlayHelp(HelpScreen):
-    """Defines the three settings above the keys."""
+    """The help, with an explanation of the three Patroni settings above the table of keys."""
 
     def compose_first(self) -> ComposeResult:
         """Create a sentence for each setting."""

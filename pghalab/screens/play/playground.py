@@ -1,4 +1,9 @@
-"""The screen on which the user breaks the cluster: the map, the settings, the story and the result."""
+"""The main screen of “What if?”, the sandbox in which the user injects failures into a cluster.
+
+It shows a map of the cluster, Patroni's settings, the story and the measured result. The story is the narrated log of
+Patroni's decisions during a failure. A move is an action on one node, such as a power cut. A question is a suggested
+experiment, with its moves.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +45,7 @@ PADDING_COLUMNS = 2
 
 
 class PlaygroundScreen(Screen[None]):
-    """Shows a playground, and passes the user's requests to its jobs."""
+    """Shows the sandbox's cluster, and queues the user's requests as background jobs."""
 
     HORIZONTAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-narrow"), (96, "-medium"), (170, "-wide")]  # noqa: RUF012
     VERTICAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-low"), (28, "-high"), (40, "-tall")]  # noqa: RUF012
@@ -57,7 +62,7 @@ class PlaygroundScreen(Screen[None]):
 
     @property
     def active_bindings(self) -> dict[str, ActiveBinding]:
-        """The active bindings in the order of `actions`; none while a shell has the focus, and gets every key."""
+        """The active key bindings in the order of `pghalab.actions`; none while a focused shell receives every key."""
         return sort_bindings(super().active_bindings) if self.focused is None else {}
 
     def compose(self) -> ComposeResult:
@@ -112,7 +117,7 @@ class PlaygroundScreen(Screen[None]):
             writes = Cell("split brain", "bad", "bad", bold=True)
         status = Content() if writes is None else cell_content(writes)
         gap = self.size.width - PADDING_COLUMNS - title.cell_length - status.cell_length
-        # The first line of the map has the same news.
+        # If the status does not fit, leave it out: the first line of the map shows it too.
         return title + " " * gap + status if gap > 1 else title
 
     def _build_settings(self) -> Content:
@@ -126,7 +131,7 @@ class PlaygroundScreen(Screen[None]):
         return Content("\n").join(lines)
 
     def _build_prompt(self) -> Content:
-        """Return the running job, the wait for a result, or the suggested question."""
+        """Return the line at the bottom: the running job, the wait for a result, or the suggested question."""
         jobs = self._jobs
         playground = self._playground
         if jobs.next_move_at is not None:
@@ -171,7 +176,7 @@ class PlaygroundScreen(Screen[None]):
         return bool(self._jobs.activity)
 
     def _refuse_without_question(self) -> bool:
-        """Refuse the keys of the suggested question while it is not on the screen."""
+        """Return True, with a notice, if the suggested question is not on the screen, so that its keys are ignored."""
         if self._refuse_if_busy():
             return True
         if self._awaits_result():
@@ -206,7 +211,7 @@ class PlaygroundScreen(Screen[None]):
         self._jobs.repair()
 
     def action_change(self, name: SettingName) -> None:
-        """Give a setting its other value."""
+        """Toggle a Patroni setting between its two values."""
         if not self._refuse_if_busy():
             self._jobs.toggle(name)
 
@@ -216,7 +221,7 @@ class PlaygroundScreen(Screen[None]):
             self._jobs.try_question(self._playground.notebook.question)
 
     def action_guess(self) -> None:
-        """Ask for a guess at the suggested question."""
+        """Ask the user to guess the result of the suggested question."""
         notebook = self._playground.notebook
         question = notebook.question
 
@@ -258,7 +263,10 @@ class PlaygroundScreen(Screen[None]):
         self.remove_class("-shell")
 
     def action_leave(self) -> None:
-        """Leave after confirmation, because a remote's start button also sends Escape."""
+        """Hide an open shell, or else quit.
+
+        Ask first, because the start button of a presentation remote sends Escape.
+        """
 
         async def leave(is_confirmed: bool | None) -> None:
             if is_confirmed:

@@ -1,4 +1,7 @@
-"""Draw a result: its sentences, the bar of its seconds, and an earlier result beside it."""
+"""Draw the result of a failure experiment in “What if?”, the failure sandbox.
+
+It has a summary, a bar that divides the outage into phases, and a comparison with an earlier result.
+"""
 
 from __future__ import annotations
 
@@ -51,7 +54,7 @@ def draw_result(experiment: Experiment, result: ExperimentResult, notebook: Note
 
 
 def _append_sentence(lines: list[Line], sentence: Cell, width: int) -> None:
-    """Add a sentence to the last line. It gets its own line instead of being split."""
+    """Append a sentence to the last line, or start a new line if the sentence would otherwise be wrapped."""
     joined = (*lines[-1], Cell(" "), sentence)
     if measure_line(lines[-1]) <= width < measure_line(joined):
         lines.append((sentence,))
@@ -64,7 +67,10 @@ def _draw_summary(result: ExperimentResult, other: ExperimentResult) -> Line:
 
 
 def draw_bar(phases: Mapping[str, float], width: int) -> list[Line]:
-    """Return a piece of the bar for each phase. Their labels follow them, or stand below if they lack the room."""
+    """Return a bar with a segment for each phase of the outage; `phases` has the seconds by name.
+
+    Each label follows its segment. If there is no room for that, the labels form a legend below the bar.
+    """
     seconds_by_phase = _round_phases(phases)
     if not seconds_by_phase:
         return []
@@ -90,7 +96,7 @@ def _draw_pieces(lengths: Collection[int], room: int) -> Line:
 
 
 def _round_phases(phases: Mapping[str, float]) -> dict[str, int]:
-    """Return whole seconds that add up to the rounded outage. A phase without one is left out."""
+    """Round the phases to whole seconds that add up to the rounded outage. Phases that round to 0 are left out."""
     rounded = {name: int(seconds) for name, seconds in phases.items()}
     total = sum(phases.values())
     missing = round(total) - sum(rounded.values()) if total >= 1 else 0

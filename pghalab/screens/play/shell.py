@@ -1,4 +1,4 @@
-"""A shell on one node, beside the map."""
+"""An SSH shell on one node, beside the map of the cluster in “What if?”, the failure sandbox."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from pghalab.widgets.text import plain
 
 
 class NodeShell(Vertical):
-    """Keeps running while it is hidden."""
+    """A terminal with a shell on one node. The shell keeps running while the widget is hidden."""
 
     class Closed(Message):
         """The user has left or ended the shell."""
@@ -34,7 +34,7 @@ class NodeShell(Vertical):
         yield self._view
 
     def on_mount(self) -> None:
-        """Open the shell after the layout, so that it begins with its size."""
+        """Open the shell after the layout, so that its PTY starts with the right size."""
         self.border_title = plain(format_keys(self, f"{self.node.name} · {{shell.leave}} returns to the map"))
         self._shell.connect(ShellDisplay(self._view.receive, self._leave))
         self.call_after_refresh(self._start)
@@ -44,7 +44,7 @@ class NodeShell(Vertical):
         self.run_worker(self._shell.run())
 
     def enter(self) -> None:
-        """Show the shell, and give it the keys."""
+        """Show and focus the shell, and reopen it if it has ended."""
         self.display = True
         self._shell.reopen()
         self.screen.set_focus(self._view)
@@ -64,7 +64,7 @@ class NodeShell(Vertical):
 
     @on(TerminalView.FullScreenRequested)
     async def _fill_with_shell(self) -> None:
-        """Without a terminal engine, run a shell in the whole terminal."""
+        """Run a shell in the user's whole terminal, as the fallback if the terminal emulator library is missing."""
         try:
             with self.app.suspend(), self.app.batch_update():
                 await run_shell(cast(Any, self.node), "postgres")
