@@ -1,9 +1,10 @@
-"""Common mistakes, detected on the running lab, with their evidence.
+"""Detect common mistakes on a running lab, and explain each with its evidence.
 
-A fix is printed only if that evidence shows the cause. Otherwise, a diagnosis says where to look next.
-
-Most mistakes need no detector: `programs` quotes the error, and `drifts` shows the line that differs. Add an entry to
-`MISTAKES` only for a mistake that needs advice of its own.
+Start with `base.py`, which defines a mistake and its detector. `diagnose` checks for the mistakes that a lesson step
+lists, and `lab_diagnosis.py` checks a whole lab. A fix is printed only if the evidence shows the cause; otherwise, a
+diagnosis says where to look next. Most mistakes need no detector: `service_errors.py` quotes the program's error, and
+`config_drift.py` shows the line that differs from the last known-good file. Add an entry to `MISTAKES` only for a
+mistake that needs specific advice.
 """
 
 from __future__ import annotations
@@ -65,10 +66,11 @@ async def diagnose(
     mistake_types: Mapping[str, MistakeType] = MISTAKES,
     drifts: Sequence[ConfigDrift] = (),
 ) -> tuple[Diagnosis, ...]:
-    """Return the diagnoses of these mistakes in their order; `nodes` are the nodes of the current step.
+    """Detect the named `mistakes`, and return their diagnoses in that order; `nodes` are the current step's nodes.
 
-    If a mistake follows from another one, its cause is returned in its place. Nodes of another release come first,
-    because any step can fail on them.
+    If a mistake follows from another one, its cause is returned instead. `drifts` are the changed configuration files,
+    which are added as evidence. Nodes that another pghalab release created are reported first, because any step can
+    fail on them.
     """
 
     async def detect(types: Mapping[str, MistakeType]) -> list[Detection]:

@@ -1,4 +1,8 @@
-"""The parts of a diagnosis: the mistake, how and where it is detected, and the texts shown to the user."""
+"""The parts of a diagnosis: the mistake, how and where it is detected, and the texts shown to the user.
+
+A detector is a coroutine that queries the lab through a `ClusterProbe`, the caching client for the nodes, and returns
+symptoms. A `MistakeType` pairs a detector with message templates, and a `Diagnosis` is the finished message.
+"""
 
 from __future__ import annotations
 
@@ -30,12 +34,12 @@ _log = logging.getLogger(__name__)
 
 
 class Unknown(Enum):
-    """The result of a question without an answer. It is not None or empty, which mean that something is absent."""
+    """The sentinel for a query that failed. It differs from None and empty values, which mean confirmed absence."""
 
     UNKNOWN = "unknown"
 
     def __bool__(self) -> NoReturn:
-        """Refuse to count as yes or no."""
+        """Raise TypeError, so that an unknown result is never mistaken for true or false."""
         raise TypeError("an unknown answer is neither true nor false")
 
 
@@ -43,9 +47,10 @@ UNKNOWN: Final = Unknown.UNKNOWN
 
 
 async def ask(question: Awaitable[T]) -> T | Unknown:
-    """Return an answer, for a detector that can continue without it.
+    """Await a query and return its result, or `UNKNOWN` if it raises LabError.
 
-    Other detectors let the LabError pass, and so detect nothing. In both cases, the probe has recorded the failure.
+    This is for detectors that can continue without the result. Other detectors let the LabError propagate, and so
+    detect nothing. In both cases, the probe has recorded the failure.
     """
     try:
         return await question
@@ -54,7 +59,7 @@ async def ask(question: Awaitable[T]) -> T | Unknown:
 
 
 async def ask_nodes(nodes: Sequence[Node], question: Callable[[Node], Awaitable[T]]) -> dict[Node, T | Unknown]:
-    """Ask several nodes in parallel."""
+    """Run a query on several nodes in parallel, and return each node's result, or `UNKNOWN` after a LabError."""
 
     # A task that is cancelled before it begins would never await a coroutine that was created here.
     async def ask_node(node: Node) -> T | Unknown:
@@ -69,7 +74,7 @@ class Diagnosis:
     """A mistake that was detected."""
 
     name: str
-    """The mistake's name in lessons."""
+    """The name by which lesson files refer to the mistake, such as `etcd-root`."""
     problem: str
     """The problem, in a sentence that names the nodes."""
     fix: str
@@ -81,7 +86,7 @@ class Diagnosis:
     evidence: tuple[str, ...] = ()
     """Lines to show as they are: the program's own error, or the lines in which its file differs."""
     has_drift: bool = False
-    """Whether a file differs."""
+    """Whether the evidence shows lines in which a configuration file differs from its last known-good copy."""
 
     @property
     def advice(self) -> str:
@@ -107,7 +112,7 @@ class DiagnosisContext:
 
     @property
     def data_nodes(self) -> tuple[Node, ...]:
-        """The nodes in `nodes` that run PostgreSQL, or all that do: a command on another node is about the cluster."""
+        """The PostgreSQL nodes among `nodes`. If there are none, the step concerns the cluster: then all such nodes."""
         nodes = self.probe.data_nodes()
         names = {node.name for node in self.nodes}
         return tuple(node for node in nodes if node.name in names) or tuple(nodes)
@@ -115,22 +120,22 @@ class DiagnosisContext:
 
 @dataclass(frozen=True, slots=True)
 class Symptom:
-    """Where a mistake was detected, and the values for its texts."""
+    """A detector's result: the affected nodes, and the values for the mistake's message templates."""
 
     nodes: tuple[str, ...]
     detail: str = ""
     command: str = ""
-    """The repair, if it depends on the symptom."""
+    """The text for `{command}` in the templates; usually the repair, if that depends on the symptom."""
     explains: tuple[str, ...] | None = None
-    """The effects of the mistake that this symptom can have. None: all."""
+    """If not None, this replaces `MistakeType.explains`, the list of the mistake's effects."""
     sections: tuple[Key, ...] | None = None
     severity: Severity | None = None
-    """These two replace those of the mistake."""
+    """If not None, `sections` and `severity` override the fields of the same name in `MistakeType`."""
 
 
 Detector = Callable[[DiagnosisContext], Awaitable[Sequence[Symptom]]]
 Scope = Callable[[ClusterProbe], Awaitable[Sequence[Node]]]
-"""Returns the nodes on which something counts as a mistake now: `no_nodes` and the functions after it."""
+"""Returns the nodes on which a whole-lab diagnosis checks for a mistake, such as `nodes_with_patroni`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,44 +153,44 @@ class MistakeType:
     """Replaces `fix` while a step is open."""
     severity: Severity = "warning"
     scope: Scope | None = None
-    """Where it is a mistake even if no open step asks for it. None: on every node."""
+    """Selects the nodes that a whole-lab diagnosis checks for this mistake. None means every node."""
     explains: tuple[str, ...] = ()
     """The mistakes and the kinds of alerts that follow from this one on the same nodes, or in the whole cluster.
 
     They are not reported beside it.
     """
     lessons: tuple[str, ...] = ()
-    """The lessons that do this on purpose."""
+    """The ids of the lessons that cause this state on purpose; it is not reported while one of them is open."""
     program: Program | None = None
-    """The program in whose file a wrong line can cause this. If that file differs, its correction is the advice."""
+    """The program whose configuration file can cause this mistake. If it has drifted, the fix is to correct it."""
     sections: tuple[Key, ...] | None = None
-    """The parts of that file that can cause it. None: any line."""
+    """The sections of that configuration file that can cause the mistake. None means any line."""
     is_concealable: bool = False
-    """Whether it is left out while an exercise conceals a cause, as the differences of files are."""
+    """Whether the mistake is hidden, like configuration drift, while the learner must find the cause of a fault."""
     hinders_steps: bool = True
-    """False if it does not explain the failure of a step, unless the step lists it."""
+    """Whether the mistake may explain any failed step. If False, it is shown only for steps that list it."""
 
 
 MISSING_ETCD_MEMBER = ("etcd-member", "etcd-error", "etcd-waits", "patroni-no-majority", "quorum", "stopped")
-"""What follows if a node takes no part in etcd, even if its process is running."""
+"""The mistakes and alerts that result if a node is not a working etcd member, even if its process is running."""
 NO_ETCD = ("etcd-ended", "etcd-exited", *MISSING_ETCD_MEMBER)
-"""What follows if etcd does not run on a node."""
+"""The mistakes and alerts that result if etcd does not run on a node."""
 NO_WAL = ("replica", "server-error", "server-busy", "patroni-error")
-"""What follows if a replica cannot stream."""
+"""The mistakes and alerts that result if a replica cannot stream."""
 UNREACHABLE_SERVER = ("hba-old", "member", "leader", "leader-silent", "no-writer", *NO_WAL)
-"""What follows if the other nodes cannot reach a server."""
+"""The mistakes and alerts that result if the other nodes cannot reach a server."""
 NO_SERVER = ("patroni-led-last", *UNREACHABLE_SERVER)
-"""What follows if a server is not working, even if its Patroni is running."""
+"""The mistakes and alerts that result if a server is not working, even if its Patroni is running."""
 NO_PATRONI = ("patroni-ended", "patroni-exited", *NO_SERVER)
-"""What follows if Patroni or its server does not run on a node."""
+"""The mistakes and alerts that result if Patroni or its server does not run on a node."""
 START_AGAIN = (
     "Press `B` in the console, or run `pghalab goto` with the number of your lesson. If a service stops again, the "
     "end of its log in /var/log/etcd or /var/log/patroni shows why."
 )
-"""The fix of everything that has data but no process."""
+"""The fix for a node or service that has stopped but still has its data."""
 
 NodeDetector = Callable[[ClusterProbe, Node], Awaitable[Symptom | str | None]]
-"""Returns None if a node does not have the mistake, else a symptom without nodes, or its detail, which may be empty."""
+"""Checks one node. Returns None if it lacks the mistake, else a `Symptom` or just its detail, which may be empty."""
 
 
 def on_nodes(
@@ -205,7 +210,7 @@ def on_nodes(
 
 
 def group_symptoms(found: Iterable[tuple[Node, Symptom]]) -> list[Symptom]:
-    """Return one symptom for all nodes on which it is the same."""
+    """Merge the equal symptoms of several nodes into one symptom that lists those nodes."""
     groups: dict[Symptom, list[str]] = {}
     for node, symptom in found:
         groups.setdefault(symptom, []).append(node.name)
@@ -314,7 +319,7 @@ class Detection:
 
     @property
     def sections(self) -> tuple[Key, ...] | None:
-        """The parts of the program's file that can cause it. None: any line."""
+        """The sections of the program's configuration file that can cause the mistake. None means any line."""
         return self.mistake.sections if self.symptom.sections is None else self.symptom.sections
 
     def describe(self, nodes: Sequence[Node], names: LabNames, *, step: bool) -> Diagnosis:
@@ -336,9 +341,10 @@ class Detection:
 async def detect_mistake(
     name: str, mistake: MistakeType, probe: ClusterProbe, nodes: Sequence[Node], faulty: list[str] | None = None
 ) -> list[Detection]:
-    """Return where a mistake is detected; `nodes` are those to check.
+    """Run a mistake's detector on `nodes`, and return its detections.
 
-    Empty if the lab cannot be checked: see `ClusterProbe.failures`. After an internal error, `faulty` gets the name.
+    The list is empty if the lab cannot be queried: see `ClusterProbe.failures`. If the detector crashes, the exception
+    is logged and `name` is appended to `faulty`.
     """
     try:
         symptoms = await mistake.detect(DiagnosisContext(probe, tuple(nodes)))
@@ -371,7 +377,7 @@ TRACES = (ETCD_YAML, ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, *LOGS["etcd"], *LOGS[
 
 
 async def no_nodes(probe: ClusterProbe) -> Sequence[Node]:
-    """Return no node: it is a mistake only in a step that asks for it."""
+    """Return no nodes, so that the mistake is checked only for a step that lists it."""
     return []
 
 
@@ -398,6 +404,6 @@ async def nodes_with_patroni(probe: ClusterProbe) -> Sequence[Node]:
 
 
 async def _nodes_with_any(probe: ClusterProbe, *paths: str) -> list[Node]:
-    """Return the nodes that are known to have one of these `TRACES`."""
+    """Return the nodes that are known to have one of `paths`, all of which must be in `TRACES`."""
     traces = await ask_nodes(list(probe.lab.nodes.values()), lambda node: probe.find_existing(node, TRACES))
     return [node for node, existing in traces.items() if existing is not UNKNOWN and existing & set(paths)]

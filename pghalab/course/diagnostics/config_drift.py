@@ -1,6 +1,7 @@
-"""Add the evidence to diagnoses: the program's own error, and the lines in which its file differs from the reference.
+"""Attach evidence to diagnoses: the program's error message, and the configuration drift that may have caused it.
 
-A difference is only a lead. It is shown beside a problem, and is never a problem itself.
+A file (etcd.yaml or patroni.yaml) has drifted if it differs from its reference, the last known-good copy. Drift is only
+a clue: it is shown beside a problem, and is never a problem itself.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from pghalab.course.diagnostics.file_repair import describe_repair
 from pghalab.redact import MARK
 
 FILE_DIFFERS = "file-differs"
-"""The name of a lead that belongs to no mistake."""
+"""The name of the diagnosis for drift that is not related to any detected mistake."""
 DifferenceFilter = Callable[[ConfigFile, ConfigDifference], bool]
 """Returns whether a difference may be shown."""
 
@@ -41,7 +42,7 @@ class ConfigDrift:
     file: ConfigFile
     differences: tuple[ConfigDifference, ...]
     repair: str
-    """What to do after its correction."""
+    """The advice on what to do after correcting the file, such as restarting the program."""
     password: str
 
     def may_cause(self, detection: Detection) -> bool:
@@ -81,7 +82,10 @@ def add_evidence(
     drifts: Sequence[ConfigDrift],
     describe: Callable[[Detection], Diagnosis],
 ) -> tuple[Diagnosis, ...]:
-    """Return the diagnoses of the causes among `detections`. Those that one file may explain become one."""
+    """Return a diagnosis for each root cause, with the related drift or program error as its evidence.
+
+    `detections` are all detected mistakes, including the effects. Causes that the same file may explain are merged.
+    """
     errors = [detection for detection in detections if detection.name in service_errors.MISTAKES]
     diagnoses = []
     shown: list[ConfigDrift] = []
@@ -101,7 +105,7 @@ def add_evidence(
 
 
 def describe_other_drift(causes: Sequence[Detection], drifts: Sequence[ConfigDrift]) -> tuple[Diagnosis, ...]:
-    """Return the leads that `add_evidence` leaves out, as notices."""
+    """Return a notice for each drifted file that can explain none of `causes`, and that `add_evidence` thus omits."""
     diagnoses = []
     for drift in drifts:
         if not any(map(drift.may_cause, causes)):
@@ -132,7 +136,7 @@ def _describe_with_drift(
 ) -> Diagnosis:
     nodes = (drift.file.node.name,)
     diagnosis = describe(_move_to(cause, nodes))
-    # A detector may draw a wrong conclusion from the effect of a wrong line. The program's own words are certain.
+    # A detector may draw a wrong conclusion from the effect of a wrong line. The program's error message is reliable.
     symptom = error or cause
     problem = describe(_move_to(symptom, nodes)).problem
     sections = _list_named_sections(drift, problem) or cause.sections or ()
@@ -140,7 +144,7 @@ def _describe_with_drift(
 
 
 def _add_drift(diagnosis: Diagnosis, drift: ConfigDrift, error: str, sections: Sequence[Key] = ()) -> Diagnosis:
-    """Return a diagnosis with the differences, whose repair replaces its own fix."""
+    """Return the diagnosis with the differing lines as its evidence, and their correction as its fix."""
     file = drift.file
     differences = rank(drift.differences, error, sections)
     evidence = format_differences(file, differences, drift.password)

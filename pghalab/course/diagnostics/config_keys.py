@@ -1,4 +1,4 @@
-"""The keys of Patroni's dynamic configuration, and the entries of a configuration that are none of them."""
+"""List the valid keys of Patroni's dynamic configuration, and find entries that are unknown or misplaced."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ KEYS_BY_SECTION: Final[Mapping[Key, Collection[str]]] = {
         "recovery_min_apply_delay", "restore_command",
     },
 }  # fmt: skip
-"""As in Patroni 4.1. The keys below `PARAMETERS` are those of `pg_settings`."""
+"""The valid keys of each section in Patroni 4.1. Those below `PARAMETERS` are the names in `pg_settings`."""
 MAX_DEPTH: Final = 10
 _SECTIONS: Final = (*KEYS_BY_SECTION, PARAMETERS)
 

@@ -18,9 +18,10 @@ _COMPARE = (
 
 
 async def describe_fresh_start(probe: ClusterProbe, node: Node, *, may_recreate: bool = False) -> str:
-    """Return how a server starts with an empty directory: as a copy of the leader, or as the first of its cluster.
+    """Return the advice for restarting a server with an empty data directory, as a replica or as a new cluster.
 
-    With `may_recreate`, an existing cluster that no other server has joined is known to be unusable.
+    `may_recreate` means that the cluster in etcd is known to be unusable. The advice may then replace that cluster,
+    provided that no other server has data.
     """
     situation = await ask(read_situation(probe))
     if situation is UNKNOWN or not situation.etcd_answers:

@@ -37,7 +37,7 @@ async def _read_parameter_names(probe: ClusterProbe) -> set[str]:
 
 
 async def _find_misplaced(probe: ClusterProbe) -> list[tuple[StrayKey, Key]]:
-    """Return the keys that belong elsewhere, each with that place. Those of Patroni need no running server."""
+    """Return each misplaced key with its correct path. Patroni's settings are found even if PostgreSQL is down."""
     config = await cluster_config(probe)
     names = await ask(_read_parameter_names(probe))
     strays = find_stray_keys(config, () if names is UNKNOWN else names)
@@ -45,7 +45,7 @@ async def _find_misplaced(probe: ClusterProbe) -> list[tuple[StrayKey, Key]]:
 
 
 async def setting_misplaced(context: DiagnosisContext, *, of_postgres: bool) -> Sequence[Symptom]:
-    """Detect settings of PostgreSQL, or of Patroni, in another section than their own."""
+    """Detect settings in the wrong section: PostgreSQL's if `of_postgres` is true, else Patroni's."""
     config = await cluster_config(context.probe)
     symptoms = []
     for stray, home in await _find_misplaced(context.probe):
@@ -59,7 +59,7 @@ async def setting_misplaced(context: DiagnosisContext, *, of_postgres: bool) -> 
 
 
 async def rules_misplaced(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect pg_hba in another section. No command moves it, because it would replace all rules."""
+    """Detect a pg_hba list in the wrong section. No command is offered, because moving it would replace all rules."""
     misplaced = await _find_misplaced(context.probe)
     return [Symptom((), _describe_place(stray.key)) for stray, home in misplaced if home == _RULES]
 

@@ -146,7 +146,7 @@ async def data_damaged(probe: ClusterProbe, node: Node) -> Symptom | None:
 
 
 async def describe_quorum_fix(context: DiagnosisContext) -> str:
-    """Return the nodes on which etcd can be started. Members that are running but cut off give the same sign."""
+    """Return the advice for a lost quorum: where to start etcd, or else how to find a network partition."""
     users = await ask_nodes(context.all_nodes, lambda node: find_process_user(context.probe, node, "etcd"))
     if stopped := [node.name for node, user in users.items() if user == ""]:
         return f"Start etcd on {join_words(stopped)}."
@@ -185,7 +185,10 @@ async def separate_cluster(context: DiagnosisContext) -> Sequence[Symptom]:
 
 
 async def _describe_return(probe: ClusterProbe, name: str) -> str:
-    """Return how a member of a separate cluster returns. One that was started with other options has other data."""
+    """Return the advice for bringing a member back from a separate etcd cluster.
+
+    A member that was started without etcd.yaml uses another data directory, so it only needs a restart.
+    """
     node = probe.lab.nodes[name]
     if any(process.name == "etcd" and "etcd.yaml" in process.line for process in await probe.processes(node)):
         return await describe_replacement(probe, node)
@@ -200,7 +203,7 @@ async def not_joined(context: DiagnosisContext) -> Sequence[Symptom]:
 
 
 async def other_network(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect that most members are listed with addresses that the lab does not have."""
+    """Detect that most peer URLs in etcd's member list have IP addresses that belong to no node of the lab."""
 
     addresses = {node.address for node in context.all_nodes}
     networks: dict[str, Node] = {}
@@ -284,7 +287,7 @@ _LEFT_OUT_STEPS = (
     "endpoints-missing",
     "data-unprepared",
 )
-"""An empty node also has the signs of these mistakes."""
+"""The mistakes of skipped setup commands. A node that has lost its volumes shows the same symptoms."""
 
 MISTAKES: Mapping[str, MistakeType] = {
     "etcd-root": MistakeType(

@@ -32,7 +32,7 @@ def find_member(probe: ClusterProbe, view: EtcdView, node: Node) -> EtcdMember |
 
 
 async def describe_replacement(probe: ClusterProbe, node: Node) -> str:
-    """Return the commands that are still needed until a node is a member with new data."""
+    """Return the advice, with the remaining commands, for re-adding a node to etcd with an empty data directory."""
     view = await ask(probe.etcd_view())
     if view is UNKNOWN or not view.has_quorum:
         return _NO_QUORUM

@@ -1,4 +1,4 @@
-"""What else is needed after a wrong line is corrected: a restart, or new data in place of what the line has created.
+"""Advise what to do after correcting etcd.yaml or patroni.yaml: reload, restart, or replace wrongly created data.
 
 No advice here deletes a file. Data is moved aside, and Patroni's keys are deleted only if no other server has any data.
 """
@@ -24,7 +24,7 @@ from pghalab.suggested_commands import complete_commands
 
 _IN_ETCD_DATA: Sequence[Key] = (("initial-cluster",), ("initial-cluster-token",), ("initial-advertise-peer-urls",))
 _IN_DATABASE: Sequence[Key] = (("bootstrap",), ("postgresql", "authentication"))
-"""The settings that a first start writes into its data. Later starts do not change them."""
+"""These two lists have the settings that take effect only at bootstrap; later starts do not apply changes to them."""
 _RELOADABLE: Sequence[Key] = (
     ("log",),
     ("tags",),
@@ -128,7 +128,7 @@ async def _has_created_cluster(
 async def _repair_created_cluster(
     probe: ClusterProbe, file: ConfigFile, differences: Sequence[ConfigDifference], situation: StartContext
 ) -> str:
-    """Return how a cluster that replicas have joined gets what its section `bootstrap` lacked."""
+    """Return the advice for a corrected `bootstrap` section if the cluster has replicas and cannot be recreated."""
     reason = "Patroni reads `bootstrap` only when it creates a cluster"
     keys = [difference.key for difference in differences if difference.expected]
     rules = [key[2].removeprefix("- ") for key in keys if key[:-1] == ("bootstrap", "pg_hba")]
@@ -141,7 +141,10 @@ async def _repair_created_cluster(
 
 
 def list_new_cluster_commands(others: Sequence[MemberData], moves: Sequence[str]) -> list[str]:
-    """Return the commands that create the cluster again on one server. The `others` must have no data of it."""
+    """Return the commands that create the cluster again on one server. The `others` must have no data.
+
+    `others` are the remaining servers, and `moves` are the commands that move this server's old data aside.
+    """
     # A waiting Patroni would create the cluster itself as soon as the keys are gone.
     waiting = [member.name for member in others if member.patroni_runs]
     commands = [f"ssh {name} sudo systemctl stop patroni" for name in waiting]
@@ -162,7 +165,7 @@ def _concern(differences: Sequence[ConfigDifference], sections: Sequence[Key]) -
 
 
 async def _has_created(probe: ClusterProbe, file: ConfigFile, path: str) -> bool:
-    """Return whether data was created after the last change of the file."""
+    """Return whether `path` on the node is newer than the configuration file."""
     _, output = await probe.command(file.node, f"find {path} -maxdepth 0 -newer {file.path}")
     return output.strip() == path
 

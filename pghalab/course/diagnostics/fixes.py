@@ -17,7 +17,7 @@ EDIT_CONFIG: Final = f"{AS_POSTGRES}: {PATRONICTL} edit-config"
 RESUME: Final = f"{AS_POSTGRES}: {PATRONICTL} resume"
 SAVE_ROWS: Final = "First save the rows as postgres on {nodes} (pg_dumpall -f /pgha/saved.sql)."
 _MOVE_ASIDE: Final = "mv -T --backup=t"
-"""An earlier directory of that name gets a number."""
+"""If the target directory already exists, it is kept as a numbered backup."""
 MOVE_DATABASE: Final = f"{_MOVE_ASIDE} {PGDATA} {PGDATA}.old"
 MOVE_ETCD_DATA: Final = f"{_MOVE_ASIDE} {ETCD_MEMBER_DIR} /pgha/data/etcd.old"
 

@@ -102,7 +102,7 @@ async def rules_outdated(probe: ClusterProbe, node: Node) -> Symptom | None:
 
 
 async def application_refused(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect that the servers refuse the application on the node on which it belongs."""
+    """Detect that the servers refuse the sample application's login from its client node."""
     via = find_writer_node(context.probe.lab.nodes, len(context.probe.data_nodes())) or context.all_nodes[-1]
 
     async def try_login(probe: ClusterProbe, node: Node) -> Symptom | None:

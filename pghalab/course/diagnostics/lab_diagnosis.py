@@ -1,4 +1,8 @@
-"""Check a whole lab for common mistakes, whatever step is open."""
+"""Check a whole lab for common mistakes, whatever step is open.
+
+The result is shown by `pghalab doctor --lab` and `pghalab status`. It is merged with the alerts, the problems that the
+cluster monitor observes, so that an alert is omitted if a diagnosis explains it.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +47,7 @@ from pghalab.suggested_commands import complete_commands
 from pghalab.text import join_words
 
 TIMEOUT_SECONDS = 8.0
-"""Seconds for all mistakes together, after each node has answered or failed. A slow machine gets more."""
+"""The timeout for all detectors together, counted after the first query of each node. It grows on a slow machine."""
 
 _FILES = (
     *FOLDERS,
@@ -61,7 +65,7 @@ _FILES = (
 """The files that most detectors need, read with the first command on each node."""
 
 _OF_CLUSTER = ("writers",)
-"""Kinds of alerts about the cluster, in which the nodes only take part."""
+"""The kinds of alerts that count as cluster-wide, although they name nodes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +81,7 @@ class LabDiagnosis:
     all_diagnoses: tuple[Diagnosis, ...] = ()
     """All detected mistakes, also those that follow from others."""
     drifts: tuple[Diagnosis, ...] = ()
-    """The files that differ from their reference, apart from those in `diagnoses`. Show them only beside a problem."""
+    """Notices about other files that differ from their last known-good copy. Show them only beside a problem."""
 
     def select_alerts(self, alerts: Sequence[ClusterAlert]) -> list[ClusterAlert]:
         """Return the alerts that no diagnosis explains."""
@@ -85,7 +89,7 @@ class LabDiagnosis:
         return [alert for alert in alerts if find_unexplained(alert.kind, nodes[alert], self.all_diagnoses) is not None]
 
     def rank_by(self, alerts: Sequence[ClusterAlert]) -> LabDiagnosis:
-        """Return the result with the cause of the worst alert first. A cause is as severe as its alerts."""
+        """Return a copy with the diagnoses sorted by severity, after raising each to that of the alerts it explains."""
 
         def weigh(diagnosis: Diagnosis) -> tuple[int, int, Diagnosis]:
             alone = replace(self, all_diagnoses=(diagnosis,))
@@ -121,10 +125,11 @@ async def diagnose_lab(
     *,
     conceals: bool = False,
 ) -> LabDiagnosis:
-    """Check every node for every mistake in parallel, for a few seconds at most.
+    """Run all detectors on the lab in parallel, with a timeout of a few seconds.
 
-    `lessons` are the ids of the open lessons. What they do on purpose is not reported. With `step_nodes`, the advice
-    is that for an open step about these nodes. `conceals`: an exercise conceals the cause of a fault.
+    `lessons` are the ids of the open lessons; mistakes that they cause on purpose are not reported. `shows` filters the
+    differences in configuration files. With `step_nodes`, the advice is worded for an open step about these nodes.
+    `conceals` omits the mistakes that would reveal the cause of an exercise's fault.
     """
     nodes = list(probe.lab.nodes.values())
     answers = await asyncio.gather(*(probe.inspect(node, _FILES, TRACES) for node in nodes), return_exceptions=True)
@@ -184,7 +189,7 @@ async def diagnose_lab(
 
 
 async def _describe_unread_keys(probe: ClusterProbe) -> str:
-    """Return why Patroni's keys and its configuration cannot be read, once Patroni was started; else nothing."""
+    """Return why Patroni's keys in etcd cannot be read; empty if they can, or if Patroni was never started."""
     if not await nodes_with_patroni(probe):
         return ""
     try:
@@ -197,7 +202,7 @@ async def _describe_unread_keys(probe: ClusterProbe) -> str:
 
 
 def _describe_failures(probe: ClusterProbe, detections: Sequence[Detection]) -> list[str]:
-    """Return the programs that run but gave no result, without refusals that a mistake on their node may explain."""
+    """Return a line for each program whose query failed, except for definite errors that are reported otherwise."""
     mistaken = {node for detection in detections if detection.mistake.severity != "notice" for node in detection.nodes}
     groups: dict[tuple[str, str], list[str]] = {}
     for (node, program), error in sorted(probe.failures.items()):

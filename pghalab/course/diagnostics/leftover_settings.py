@@ -1,4 +1,7 @@
-"""Settings that a lesson after the twelfth changes and restores. They remain if the lesson is never finished."""
+"""Detect settings that an unfinished lesson has left changed.
+
+Lesson 12 completes the cluster. Later lessons change settings temporarily, and revert them in their last step.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,7 @@ _DEFAULT_CONNECTIONS = "100"
 
 
 async def is_set(context: DiagnosisContext, name: str) -> Sequence[Symptom]:
-    """Detect a setting of Patroni that is off by default."""
+    """Detect that the Patroni setting `name`, which is off by default, is turned on."""
     value = (await cluster_config(context.probe)).get(name)
     if str(value).lower() not in ("true", "on", "yes", "1", "quorum"):
         return []
@@ -38,7 +41,7 @@ async def is_set(context: DiagnosisContext, name: str) -> Sequence[Symptom]:
 
 
 async def other_connections(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect another `max_connections` than the default."""
+    """Detect that `max_connections` differs from its default."""
     value = str(get_parameters(await cluster_config(context.probe)).get("max_connections", _DEFAULT_CONNECTIONS))
     return [Symptom((), f"max_connections is {value}")] if value != _DEFAULT_CONNECTIONS else []
 

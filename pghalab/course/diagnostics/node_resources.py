@@ -39,9 +39,9 @@ _WITHOUT_PORT = {
     "patroni": NO_PATRONI,
     "postgres": ("server-not-starting", "superuser-password", "other-cluster", *NO_PATRONI),
 }
-"""What follows if a program does not get its port."""
+"""For each program, the mistakes and alerts that result if it cannot bind its port."""
 _LISTENING = "ss -Hltnp; runuser -u postgres -- ss -Hltnp"
-"""In a container, root sees only its own processes here."""
+"""Runs as both users, because in a container `ss` shows root only the processes of root."""
 _LISTENER = re.compile(r':(\d+) +\S+ +users:\(\("([^"]+)",pid=(\d+)')
 
 

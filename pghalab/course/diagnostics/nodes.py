@@ -1,4 +1,8 @@
-"""Stopped nodes, and mistakes in their hosts file, directories, configuration files and shells."""
+"""Stopped nodes, and mistakes in their hosts file, directories, configuration files and shells.
+
+The course's script /etcdSetup.sh writes etcd.yaml and patroniVars, a file of shell variables from which
+/patroniSetup.sh writes patroni.yaml. ENDPOINTS is the environment variable with etcd's client addresses.
+"""
 
 from __future__ import annotations
 
@@ -233,9 +237,10 @@ done"""
 
 
 async def shell_lacks_nodelist(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect that the newest shell of postgres has no NODELIST. Older ones stay open after their step.
+    """Detect that the newest shell of the user postgres lacks the environment variable NODELIST.
 
-    A step about several nodes can be typed on any node, so one shell with NODELIST is enough.
+    Older shells are ignored, because they stay open after their step. A step about several nodes can be typed on any
+    node, so one shell with NODELIST is enough.
     """
     nodes = context.nodes if len(context.nodes) == 1 else context.all_nodes
     lacking = []
@@ -250,7 +255,7 @@ async def shell_lacks_nodelist(context: DiagnosisContext) -> Sequence[Symptom]:
 
 
 async def shell_older_than_endpoints(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that the newest shell of postgres is older than ENDPOINTS in ~/.profile."""
+    """Detect that all shells of postgres were opened before ~/.profile, which sets ENDPOINTS, was last changed."""
     now, written, shells = await _read_shells(probe, node)
     if not await _find_endpoints(probe, node):
         return None
@@ -296,7 +301,7 @@ _TRACES = {"etcd": {*LOGS["etcd"], ETCD_MEMBER_DIR}, "patroni": {*LOGS["patroni"
 def started_elsewhere(
     service: Literal["etcd", "patroni"], intended: Callable[[DiagnosisContext], Sequence[Node]]
 ) -> Detector:
-    """Return a detector for a service that was started on a later node instead of the intended one."""
+    """Return a detector for a service that was started on a higher-numbered node instead of the `intended` nodes."""
 
     async def detect(context: DiagnosisContext) -> Sequence[Symptom]:
         nodes = list(context.all_nodes)

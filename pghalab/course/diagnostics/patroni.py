@@ -55,7 +55,7 @@ from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words
 
 MIN_REPEATS = 3
-"""A replica retries every five seconds. Errors that end within one loop of Patroni are part of a normal start."""
+"""How often an error must be logged to count. A replica retries every 5 s, and a normal start has brief errors."""
 MAX_REWIND_DELAY_SECONDS = 30
 """Patroni waits for a checkpoint of the new leader, so a rewind can begin some loops after the first error."""
 _COUNT_ROLES = (
@@ -143,7 +143,7 @@ def _find_times(log: str, pattern: str) -> list[float]:
 
 
 async def other_system(probe: ClusterProbe, node: Node) -> Symptom | None:
-    """Detect that Patroni has refused the data directory that is still there."""
+    """Detect that Patroni has exited with a system ID mismatch, because the data belongs to another cluster."""
     if await exited_with("patroni", "system ID mismatch")(probe, node) is None:
         return None
     version = f"{PGDATA}/PG_VERSION"
@@ -185,7 +185,7 @@ async def no_writer(context: DiagnosisContext) -> Sequence[Symptom]:
 async def cluster_unfinished(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect that Patroni stopped before it had created its cluster.
 
-    The repair deletes data, so every server must answer that its Patroni is not running, also those of other steps.
+    The repair deletes data, so Patroni must be confirmed stopped on every server, not only on the step's nodes.
     """
     probe = context.probe
     keys = await probe.dcs()
@@ -242,7 +242,7 @@ async def used_existing_data(probe: ClusterProbe, node: Node) -> Symptom | None:
 
 
 async def paused(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect maintenance mode, unless ending it would discard rows."""
+    """Detect maintenance mode, unless resuming would make Patroni discard rows that only one server has."""
     if not (await cluster_config(context.probe)).get("pause"):
         return []
     for node in context.probe.data_nodes():
@@ -263,7 +263,7 @@ async def patroni_stopped(probe: ClusterProbe, node: Node) -> str | None:
 
 
 async def patroni_not_running(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect that Patroni has stopped, with the node on which it must start first."""
+    """Detect that Patroni has stopped. If the last leader must start first, the advice names that node."""
     symptoms = await on_nodes(patroni_stopped, data_nodes)(context)
     last = await last_leader_stopped(context) if symptoms else []
     order = f", first on {last[0].nodes[0]}, which was the last leader" if last else ""
@@ -282,7 +282,7 @@ async def superuser_password(probe: ClusterProbe, node: Node) -> str | None:
 
 
 async def replicator_rejected(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect that the leader rejects the password of a replica. It gives the same error for a role that is unusable."""
+    """Detect that the leader rejects the password of `replicator`, which includes a missing or expired role."""
     pattern = f'{_AT}password authentication failed for user "replicator"'
     symptoms = await on_nodes(partial(_has_logged, pattern=pattern), data_nodes)(context)
     if not symptoms:
@@ -308,7 +308,7 @@ async def replicator_rejected(context: DiagnosisContext) -> Sequence[Symptom]:
 
 
 async def replicator_without_rule(probe: ClusterProbe, node: Node) -> Symptom | None:
-    """Detect that the server from which a replica streams has no rule for it; the detail is that server."""
+    """Detect that the server from which a replica streams has no pg_hba rule for it; the detail is that server."""
     if await _has_logged(probe, node, _NO_RULE) is None:
         return None
     host = _HOST.findall(await _read_current_logs(probe, node))[-1]
@@ -321,7 +321,7 @@ async def _read_replicator(probe: ClusterProbe) -> Sequence[tuple[object, ...]]:
 
 
 async def last_error(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that a running server which neither leads nor streams repeats a fatal error; the detail has its hint."""
+    """Detect that a running server is neither the leader nor streaming, and keeps logging the same fatal error."""
     if not await find_process_user(probe, node, "patroni") or await _is_replicating(probe, node):
         return None
     # Each replica of a dead leader logs that it cannot connect.
@@ -342,7 +342,7 @@ async def last_error(probe: ClusterProbe, node: Node) -> str | None:
 
 
 async def _has_logged(probe: ClusterProbe, node: Node, pattern: str) -> str | None:
-    """Detect a pattern in the current logs of a node, unless the node leads or streams."""
+    """Detect a pattern in the current logs of a node, unless the node is the leader or is streaming."""
     if await _is_replicating(probe, node):
         return None
     return "" if re.search(pattern, await _read_current_logs(probe, node)) else None

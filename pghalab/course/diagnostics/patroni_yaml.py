@@ -30,7 +30,7 @@ from pghalab.text import join_words
 WRITE_PATRONI_YAML = "Run this as postgres on {nodes}: /patroniSetup.sh"
 START_PATRONI = f"nohup patroni {PATRONI_YAML} > /var/log/patroni/patroni.out 2>&1 &"
 _ADDRESSES = (("restapi", "connect_address"), ("postgresql", "connect_address"))
-"""Where the other servers and the clients find this one."""
+"""The keys with the addresses that a member advertises to the other servers and to clients."""
 _WATCHDOG = "/dev/watchdog"
 
 
@@ -86,7 +86,7 @@ async def no_candidate(context: DiagnosisContext) -> Sequence[Symptom]:
 
 
 async def replicas_in_ring(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect replicas whose tags `replicatefrom` lead back to themselves."""
+    """Detect replicas whose `replicatefrom` tags form a cycle."""
     tags_by_node = await _read_replica_tags(context.probe)
     sources = {name: str(tags.get("replicatefrom")) for name, tags in tags_by_node.items()}
     ring = tuple(name for name in sources if _leads_back(name, sources))

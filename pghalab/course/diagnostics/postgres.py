@@ -1,4 +1,7 @@
-"""Faults of a running server: rows that only it has, no answer, WAL that piles up, and the lessons' writer."""
+"""Detect faults of a running PostgreSQL server: split brain, hangs, failing WAL archiving and unused slots.
+
+This module also checks where the writer is running, the sample workload with which lessons measure write outages.
+"""
 
 from __future__ import annotations
 
@@ -63,7 +66,7 @@ async def writes_beside_leader(probe: ClusterProbe, node: Node) -> str | None:
 
 
 async def two_writers(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect servers that accept writes beside the leader, with the command that ends it."""
+    """Detect a split brain: a second primary besides the leader. The advice has the command that demotes it."""
     paused = (await cluster_config(context.probe)).get("pause")
 
     async def detect(probe: ClusterProbe, node: Node) -> Symptom | None:
@@ -100,7 +103,7 @@ async def describe_changed_rows(probe: ClusterProbe, node: Node) -> str:
 
 
 async def server_hangs(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect servers that run but do not answer. The repair depends on whether a signal has paused them."""
+    """Detect servers that run but do not answer. The repair depends on whether SIGSTOP has paused them."""
     symptoms = []
     for symptom in await on_nodes(_hangs, data_nodes)(context):
         repair = _CONTINUE if symptom.detail else _FIND_WAIT
@@ -212,7 +215,7 @@ async def writer_missing(probe: ClusterProbe, node: Node) -> str | None:
 
 
 async def writer_elsewhere(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that a writer runs on the wrong node; the detail is the right one."""
+    """Detect that the writer is running on the wrong node; the detail is the node on which it belongs."""
     home = _find_writer_home(probe)
     return home.name if home is not None and await _runs_writer(probe, node) else None
 

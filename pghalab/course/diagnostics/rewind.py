@@ -1,4 +1,4 @@
-"""A server that needs pg_rewind after a failover, and cannot log in to the new leader for it.
+"""Detect a server that needs pg_rewind after a failover, but whose login to the new leader is refused.
 
 The tutorial has no pg_hba rule for that login until lesson 12. Patroni tries it again in each loop.
 """
@@ -87,20 +87,23 @@ async def is_locked_out(probe: ClusterProbe, node: Node) -> bool:
 
 
 async def lacks_rule(probe: ClusterProbe, node: Node) -> bool:
-    """Return whether the leader refuses that login now. Patroni's last attempt can be a loop old."""
+    """Try the login for pg_rewind, and return whether the leader has no pg_hba rule for it.
+
+    Patroni's log is not enough, because its last attempt can be one HA loop old.
+    """
     _, refusal = await probe.login(node, await probe.leader(), "postgres", "postgres")
     return _NO_RULE in refusal
 
 
 async def _has_first_rules(probe: ClusterProbe) -> bool:
-    """Return whether the leader still has the rules from the cluster's creation, and not a list of the user."""
+    """Return whether the leader still uses the pg_hba rules from bootstrap, and not a list that the user has set."""
     if get_rules(await cluster_config(probe)):
         return False
     return not get_rules(await read_config(probe, await probe.leader(), PATRONI_YAML))
 
 
 async def rewind_refused(probe: ClusterProbe, node: Node) -> Symptom | None:
-    """Detect a server that is locked out of its rewind; the detail is the leader."""
+    """Detect a server whose login for pg_rewind was refused; the detail is the leader's name."""
     if not await is_locked_out(probe, node):
         return None
     leader = await probe.leader()

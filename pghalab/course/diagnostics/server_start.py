@@ -109,7 +109,11 @@ def _split_list(value: str) -> list[str]:
 async def _advise_on_setting(
     probe: ClusterProbe, node: Node, name: str, setting: Setting, error: str, quoted: set[str]
 ) -> str:
-    """Return the fix of a shared setting that no server can start with. Otherwise, only name its place."""
+    """Return the advice for a setting that prevents the start.
+
+    It has a command only if the setting is in the dynamic configuration and is invalid on every server. Otherwise, it
+    names where the setting is defined.
+    """
     place = f"The error is about {name}, which is set in {setting.origin.describe(node)}."
     if setting.origin is not SettingSource.SHARED:
         return place

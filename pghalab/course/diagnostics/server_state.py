@@ -1,4 +1,4 @@
-"""What a server is doing now, and the part of its logs that is still evidence.
+"""Find out what a PostgreSQL server is doing, and read the still relevant part of its logs and of Patroni's.
 
 An error counts only if it is from the program's latest start, and no success has followed it.
 """
@@ -19,7 +19,7 @@ from pghalab.lab.types import Node
 MAX_FIRST_LOOP_SECONDS: Final = 30
 PATRONI_LOG: Final = "/var/log/patroni/patroni.log"
 PATRONI_OUTPUT: Final = "/var/log/patroni/patroni.out"
-"""Also has the messages of pg_basebackup, and those of PostgreSQL until it has opened its own log."""
+"""Patroni's stdout and stderr, with the messages of pg_basebackup, and of PostgreSQL until it opens its log."""
 SERVER_STARTED: Final = "starting PostgreSQL"
 LOG_OPENED: Final = "Future log output will appear"
 _SERVER_SUCCESS: Final = re.compile(
@@ -43,12 +43,15 @@ async def is_server_running(probe: ClusterProbe, node: Node) -> bool:
 
 
 def is_new(probe: ClusterProbe, process: Process) -> bool:
-    """Return whether Patroni may not have finished a loop since a process started."""
+    """Return whether a process is so young that Patroni may not have completed an HA loop since it started."""
     return process.age < probe.lab.speed.stretch_timeout(MAX_FIRST_LOOP_SECONDS)
 
 
 async def find_data_work(probe: ClusterProbe, node: Node) -> str | None:
-    """Return the work on the data directory that precedes a start. Its files and logs mean nothing meanwhile."""
+    """Return the operation that is preparing the data directory, such as a rewind or a base backup; else None.
+
+    While such an operation is running, the files and logs in the directory are not evidence of anything.
+    """
     processes = await probe.processes(node)
     if any(is_own_server(process) and "--single" not in process.line for process in processes):
         return None
@@ -79,7 +82,7 @@ async def find_activity(probe: ClusterProbe, node: Node) -> str | None:
 
 
 async def read_server_log(probe: ClusterProbe, node: Node) -> str:
-    """Return the current end of PostgreSQL's log."""
+    """Return the end of PostgreSQL's log, after its last start or success; empty during a rewind or restore."""
     if await find_data_work(probe, node):
         return ""
     log = _SERVER_SUCCESS.split(await read_logs(probe, node, SERVER_LOGS, lines=200))[-1]
@@ -87,7 +90,7 @@ async def read_server_log(probe: ClusterProbe, node: Node) -> str:
 
 
 async def read_patroni_log(probe: ClusterProbe, node: Node) -> str:
-    """Return the current end of Patroni's log and of its output."""
+    """Return the end of Patroni's log and output, after the last start or success; empty during a rewind or restore."""
     if await find_data_work(probe, node):
         return ""
     logs = [await read_logs(probe, node, path) for path in (PATRONI_OUTPUT, PATRONI_LOG)]
@@ -95,13 +98,13 @@ async def read_patroni_log(probe: ClusterProbe, node: Node) -> str:
 
 
 async def keep_since_patroni_start(probe: ClusterProbe, node: Node, log: str) -> str:
-    """Return the lines of a stopped server that are from the latest start of its Patroni."""
+    """Return the lines of `log` that were written since Patroni last started on the node."""
     _, line = await probe.command(node, f"grep -aF '{PATRONI_STARTED}' {PATRONI_LOG} | tail -n 1")
     return keep_since(log, parse_log_time(line))
 
 
 def keep_since(log: str, moment: float | None) -> str:
-    """Return the lines of a log from a moment on; all of them if it is unknown, or if they have no times."""
+    """Return the log's lines from the Unix time `moment` on; all lines if it is None or they have no timestamps."""
     lines = log.splitlines()
     if moment is None or not any(map(parse_log_time, lines)):
         return log

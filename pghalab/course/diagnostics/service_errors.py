@@ -1,4 +1,4 @@
-"""etcd or Patroni has exited with an error, or keeps logging one, whatever the mistake is."""
+"""Generic detectors that quote the error with which etcd or Patroni has exited, or which it keeps logging."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _NO_LOCAL_SERVER = re.compile(
 
 
 async def read_current_exit(probe: ClusterProbe, node: Node, program: Program) -> Exit | None:
-    """Return the error that ended a program's last start, unless its file has changed since."""
+    """Return the error that ended a program's last start, unless its configuration file has changed since."""
     ended = await read_exit(probe, node, program)
     if ended is None or await has_changed_since_exit(probe, node, program, PATHS[program]):
         return None
@@ -45,7 +45,7 @@ async def has_changed_since_exit(probe: ClusterProbe, node: Node, program: Progr
 
 
 def exited_with(program: Program, pattern: str) -> NodeDetector:
-    """Return a detector for an exit that has advice of its own; the detail is the pattern's group, if it has one."""
+    """Return a detector for an exit whose error matches `pattern`; the detail is the captured group, if any."""
 
     async def detect(probe: ClusterProbe, node: Node) -> str | None:
         ended = await read_current_exit(probe, node, program)
@@ -56,7 +56,7 @@ def exited_with(program: Program, pattern: str) -> NodeDetector:
 
 
 async def has_exited(probe: ClusterProbe, node: Node, program: Program) -> str | None:
-    """Detect that a program has exited with an error. Without its file, it no longer belongs on the node."""
+    """Detect that a program has exited with an error. Nodes without its configuration file are ignored."""
     if await find_process_user(probe, node, program) or await probe.file(node, PATHS[program]) is None:
         return None
     ended = await read_current_exit(probe, node, program)
@@ -79,7 +79,7 @@ async def repeats_error(probe: ClusterProbe, node: Node, program: Program) -> st
 
 
 async def is_working(probe: ClusterProbe, node: Node, program: Program) -> bool:
-    """Return whether etcd reports that it has a leader, or Patroni that its server is leading or streaming."""
+    """Return whether etcd reports that it has a leader, or Patroni that its server is the leader or streaming."""
     if program == "etcd":
         endpoint = await ask(probe.endpoint(node))
         return endpoint is not UNKNOWN and bool(endpoint.follows)

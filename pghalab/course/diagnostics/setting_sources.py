@@ -34,12 +34,12 @@ SHARED_ONLY: Final = frozenset(
         "wal_log_hints",
     }
 )
-"""Patroni ignores these in a node's own file."""
+"""Patroni takes these parameters only from the dynamic configuration, and ignores them in patroni.yaml."""
 _AUTO_LINE: Final = re.compile(r"^\s*([\w.]+)\s*=\s*'?(.*?)'?\s*$", re.MULTILINE)
 
 
 class SettingSource(Enum):
-    """A place of settings or rules, with its name for users."""
+    """Where a setting or a pg_hba rule is defined; the value is the name that users see."""
 
     SHARED = "the dynamic configuration"
     LOCAL = PATRONI_YAML
@@ -47,13 +47,13 @@ class SettingSource(Enum):
     HBA = HBA_FILE
 
     def describe(self, node: Node) -> str:
-        """Return the place, with the node if only that has it."""
+        """Return the name of the source, followed by the node if the source is a local file."""
         return self.value if self is SettingSource.SHARED else f"{self.value} on {node.name}"
 
 
 @dataclass(frozen=True, slots=True)
 class Setting:
-    """The value of a setting that wins on a server."""
+    """The value of a setting that takes precedence on a server, and its source."""
 
     value: str
     origin: SettingSource
@@ -119,7 +119,7 @@ async def describe_setting_origin(probe: ClusterProbe, node: Node, name: str) ->
 
 
 async def find_rules_origin(probe: ClusterProbe, node: Node) -> SettingSource:
-    """Return where a server's pg_hba rules come from. A file that was edited by hand is its own origin."""
+    """Return where a server's pg_hba rules come from. That is pg_hba.conf if it was edited manually."""
     if get_rules(await read_config(probe, node, PATRONI_YAML)):
         return SettingSource.LOCAL
     shared = get_rules(await cluster_config(probe))

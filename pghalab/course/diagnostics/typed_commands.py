@@ -17,7 +17,7 @@ _NO_CONFIGURATION = ("Can not find suitable configuration", "No cluster names we
 _DASH = re.compile("(?<![^\\s=])([\u2010-\u2015\u2212]+)(?=\\w)")
 """A dash before an option that the shell does not know, as in text from a PDF or a chat."""
 _QUOTES = str.maketrans("\u201c\u201d\u201e\u201f\u2018\u2019\u201a\u201b\u00a0", "\"\"\"\"'''' ")
-"""Quotes, and the space that does not separate words."""
+"""Maps typographic quotes and the non-breaking space to ASCII."""
 _YAML_ERROR = re.compile(r"^yaml\.\w+\.(?:Scanner|Parser)Error: .*", re.MULTILINE)
 _YAML_LINE = re.compile(r'^ *in "[^"]*", (line \d+), column \d+', re.MULTILINE)
 _UNIT = r"(?P<unit>patroni|etcd|postgresql|pgbouncer|haproxy)(?:-\d+|@[\w-]+|\.service)*(?!\S)"
@@ -60,7 +60,7 @@ def find_in_output(node: str, command: str, output: str, role: Role = "server") 
 
 
 def _find_systemd_command(node: str, command: str, output: str, role: Role) -> tuple[Diagnosis, ...]:
-    """Return the diagnosis of a command for a unit that the node lacks. It imitates only those of Patroni and etcd."""
+    """Diagnose a `systemctl` or `service` command for a missing unit. Nodes emulate only those of Patroni and etcd."""
     typed = _SYSTEMCTL.search(command) or _SERVICE.search(command)
     if typed is None or (typed["unit"] in PATHS and not any(error in output for error in _NO_UNIT)):
         return ()
@@ -97,5 +97,5 @@ def _find_replacement(program: str, verb: str) -> str:
 
 
 def _replace_typography(command: str) -> str:
-    """Return the command with the dashes, quotes and spaces of a keyboard."""
+    """Return the command with its typographic dashes, quotes and spaces replaced by ASCII."""
     return _DASH.sub(lambda dash: "--" if dash[1] == "\u2014" else "-" * len(dash[1]), command).translate(_QUOTES)

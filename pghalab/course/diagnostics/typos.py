@@ -1,4 +1,4 @@
-"""Point at the word of a typed command that is nearly the word of the lesson's command."""
+"""Find typos in a command that the learner typed, by comparing its words with those of the lesson's command."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ MAX_SHOWN_CHARACTERS: Final = 52
 _WORD: Final = re.compile(r"[\w-]+")
 _PREFIXES: Final = ("sudo", "nohup")
 _SIMILAR_PROGRAMS: Final = frozenset({"kill", "pkill", "grep", "pgrep", "egrep", "cp", "scp", "sh", "ssh", "ss", "su"})
-"""Each is a program of its own, and not a misspelling of another."""
+"""Real programs with similar names, which must not be reported as misspellings of each other."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,7 +45,7 @@ class Typo:
 
 
 def find_typo(typed: str, expected: str) -> Typo | None:
-    """Return the first word that is nearly one of a step's command, in a command that otherwise resembles it."""
+    """Return the first near miss of a word in `expected`; None if there is none, or if the commands are unrelated."""
     if len(typed) > MAX_COMMAND_CHARACTERS:
         return None
     words = _WORD.findall(typed)
@@ -96,6 +96,9 @@ def _is_other_case(word: str, near: str, model: Sequence[str]) -> bool:
 
 
 def _resembles(words: Sequence[str], model: Sequence[str]) -> bool:
-    """Return whether a command runs a program of the model, and shares at least half of the shorter one's words."""
+    """Return whether a command's `words` resemble `model`, the words of the lesson's command.
+
+    Its program must appear in `model`, and the two must share at least half of the words of the shorter one.
+    """
     program = next((word for word in words if word not in _PREFIXES), "")
     return program in model and 2 * len({*words} & {*model}) >= min(len({*words}), len({*model}))

@@ -50,7 +50,7 @@ select lower(s.name), s.reset_val, s.unit, current_setting(s.name), s.pending_re
 from pg_settings s left join (
   select distinct on (lower(name)) lower(name) as name, setting from pg_file_settings order by lower(name), seqno desc
 ) f on f.name = lower(s.name)"""
-"""The last column is the text that wins in the server's files."""
+"""The last column is the setting's value in the configuration files; of several entries, the last one wins."""
 _READ_COMPLAINTS: Final = (
     f"grep -aE '{PATRONI_STARTED}|WARNING: .*(parameter|[Aa]djusting)' {PATRONI_LOG} | tail -n 200"
 )
@@ -224,7 +224,7 @@ async def reload_failed(probe: ClusterProbe, node: Node) -> Symptom | None:
 
 
 async def edit_not_loaded(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect an edit that the running program has not read. For etcd, a return to the working file does not count."""
+    """Detect an edit that the running program has not loaded, unless etcd.yaml is back at its known-good content."""
     found = []
     for file in await read_config_files(context.probe):
         if file.text is None or file.reference is None:

@@ -31,7 +31,7 @@ HANGS_AFTER_SECONDS = 10
 """Seconds after which a `restore_command` counts as hanging."""
 _STARTUP = re.compile(r"^postgres: (?:\S+: )?startup\b")
 _SHELL = re.compile(r"^sh -c (?:-- )?")
-"""The process that runs `restore_command`, and the start of its child."""
+"""`_STARTUP` matches the startup process, and `_SHELL` the child shell in which it runs `restore_command`."""
 _CLIENT = re.compile(r"^postgres: (?:\S+: )?(?!walsender )(\S+) \S+ (\[local\]|\S+(?=\(\d+\)))")
 """The title of a client's process, with its user and its host."""
 _READ_ONLY_SOURCES = f"""select 'ALTER '
@@ -124,7 +124,7 @@ async def listens_elsewhere(probe: ClusterProbe, node: Node) -> str | None:
 
 
 async def connections_used(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that no connection is left; the detail is the client that has the most."""
+    """Detect that all connection slots are in use; the detail is the client with the most connections."""
     try:
         rows = await probe.query(node, ROLE_QUERY)
         is_full = bool(rows) and parse_role(rows[0]).full
