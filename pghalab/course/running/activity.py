@@ -32,7 +32,7 @@ class ActivityBar(ProgressBar):
         return self.wait.part or self.wait.title
 
     def note_output(self) -> None:
-        """Count the silence from now, because something was printed."""
+        """Reset the timer for repeating the activity line, because something else was printed."""
         self._printed_at = time.monotonic()
 
     def print_line(self, text: str) -> None:
@@ -42,7 +42,7 @@ class ActivityBar(ProgressBar):
 
     @asynccontextmanager
     async def show_activity(self) -> AsyncIterator[None]:
-        """Show the current activity with its own time: beside the bar, or without a terminal in lines."""
+        """Show the current activity and its elapsed time beside the bar, or as periodic lines without a terminal."""
         task = asyncio.create_task(self._follow_activity(), name="the activity")
         try:
             yield

@@ -1,7 +1,8 @@
-"""Recognise the cluster to which the saved progress belongs.
+"""Detect that a lab's cluster was replaced, and reset the course progress that belonged to the old cluster.
 
-Its mark is the key pair with which the nodes log in to each other. It lies on a volume, so it survives `rm` and `up`,
-a restart of the engine and a snapshot. A new lab makes a new one.
+A cluster's fingerprint is a hash of the public SSH key with which its nodes log in to each other. The key is on a
+volume, so it survives `pghalab rm` and `pghalab up`, a restart of the container engine and a snapshot. A new lab
+generates a new key.
 """
 
 from __future__ import annotations
@@ -22,12 +23,12 @@ from pghalab.lab.types import LabError
 CHECKING_IDENTITY = "Checking whether the lab has a new cluster"
 KEY_FILE = "/etc/pghalab/keys/id_ed25519.pub"
 _PREFIX = "key:"
-"""Earlier releases saved the time at which the engine created a volume, which changes with some engines."""
+"""Marks a fingerprint. Older progress files have a volume's creation time, which is not stable on some engines."""
 _log = logging.getLogger(__name__)
 
 
 class ClusterIdentity:
-    """Opens the steps again that were done on a cluster which the lab no longer has."""
+    """Resets the steps that were done on a cluster which the lab no longer has."""
 
     def __init__(self, evaluator: StepEvaluator, tracker: ProgressTracker) -> None:
         self._evaluator = evaluator
@@ -42,7 +43,7 @@ class ClusterIdentity:
             self._tracker.save()
 
     async def check_removed(self) -> bool:
-        """Return whether the cluster was deleted with its data. Until there is a new one, no lesson has begun."""
+        """Return whether the cluster was deleted with its data. The result is also noted in the progress."""
         self._progress.cluster_removed = await _is_removed(self._evaluator)
         return self._progress.cluster_removed
 
@@ -124,7 +125,7 @@ async def _is_blank(probe: ClusterProbe) -> bool:
 
 
 async def _read_mark(probe: ClusterProbe) -> str:
-    """Return the mark of the cluster from the first node that answers; empty if none does."""
+    """Return the cluster's fingerprint from the first node that answers; empty if none does."""
     for node in probe.lab.nodes.values():
         try:
             file = await probe.file(node, KEY_FILE)

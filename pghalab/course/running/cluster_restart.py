@@ -1,4 +1,8 @@
-"""Start the cluster again for a run whose steps are all done."""
+"""Restart the stopped nodes and services when `pghalab run` finds that all requested steps are already done.
+
+A disruption is a step that breaks the cluster on purpose. A lesson is unfinished until its last step has reverted its
+changes.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,8 @@ _SERVICES: Final = tuple(CheckSpec("process", {"name": name}, within=0.0, line=0
 async def restart_cluster(runner: Runner, report: ReportText, without: Collection[str] = ()) -> str:
     """Start what has stopped and wait for it. Return why the cluster is not back, or an empty string.
 
-    A fault that a lesson has caused on purpose stays. `without` is as in `RunOptions`.
+    A fault that a lesson has caused on purpose is not repaired. Patroni is started even if the nodes in `without` are
+    unreachable.
     """
     condition = find_built_condition(runner)
     faulty = _find_lesson_with_fault(runner)

@@ -1,4 +1,8 @@
-"""Diagnose a lab with regard to the open lesson."""
+"""Diagnose a lab, leaving out the faults that the open lessons cause on purpose or that an exercise conceals.
+
+The open lessons are the one with the current step, and any lesson whose changes were not yet reverted. "The doctor" is
+the whole-lab diagnosis of `pghalab doctor --lab`.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ from pghalab.course.running.intended_changes import create_difference_filter, li
 
 _PROGRAM_ERRORS: Final = (*service_errors.MISTAKES, "server-not-starting", "server-error")
 SETTING_ERRORS: Final = (*dynamic_config.MISTAKES, "setting-ignored", "reload-failed")
-"""`edit-config` succeeds with these, so nothing else shows that the command has missed its goal."""
+"""Mistakes with which `patronictl edit-config` still succeeds, so that only a diagnosis reveals them."""
 
 
 class Diagnostician:
@@ -31,7 +35,7 @@ class Diagnostician:
         self._mistakes = {**create_mistakes(self._course.definition), **MISTAKES}
 
     async def diagnose_lab(self, step: Step | None = None, *, reveals: bool = False) -> LabDiagnosis:
-        """Check the lab for all known mistakes. With `reveals`, an open exercise hides no difference."""
+        """Check the lab for all known mistakes. `reveals` includes what an open exercise would conceal."""
         names = self._evaluator.names
         # For a step, an intended mistake is detected too, so that its effects are left out with it.
         lessons = [lesson.id for lesson in self._list_open_lessons(None)] if step is None else []
@@ -57,7 +61,7 @@ class Diagnostician:
         return (*listed, *found, *lab.drifts)
 
     async def find_listed(self, step: Step) -> tuple[Diagnosis, ...]:
-        """Return the mistakes in a step's `diagnoses` that are present, or their causes."""
+        """Check for the mistakes that the step lists under `diagnoses`, and return those found, or their causes."""
         return await self._find(step, step.diagnoses)
 
     async def find_program_errors(self, step: Step, *, with_settings: bool = False) -> tuple[Diagnosis, ...]:
@@ -69,7 +73,7 @@ class Diagnostician:
         return self._select_unintended(step, diagnoses)
 
     async def find_differences(self, step: Step) -> tuple[Diagnosis, ...]:
-        """Return the files that differ from their reference."""
+        """Return a notice for each configuration file that differs from its last known-good copy."""
         async with aclosing(self._evaluator.new_probe()) as probe:
             return describe_other_drift((), await find_config_drift(probe, self._create_filter(step)))
 

@@ -1,4 +1,8 @@
-"""Run the checks of steps against the live lab."""
+"""Run the checks of steps against the live lab.
+
+A check is an assertion about the cluster that passes, fails, or is inconclusive because a node did not answer. It
+queries the nodes through a probe (`ClusterProbe`), which caches the answers for one round of checks.
+"""
 
 from __future__ import annotations
 
@@ -52,7 +56,7 @@ def is_node_slow(results: Iterable[CheckResult], links: Mapping[str, LinkState])
 
 
 def list_failures(results: Iterable[CheckResult], links: Mapping[str, LinkState]) -> list[CheckResult]:
-    """Return the results that did not pass, late answers last, because they are not a cause."""
+    """Return the results that did not pass, with those of slow nodes last, because they show no cause."""
     return sorted((result for result in results if not result.ok), key=lambda result: is_node_slow([result], links))
 
 
@@ -80,7 +84,7 @@ class StepEvaluator:
 
     @property
     def values(self) -> dict[str, str]:
-        """The values that steps have kept, by name."""
+        """The values that steps have captured from their output, by name."""
         return collect_values(self.course, lambda step: self.progress.record(step.id).values)
 
     def new_probe(self) -> ClusterProbe:
@@ -117,7 +121,7 @@ class StepEvaluator:
         return await evaluate(replace(spec, params=fill_params(spec.params, values)), context)
 
     def _label_results(self, step: Step, groups: Results) -> Results:
-        """Return the results of a step's checks with their numbers, and the lesson's own words for those that fail."""
+        """Number the results of a step's checks, and give the failed ones the lesson's failure message."""
         wording = FailureMessages(decide_disclosure(self.course.lesson_of(step.id), step, self.progress.record))
         secrets = Secrets([self.lab.password])
 
@@ -133,7 +137,7 @@ class StepEvaluator:
         )
 
     def _keep_finding(self, step: Step, result: CheckResult) -> CheckResult:
-        """Return a result, with the last known failure of its check if the answer is late. Its verdict stays."""
+        """Remember a failed result. If the node is now too slow, add its last known failure to the message."""
         findings = self._findings_by_step.setdefault(step.id, {})
         key = (result.number, result.node)
         if result.verdict == "fails":
@@ -163,6 +167,8 @@ class StepEvaluator:
         """Repeat a check until no result is inconclusive because of a slow node, for at most `CONNECT_TIMEOUT_SECONDS`.
 
         Services that are starting are waited for without this limit, and it is longer on a slow machine.
+
+        `check` runs the checks once, and `results` extracts the check results from its return value.
         """
         deadline = Deadline(CONNECT_TIMEOUT_SECONDS, self.lab.speed)
         while True:
@@ -176,7 +182,7 @@ class StepEvaluator:
             await rest_after(began, RETRY_EVERY)
 
     async def wait_for_answer(self, ask: Callable[[], Awaitable[T]]) -> T:
-        """Return the result of a request that changes nothing, and retry it after a late answer; raises LabError."""
+        """Run a read-only request, and retry it after timeouts until a deadline; raises LabError."""
         deadline: Deadline | None = None
         while True:
             began = time.monotonic()
@@ -195,7 +201,7 @@ class StepEvaluator:
             await rest_after(began, RETRY_EVERY)
 
     async def resolve_placeholders(self, probe: ClusterProbe, words: Iterable[str]) -> Mapping[str, str]:
-        """Return the current values of placeholders; raises LabError if one is unknown."""
+        """Return the node names for the placeholders `leader` and `replica` in `words`; raises LabError if unknown."""
         values = {}
         for word in sorted(words):
             if word == "leader":

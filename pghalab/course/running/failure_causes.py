@@ -24,7 +24,7 @@ UNPREPARED = "left-out"
 
 
 async def find_causes(runner: Runner, step_id: str) -> tuple[Diagnosis, ...]:
-    """Return the likely causes of a step's failure: common mistakes, what its lesson lacks, or a left-out step."""
+    """Return the likely causes of a step's failure: common mistakes, an unmet precondition, or a skipped step."""
     mistakes = await runner.diagnose(step_id)
     if any(mistake.severity != "notice" for mistake in mistakes):
         return (*mistakes, *await _find_left_out_step(runner, runner.course.step(step_id)))
@@ -45,7 +45,11 @@ async def _find_missing_preparation(runner: Runner, step_id: str) -> tuple[Diagn
 
 
 async def find_causes_while_preparing(runner: Runner, run: Run) -> tuple[Diagnosis, ...]:
-    """Return the common mistakes of a step that failed in a preparation, without the advice to prepare the lab."""
+    """Diagnose a step that failed while pghalab was preparing the lab for a lesson.
+
+    The advice to start the services is omitted, because that was just tried. A timeout on a slow machine is blamed on
+    the machine, unless a permanent fault is found.
+    """
     mistakes = tuple(map(without_restart, await runner.diagnose(run.step)))
     is_late = run.how == "timeout" or (run.code == "checks" and not run.status)
     if not (is_late and await runner.lab.speed.is_slow()):
@@ -57,9 +61,9 @@ async def find_causes_while_preparing(runner: Runner, run: Run) -> tuple[Diagnos
 
 
 async def _find_left_out_step(runner: Runner, step: Step) -> tuple[Diagnosis, ...]:
-    """Name the first earlier command of the lesson whose effect or kept value is missing.
+    """Return a diagnosis for the first skipped step of the lesson whose effect or captured value is missing.
 
-    Later steps need no disruption, and no step that only reads.
+    Optional steps, steps that only read, and steps that break the cluster on purpose are ignored.
     """
     lesson = runner.course.lesson_of(step.id)
     for earlier in lesson.steps[: lesson.steps.index(step)]:

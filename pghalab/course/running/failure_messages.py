@@ -1,4 +1,8 @@
-"""Word a failed check for the learner: the lesson's `otherwise`, and below it what the check has observed."""
+"""Build the message that the learner sees for a failed check.
+
+It consists of the author's failure message (the lesson key `otherwise`), and below it the observed value or error. The
+observation is withheld if it would give away an exercise.
+"""
 
 from __future__ import annotations
 
@@ -13,9 +17,9 @@ from pghalab.course.progress.concealment import GetRecord, get_concealment, get_
 Disclosure = Literal["nothing", "errors", "values"]
 """How much of an observation may be shown. `values` includes the errors."""
 MAX_EXPECTED_CHARACTERS: Final = 70
-"""Below a goal, the expectation is left out if it or the finding is longer. The list of checks has it."""
+"""The expected value is omitted if it or the actual value is longer than this. The list of checks still shows it."""
 _SCRIPT_CHECKS: Final = ("command", "job", "output")
-"""Their findings describe the lesson's own scripts and patterns."""
+"""Checks whose actual and expected values describe the lesson's scripts and patterns, not the cluster."""
 _WORD: Final = re.compile(r"\w+")
 _FILLERS: Final = frozenset({"a", "the", "is", "has", "on", "not", "no", "does", "exist", "exists"})
 
@@ -30,14 +34,14 @@ def decide_disclosure(lesson: Lesson, step: Step, get_record: GetRecord) -> Disc
 
 
 class FailureMessages:
-    """Words the results of one run of a step's checks, in their order."""
+    """Rewrites the failure messages of one round of a step's checks. Call `apply` for each result in order."""
 
     def __init__(self, disclosure: Disclosure) -> None:
         self._disclosure = disclosure
         self._errors: set[tuple[str | None, str]] = set()
 
     def apply(self, spec: CheckSpec, result: CheckResult, otherwise: str) -> CheckResult:
-        """Return a result as the learner gets it; `otherwise` has the lab's names, and can be empty."""
+        """Return a result with its message for the learner; `otherwise` is the author's failure message, or empty."""
         if result.verdict != "fails" or not result.expected:
             return result
         error = "" if self._disclosure == "nothing" else result.error

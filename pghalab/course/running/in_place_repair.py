@@ -1,6 +1,8 @@
-"""Repair the lab in the middle of a lesson, and leave the failure that the lesson has caused.
+"""Repair the lab in the middle of a lesson, but keep the failure that the lesson has injected on purpose.
 
 The only changes are to start stopped services and to end maintenance mode. Neither deletes data.
+
+A disruption is a step that injects such a failure.
 """
 
 from __future__ import annotations
@@ -38,9 +40,9 @@ def asks_for_pause(course: Course, step: Step) -> bool:
 
 
 async def repair_in_place(runner: Runner, step: Step, report: ReportText, *, has_run: bool) -> list[str]:
-    """Start the services and end the pause that the lesson has not asked for; raises LabError.
+    """Start stopped services and end maintenance mode, except where the lesson needs them so; raises LabError.
 
-    `has_run`: the step's command was entered. Return a sentence for each change.
+    `has_run` is whether the command of `step` was already entered. Return a sentence for each change.
     """
     if not needs_lab(runner.course.lesson_of(step.id)):
         return []
@@ -64,7 +66,8 @@ async def repair_in_place(runner: Runner, step: Step, report: ReportText, *, has
 async def find_unintended_stops(runner: Runner, step: Step, *, has_run: bool) -> list[Service]:
     """Return the stopped services that are not a part of the lesson's current failure; raises LabError.
 
-    The `process` checks of its steps name those that are. If a failure has none, any service may belong to it.
+    The `process` checks of the disruptions name the services that are stopped on purpose. If a disruption has no such
+    check, any service may be, so the list is empty.
     """
     failures = _list_failures(runner, step, has_run=has_run)
     if not failures or not all(any(spec.name == "process" for spec in failure.checks) for failure in failures):
@@ -118,7 +121,7 @@ def _find_intended_stops(runner: Runner, steps: Sequence[Step]) -> Collection[Se
 
 
 async def _end_pause(runner: Runner, step: Step, report: ReportText) -> bool:
-    """Run `patronictl resume` if the doctor advises it, and return whether it has succeeded."""
+    """Run `patronictl resume` if the cluster is paused and no rows would be lost, and return whether it worked."""
     if asks_for_pause(runner.course, step):
         return False
     async with aclosing(runner.evaluator.new_probe()) as probe:

@@ -1,4 +1,7 @@
-"""What a lesson does on purpose, and what it hides. Neither is reported as a mistake."""
+"""Identify the faults and file changes that a lesson makes on purpose, so that diagnoses do not report them.
+
+Differences in configuration files that would give away an exercise are hidden too.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ from pghalab.course.progress.lesson_progress import has_ended
 from pghalab.course.running.evaluator import StepEvaluator
 
 OUTAGES: Final = ("node-stopped", "etcd-ended", "patroni-ended", "packets-blocked", "server-hangs")
-"""What a disruption is taken to cause, if its lesson has no `causes`."""
+"""The mistakes expected after a step breaks the cluster on purpose, unless its lesson lists them under `causes`."""
 
 
 def list_intended_mistakes(lesson: Lesson, step: Step) -> Collection[str]:
@@ -34,7 +37,7 @@ def list_intended_mistakes(lesson: Lesson, step: Step) -> Collection[str]:
 def create_difference_filter(
     evaluator: StepEvaluator, lessons: Sequence[Lesson], exercises: Sequence[tuple[Step, Concealment]]
 ) -> DifferenceFilter:
-    """Return a filter for the differences that the open lessons ask for, and those that solve one of the exercises."""
+    """Return a filter that hides the file differences which `lessons` ask for, or which give away `exercises`."""
     names = evaluator.names
     # The lessons without an end build the files that the set-up scripts write.
     changing = [lesson for lesson in lessons if lesson.end and not has_ended(evaluator.progress, lesson)]

@@ -1,4 +1,4 @@
-"""Find out whether the user did a step with other commands than its own, so that its output cannot be checked."""
+"""Detect that the user completed a step with other commands than the lesson's, and waive its `output` checks."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ Results = tuple[tuple[CheckResult, ...], ...]
 
 
 class ManualCompletion:
-    """Follows the commands and the results of checks while a step is on the screen.
+    """Tracks the typed commands and the check results of the step on the screen.
 
-    A step needs no output if another command was typed, its other checks failed since then, and pass now. A command
-    that only reads does not change a check, so it never counts.
+    The step's `output` checks are waived if the user typed another command, and its other checks went from failing to
+    passing. A read-only command changes no check, so it never counts.
     """
 
     def __init__(self) -> None:
@@ -32,7 +32,7 @@ class ManualCompletion:
             self._failed = False
 
     def command_typed(self, step_id: str) -> None:
-        """Note that a command began that is not the step's own."""
+        """Record that the user has started a command other than the step's command."""
         if step_id == self._step:
             self._typed = True
 

@@ -1,4 +1,4 @@
-"""Leave out the commands of a step that are not needed, so that a lesson can show them without any tests."""
+"""Skip those commands of a step whose `only_if` check fails, so that lessons need no shell conditionals."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from pghalab.lab.types import LabError
 
 
 async def keep_needed_commands(step: Step, target: CommandTarget, evaluator: StepEvaluator) -> CommandTarget:
-    """Return the step's target without the commands whose `only_if` fails. Its command may then be empty.
+    """Return `target`, the step's node and script, without the commands whose `only_if` check fails.
 
-    Raises LabError if a condition cannot be checked, because the command may delete data.
+    The script may then be empty. Raises LabError if a check is inconclusive, because its command may delete data.
     """
     if not step.only_if:
         return target
@@ -32,7 +32,7 @@ async def keep_needed_commands(step: Step, target: CommandTarget, evaluator: Ste
 
 
 def _apply_failures(command: str, failures: Sequence[CheckResult]) -> str:
-    """Return a loop without the nodes on which a condition fails. Any other command is left out if it fails."""
+    """Return the command if there are no `failures`, else an empty string; a loop only loses the failing nodes."""
     if not failures:
         return command
     loop = NODE_LOOP.fullmatch(command)

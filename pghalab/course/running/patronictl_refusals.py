@@ -18,7 +18,7 @@ _REFUSAL = re.compile(
 )
 """The messages in Patroni's ctl.py. bash uses this pattern too, so it must be valid in POSIX."""
 _STILL_RUNNING = "status unknown"
-"""Patroni has only stopped waiting for the result of a switchover or failover."""
+"""This message is not a refusal: Patroni has only timed out waiting for a switchover or failover."""
 _NOT_PENDING = "restart conditions are not satisfied"
 """`--pending` gets this answer from a member that has just restarted, while etcd still has its old state."""
 
@@ -55,7 +55,7 @@ def find_patronictl_refusal(step: Step, command: str, output: str) -> str:
 
 
 def stop_at_refusal(step: Step, command: str) -> str:
-    """Return a script that runs the command, and exits after a watched `patronictl` that is refused or fails."""
+    """Wrap a script so that it exits as soon as a `patronictl` action is refused or fails, if `is_watched` is true."""
     if not is_watched(step, command):
         return command
     *earlier, last = split_commands(command.strip())
@@ -72,7 +72,7 @@ def _add_stop(step: Step, command: str) -> str:
 
 
 def _list_harmless_texts(step: Step, command: str) -> list[str]:
-    """Return the texts with which a line is not a refusal, or is one that the step's checks ask for."""
+    """Return the substrings that make an output line harmless: it is not a refusal, or the step expects it."""
     texts = [_STILL_RUNNING]
     if "--pending" in command:
         texts.append(_NOT_PENDING)

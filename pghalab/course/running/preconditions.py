@@ -1,4 +1,4 @@
-"""The conditions under which lessons can begin."""
+"""Define the preconditions of lessons: named states of the cluster, each with the checks that verify it."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ CONDITIONS: Final[Mapping[ClusterCondition, tuple[CheckSpec, ...]]] = {
     "cluster": _CLUSTER,
     "free": (*_CLUSTER, _check("process", on=["pgha4", "pgha5"], name="postgres", running=False)),
 }
-"""The checks of each condition, the causes before their effects.
+"""The checks of each precondition, ordered so that the first one to fail is the root cause.
 
 - `image`: the image is built; `nodes`: every node runs; `etcd-config`: each has a configuration of etcd.
 - `etcd`: five healthy members; `patroni-config`: Patroni can create the cluster on pgha1.
@@ -51,4 +51,4 @@ NEEDED_SERVICES: Final[Mapping[ClusterCondition, Mapping[str, int]]] = {
     "cluster": {"etcd": 5, "patroni": 3},
     "free": {"etcd": 5, "patroni": 3},
 }
-"""The number of nodes on which each program must run before the checks of a condition can pass."""
+"""The number of nodes on which each program must run before the checks of a precondition can pass."""

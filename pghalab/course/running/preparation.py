@@ -1,4 +1,9 @@
-"""Prepare the lab for a lesson: start what has stopped, end the unfinished lesson, and build what is missing."""
+"""Prepare the lab for a lesson: start what has stopped, end the unfinished lesson, and build what is missing.
+
+A lesson's precondition is the state of the cluster that it needs at its start. Building steps are the steps of earlier
+lessons that create this state. A disruption is a step that breaks the cluster on purpose. A lesson is unfinished until
+its last step has reverted its changes.
+"""
 
 from __future__ import annotations
 
@@ -33,16 +38,16 @@ from pghalab.lab.types import LabError, ReportText, report_nothing
 from pghalab.text import join_words
 
 RECOVERY_SECONDS: Final = 90.0
-"""The most seconds until a cluster that was just started is healthy. After a crash, its lease of 30 s ends first."""
+"""The timeout for a restarted cluster to become healthy. After a crash, the 30 s leader lease must expire first."""
 _LASTING: Final[tuple[ClusterCondition, ...]] = ("cluster", "replicas", "leader", "etcd", "nodes")
-"""The conditions that later lessons keep, the most complete one first."""
+"""The preconditions that stay true once they are reached, the most complete one first."""
 
 RunStep = Callable[[Step, bool], Awaitable[bool]]
-"""Runs a step, with True even if it is done, and returns whether it succeeded. Steps can run at the same time."""
+"""Runs a step and returns whether it succeeded; True as the second argument reruns a done step. Calls may overlap."""
 
 
 def find_goal(course: Course, place: str) -> Step:
-    """Return the step that is prepared for a lesson or a step, by its id; raises KeyError if it does not exist."""
+    """Return the step with the id `place`, or the first step of the lesson with that id; raises KeyError."""
     lesson = next((lesson for lesson in course.lessons if lesson.id == place), None)
     return course.step(place) if lesson is None else lesson.steps[0]
 
@@ -60,9 +65,9 @@ def find_building_steps(course: Course, lesson: Lesson) -> list[Step]:
 
 
 def find_condition(course: Course, lesson: Lesson) -> ClusterCondition | None:
-    """Return the condition under which a lesson can begin.
+    """Return a lesson's precondition, if it has one.
 
-    By default, it is the condition of the next lesson after those in `needs`.
+    By default, it is the precondition of the first lesson that declares one after the lessons in `needs`.
     """
     if lesson.begins_with or not lesson.needs:
         return lesson.begins_with
@@ -81,12 +86,12 @@ def is_passive(step: Step) -> bool:
 
 
 def is_built(runner: Runner, steps: Sequence[Step]) -> bool:
-    """Return whether some building steps are done, apart from those that a preparation may leave out."""
+    """Return whether all of `steps` are done, apart from those with `output` checks, which may be skipped."""
     return all(runner.progress.record(step.id).done or step.reads_output for step in steps)
 
 
 def find_built_condition(runner: Runner) -> ClusterCondition | None:
-    """Return the most complete condition whose building steps are done."""
+    """Return the most complete precondition whose building steps are done."""
     for condition in _LASTING:
         steps = _find_steps_for(runner.course, condition)
         if steps and is_built(runner, steps):
@@ -95,14 +100,18 @@ def find_built_condition(runner: Runner) -> ClusterCondition | None:
 
 
 async def rejoin_after_failover(runner: Runner, report: ReportText, *, has_started: bool) -> bool:
-    """Call `rejoin_servers`, unless the lessons have added the rule for pg_rewind. Then it would only cost time."""
+    """Let diverged servers rewind and rejoin, and return whether there were any.
+
+    A completely built cluster has a pg_hba rule for pg_rewind, so it is not checked. `has_started` is whether services
+    were just started.
+    """
     if find_built_condition(runner) == "cluster":
         return False
     return await rejoin_servers(runner.evaluator, report, has_started=has_started)
 
 
 def _find_steps_for(course: Course, condition: ClusterCondition) -> list[Step]:
-    """Return the steps that build the cluster up to a condition."""
+    """Return the steps that build the cluster up to a precondition."""
     lesson = next((lesson for lesson in course.lessons if lesson.begins_with == condition), None)
     return [] if lesson is None else find_building_steps(course, lesson)
 
@@ -130,7 +139,7 @@ def _joins_with_own_file(step: Step) -> bool:
 
 
 def _needs_user(lack: UnmetCondition) -> bool:
-    """Return whether a cause is known that no building step removes."""
+    """Return whether a diagnosed cause needs the user's action, because rerunning the building steps cannot fix it."""
     return any(cause.name not in REBUILT for cause in lack.causes)
 
 
@@ -155,12 +164,15 @@ class Preparation:
         ends_any: bool = False,
         without: Collection[str] = (),
     ) -> None:
-        """`report_total` is called with the number of steps that change something, and `report_problem`, by default
-        `report`, with the reason why the lab is not ready. `announce_repair` is called with the reason for a repair,
-        before the lab changes. With `keeps_failure`, the last disruption stays even if no later step needs it.
+        """Prepare for the lesson or step with the id `place`; raises KeyError if there is none.
 
-        The last step of an unfinished lesson of another course may delete data that the user needs, so it runs only
-        with `ends_any`. `without` is as in `RunOptions`. Raises KeyError for an unknown place.
+        `run` runs one step, and `report` receives progress messages. `report_total` is called with the number of steps
+        that change something, and `report_problem`, by default `report`, with the reason why the lab is not ready.
+        `announce_repair` is called with the reason for a repair, before the lab changes.
+
+        With `keeps_failure`, the last disruption stays even if no later step needs it. The last step of an unfinished
+        lesson of another course may delete data that the user needs, so it runs only with `ends_any`. Patroni is
+        started even if the nodes in `without` are unreachable.
         """
         self._runner = runner
         self._run = run
@@ -259,7 +271,7 @@ class Preparation:
             self._announce_repair(f"{join_words(stopped)} must be started again.")
 
     async def _restart_lesson(self) -> bool:
-        """Put back what the lesson has changed, and open its steps."""
+        """Revert the lesson's changes by running its last step, and mark its steps as not done."""
         self._report(_describe_restart(self._lesson))
         if not await self._run(self._runner.course.step(self._lesson.end), False):
             return False
@@ -319,9 +331,10 @@ class Preparation:
         return False
 
     async def _reopen_unbuilt(self) -> None:
-        """Open the building steps after the last condition that the lab has reached, if the progress claims more.
+        """Mark building steps as not done if the saved progress claims services that the lab does not have.
 
-        This needs all later services to be missing. A single one without data is a fault of a cluster that was built.
+        This happens only if all services after some precondition are missing. A single service without data is a fault
+        in a cluster that was built.
         """
         runner = self._runner
         steps = _find_steps_for(runner.course, "cluster")
@@ -344,7 +357,7 @@ class Preparation:
         return await wait_for_condition(self._runner, condition, patience, self._report)
 
     async def _wait_for_cluster(self, started: bool) -> tuple[bool, UnmetCondition | None]:
-        """Wait for a starting cluster. Return whether the lesson can begin, and what a wait left missing."""
+        """Wait for a starting cluster. Return whether the lesson can begin, and the unmet precondition, if any."""
         runner = self._runner
         condition = self._condition
         built = is_built(runner, self._building)
@@ -362,7 +375,7 @@ class Preparation:
         return not missing, lack
 
     def _list_earlier_steps(self) -> list[Step]:
-        """Return the steps of the lesson before the goal."""
+        """Return the steps of the lesson that must run before the target step."""
         steps = self._lesson.steps
         return [step for step in steps[: steps.index(self.goal)] if step.kind.acts and not step.optional]
 
@@ -375,7 +388,7 @@ class Preparation:
         return self._runner.progress.record(step.id).done
 
     async def _run_missing(self, steps: Sequence[Step]) -> bool:
-        """Run the steps that are not done until one fails, those that do not need each other at the same time."""
+        """Run the steps that are not done, independent ones in parallel, and return False after the first failure."""
         waiting = [step for step in steps if not self._is_done(step)]
         if count := sum(not is_passive(step) for step in waiting):
             title = self._runner.names.adapt_text(self.goal.title)

@@ -14,7 +14,7 @@ from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.course.running.manual_completion import Results
 
 CHECK_EXIT_EVERY: Final = 2.0
-"""Seconds. After that, a program that the command has started in the background is listed among the processes."""
+"""Seconds between two checks for an exit; long enough for a background program to appear in the process list."""
 _PROGRAMS_BY_CHECK: Final = {"patroni": "patroni", "cluster": "patroni", "etcd": "etcd", "etcd_member": "etcd"}
 
 

@@ -1,4 +1,8 @@
-"""Make a changed etcd.yaml or patroni.yaml the reference, once a step has passed and the program works with it."""
+"""Update the reference copies of etcd.yaml and patroni.yaml after a step has passed.
+
+A reference is the last known-good copy of a file, against which diagnoses detect configuration drift. A changed file
+becomes the reference only if its program has loaded it and is working.
+"""
 
 from __future__ import annotations
 
@@ -68,7 +72,7 @@ async def _is_in_use(probe: ClusterProbe, file: ConfigFile) -> bool:
 
 
 async def _serves_others(probe: ClusterProbe, file: ConfigFile, cluster: ClusterState) -> bool:
-    """Return whether the other nodes work with this one. A wrong address or password shows only there."""
+    """Return whether the cluster is healthy with this file. A wrong address or password shows only on other nodes."""
     if file.program == "etcd":
         return assess_cluster(cluster).etcd.answer == "yes"
     if file.node not in probe.data_nodes():

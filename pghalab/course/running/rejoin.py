@@ -1,7 +1,7 @@
-"""Let an old leader rejoin after a failover that came before the rule for pg_rewind.
+"""Let an old leader rejoin after a failover, while the cluster still has no pg_hba rule for pg_rewind.
 
-The leader loads a rule for that one login, and Patroni rewinds the server as after any failover. The rule is never
-left in pg_hba.conf: lesson 12 needs that file unchanged, and pg_rewind copies it to the other server.
+The new leader temporarily loads a rule for pg_rewind's login, and Patroni rewinds the server as after any failover. The
+rule is never left in pg_hba.conf: lesson 12 needs that file unchanged, and pg_rewind copies it to the other server.
 
 A rewind that would drop a committed transaction needs the user's consent.
 """
@@ -34,9 +34,9 @@ from pghalab.text import join_words
 _log = logging.getLogger(__name__)
 
 MAX_START_SECONDS: Final = 45.0
-"""Until a Patroni that was just started has recovered from a crash, and has tried to follow the leader."""
+"""The timeout for a newly started Patroni to finish crash recovery and try to follow the leader."""
 MAX_REJOIN_SECONDS: Final = 90.0
-"""For Patroni's next loop, the rewind, and the start of the server."""
+"""The timeout for Patroni's next HA loop, the rewind and the start of the server together."""
 RETRY_EVERY: Final = 1.0
 _MAX_COMMAND_SECONDS: Final = 20.0
 _RELOAD: Final = "psql -XAtc 'select pg_reload_conf()'"
@@ -88,9 +88,10 @@ async def _has_had_promotion(probe: ClusterProbe) -> bool:
 async def rejoin_servers(
     evaluator: StepEvaluator, report: ReportText, *, has_started: bool = False, may_drop_commits: bool = False
 ) -> bool:
-    """Let the servers rejoin that are locked out, and return whether there were any; raises LabError if one does not.
+    """Let servers rewind whose login the leader refuses, and return whether there were any.
 
-    `has_started`: services were just started, so Patroni may not have tried that login yet.
+    `has_started` means that services were just started, so Patroni may not have tried the login yet. Raises LabError if
+    a server does not rejoin, or if it may lose committed transactions and `may_drop_commits` is false.
     """
     if has_started:
         with report_wait(report, "Waiting for the servers to follow the leader"):
@@ -163,7 +164,7 @@ async def _admit(lockout: RewindLockout, auth_method: str) -> None:
 
 
 async def _wait_for_rewinds(evaluator: StepEvaluator, lockout: RewindLockout) -> None:
-    """Wait until the servers are streaming; raises LabError. A new copy would delete data, so the user decides."""
+    """Wait until the servers are streaming; raises LabError. There is no fallback to `reinit`, which deletes data."""
 
     async def are_streaming(probe: ClusterProbe) -> bool:
         for server in lockout.servers:
@@ -182,7 +183,7 @@ def _describe_failure(problem: str) -> LabError:
 
 
 async def _reload_rules(leader: Node) -> None:
-    """Let the leader load its own rules again. If it is down, its next start does that."""
+    """Reload pg_hba.conf on the leader, which drops the temporary rule. If it is down, its next start does that."""
     try:
         await leader.run(_RELOAD, user="postgres", timeout=_MAX_COMMAND_SECONDS)
     except LabError as error:
@@ -192,7 +193,7 @@ async def _reload_rules(leader: Node) -> None:
 async def _wait_until(
     evaluator: StepEvaluator, condition: Callable[[ClusterProbe], Awaitable[bool]], seconds: float
 ) -> bool:
-    """Return whether a condition is met within a time limit, which is longer on a slow machine."""
+    """Return whether a condition is met before a timeout, which is longer on a slow machine."""
     deadline = Deadline(seconds, evaluator.lab.speed)
     while True:
         began = time.monotonic()

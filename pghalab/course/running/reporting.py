@@ -57,7 +57,7 @@ class StepReport:
     step: Step
     run: Run
     title: str = ""
-    """With the names of this lab."""
+    """The step's title, with this lab's node names substituted."""
     diagnoses: tuple[Diagnosis, ...] = ()
     """The likely causes, if the step is not done."""
     comparison: OutputComparison | None = None
@@ -67,7 +67,7 @@ class StepReport:
     last_lines: tuple[str, ...] = ()
     """The end of the output of its command on a node, without secrets. A program prints its error there."""
     skipped: str = ""
-    """Why a proof could not test the step; empty if it did."""
+    """Why `run --prove` could not test the step; empty if it did."""
 
     @property
     def outcome(self) -> Outcome:
@@ -149,7 +149,7 @@ class TextReporter(ActivityBar, Reporter):
         self._cause: Diagnosis | None = None
 
     def expect_more(self, steps: int) -> None:
-        """Expect so many steps after those that have ended."""
+        """Set the total to the number of finished steps plus `steps`."""
         self.set_total(len(self._numbers) + steps)
 
     @property
@@ -230,7 +230,7 @@ async def run_step(runner: Runner, step: Step, reporter: Reporter, options: RunO
     running = runner.run(step.id, options)
 
     def is_waiting() -> bool:
-        # A preparation has a search of its own.
+        # While the lab is being prepared, another background task looks for errors.
         return bool(run.results) and not options.concurrent and not isinstance(reporter, SilentReporter)
 
     search = search_in_background(follow_errors(runner, step, is_waiting, reporter.show_cause))
@@ -279,8 +279,8 @@ async def prepare(
 ) -> bool:
     """Prepare the lab for a lesson or a step, and return whether it is ready.
 
-    The result of each step that ran is added to `reports`, and `report` is called with everything else. The other
-    arguments are as in `Preparation` and `RunOptions`.
+    `place` is the id of the lesson or step. The result of each step that ran is appended to `reports`, and `report`
+    receives all other progress messages. The other arguments are as in `Preparation` and `RunOptions`.
     """
 
     async def run(step: Step, again: bool) -> bool:
@@ -310,8 +310,9 @@ async def run_steps(
 ) -> None:
     """Run steps in order until one fails, and add the result of each to `reports`.
 
-    Before the first missing step of each lesson, the lab is prepared for it. If no step is missing, what has stopped
-    is started again. `without` is as in `RunOptions`. `repeats` returns whether a step runs although it is done.
+    Before the first missing step of each lesson, the lab is prepared for it. If no step is missing, what has stopped is
+    started again. Patroni is started even if the nodes in `without` are unreachable. `repeats` returns whether a step
+    runs although it is done.
     """
     printed_notices = len(runner.progress.notices)
     prepared = ""
@@ -349,7 +350,10 @@ async def run_steps(
 
 
 def _is_superseded(runner: Runner, step: Step) -> bool:
-    """Return whether a preparation has left out a step that has a guard, and has built the cluster beyond it."""
+    """Return whether an optional step can no longer run, because later steps have already built on the cluster.
+
+    This applies only to steps with a guard, the checks that must pass before the step may run.
+    """
     course = runner.course
     if not (step.optional and step.guard) or runner.statuses[step.id].done:
         return False

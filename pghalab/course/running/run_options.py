@@ -22,7 +22,7 @@ class RunOptions:
     without: Collection[str] = ()
     """Start Patroni even if these nodes are unreachable. Rows that exist only there may be lost."""
     concurrent: bool = False
-    """Prepare the lab for another step. Several of these steps can run at once, and they are not the user's work."""
+    """The step runs only to prepare the lab: it may run in parallel with others, and is not the user's progress."""
 
 
 DEFAULT_OPTIONS: Final = RunOptions()

@@ -1,4 +1,9 @@
-"""Run the steps of a course and check their results."""
+"""Run the steps of a course and check their results.
+
+A step is done when its checks, which are assertions about the live cluster, pass. The progress stores which steps are
+done, and the journal is the log of commands and their results. A lesson's precondition is the state of the cluster that
+it needs at its start.
+"""
 
 from __future__ import annotations
 
@@ -105,7 +110,7 @@ class Runner:
         return read_history(self.journal, lines)
 
     def set_last_step(self, step_id: str) -> None:
-        """Make a step the user's place, and show it; the next save stores it."""
+        """Set the user's position in the course to a step, and show it. The next save stores the position."""
         self.progress.last = step_id
         self.show_step(step_id)
 
@@ -121,7 +126,7 @@ class Runner:
 
     @property
     def values(self) -> dict[str, str]:
-        """The values that steps have kept, by name."""
+        """The values that steps have captured from their output, by name."""
         return self.evaluator.values
 
     async def check(self, step_ids: Iterable[str]) -> dict[str, tuple[CheckResult, ...]]:
@@ -156,12 +161,12 @@ class Runner:
         return status
 
     async def find_missing(self, condition: ClusterCondition) -> str:
-        """Return the first cause for which a lesson that begins with this condition cannot begin; empty if it can."""
+        """Return the message of the first check of a precondition that does not pass; empty if all pass."""
         failures = await self.check_condition(condition)
         return explain(failures[0]) if failures else ""
 
     async def check_condition(self, condition: ClusterCondition) -> list[CheckResult]:
-        """Return the checks of a condition that fail or have no answer, the causes first."""
+        """Return the checks of a precondition that fail or are inconclusive, the root causes first."""
         groups = await self.evaluator.run_checks(CONDITIONS[condition])
         return list_failures(chain.from_iterable(groups), self.evaluator.links())
 
@@ -170,9 +175,9 @@ class Runner:
         return await list_stopped(self.evaluator)
 
     async def start_services(self, report: ReportText, without: Collection[str] = ()) -> bool:
-        """Start what has data but no process, and return whether anything had stopped; raises LabError.
+        """Start the stopped nodes and services that have data, and return whether there were any; raises LabError.
 
-        `without` is as in `run`.
+        Patroni is started even if the nodes in `without` are unreachable.
         """
         started = await start_services(self.evaluator, self._start_order, report, without)
         with report_wait(report, CHECKING_IDENTITY):
@@ -201,7 +206,7 @@ class Runner:
         return await self.diagnostician.diagnose_step(self.course.step(step_id))
 
     async def diagnose_lab(self, *, reveals: bool = False) -> LabDiagnosis:
-        """Check the lab for all known mistakes. With `reveals`, an open exercise hides no difference."""
+        """Check the lab for all known mistakes. `reveals` includes what an open exercise would conceal."""
         return await self.diagnostician.diagnose_lab(reveals=reveals)
 
     def fill_target(self, step: Step, members: Mapping[str, str]) -> CommandTarget:
@@ -220,7 +225,7 @@ class Runner:
         return self.progress.record(step_id).output
 
     async def save_versions(self) -> None:
-        """Add the current versions to the journal, if it does not have them yet."""
+        """Record the versions of pghalab, the course and the image in the journal, unless it already has them."""
         if not self._versions_noted:
             self._versions_noted = await record_versions(self.journal, self.lab, self.course)
 
@@ -240,10 +245,10 @@ class Runner:
         return True
 
     def repeat(self, step_id: str) -> None:
-        """Open the steps that the user has to do again, because a step is repeated on purpose.
+        """Reset the steps that the user has to do again, because a step is repeated on purpose.
 
         A lesson that has ended begins again, since its steps need each other's effects. In other lessons, only the
-        exercise after the step is open again. No check, typed command or other run opens a finished step.
+        exercise after the step is reset. No check, typed command or other run resets a finished step.
         """
         step = self.course.step(step_id)
         lesson = self.course.lesson_of(step_id)
@@ -343,7 +348,8 @@ class Runner:
     async def find_lost_result(self, step_id: str) -> str:
         """Return which check of a finished step fails now; empty if none does.
 
-        The effect of a disruption passes, and a lesson that has ended has put everything back: there, nothing is lost.
+        The result is also empty for a step that injects a failure, whose effect is temporary, and for a lesson that has
+        ended and reverted its changes.
         """
         step = self.course.step(step_id)
         if step.disrupts or has_ended(self.progress, self.course.lesson_of(step.id)):
@@ -352,7 +358,11 @@ class Runner:
         return next((explain(result) for result in results if result.verdict == "fails"), "")
 
     async def find_refusal(self, step_id: str) -> str:
-        """Return why the step's guard or the start order of Patroni forbids a run now, or an empty string."""
+        """Return why the step may not run now, or an empty string.
+
+        The reason is another unfinished lesson, a failing safety check (the step's `guard`), or that Patroni must start
+        on another node first.
+        """
         refusal = await self._create_execution(self.course.step(step_id)).find_refusal()
         return "" if refusal is None else refusal.reason
 

@@ -1,7 +1,7 @@
-"""Start what has data but no process: nodes, etcd and Patroni.
+"""Start the stopped containers, etcd members and Patroni instances that already have data.
 
-It removes added firewall rules, but deletes no data and gives no server another role. The last leader starts first,
-so that no row is lost.
+Starting also removes added firewall rules, but deletes no data and gives no server another role. The last leader starts
+first, so that no row is lost.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _COMMAND_SECONDS: Final = 20.0
 _SETTLE_SECONDS: Final = 3.0
 """Seconds after which a service that was started is listed among the processes."""
 _REACHABLE: Final = ("up", "connecting")
-# A step's end stops the processes that carry its mark, but these have to keep running.
+# The end of a step kills the processes that have its PGHALAB_RUN variable, but services must keep running.
 _DETACHED: Final = "env -u PGHALAB_RUN setsid nohup"
 _START_ETCD: Final = f"""if [ -d {ETCD_MEMBER_DIR} ] && ! pgrep -x etcd > /dev/null; then
   {_DETACHED} etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 < /dev/null &
@@ -72,7 +72,7 @@ class Service:
 
 
 class ServiceError(LabError):
-    """Patroni cannot start on a node, because another service is not there."""
+    """Patroni cannot start on a node, because etcd or the server that must start first is unavailable."""
 
 
 async def start_services(
@@ -191,7 +191,7 @@ def describe_services(services: Sequence[Service]) -> list[str]:
 
 
 async def remove_incomplete_cluster(evaluator: StepEvaluator, report: ReportText) -> bool:
-    """Remove what Patroni left if it was interrupted while it created the cluster, and return whether there was any.
+    """Remove the data and the `initialize` key of an interrupted bootstrap, and return whether there were any.
 
     Otherwise, all members wait for it for ever.
     """
@@ -237,7 +237,8 @@ async def _start_nodes(evaluator: StepEvaluator, report: ReportText) -> bool:
 async def _run_on_all(nodes: list[Node], command: str, report: ReportText) -> None:
     """Run a command as postgres on some nodes at once, and report what each prints.
 
-    A busy node may answer late. One that does not answer is reported, and the lesson's condition decides.
+    A busy node may answer late. One that does not answer is reported, but is not an error: the check of the lesson's
+    precondition decides later.
     """
 
     async def run(node: Node) -> None:
@@ -299,7 +300,7 @@ async def _find_stopped_servers(evaluator: StepEvaluator) -> list[Node]:
 async def _refuse_second_leader(evaluator: StepEvaluator) -> None:
     """Raise LabError if a server with the same data accepts writes under the Patroni of another cluster.
 
-    After the takeover by a second data centre, the lost one must not return in its old role.
+    This prevents a split brain: after a standby cluster was promoted, the old cluster must not return as a primary.
     """
     async with aclosing(evaluator.new_probe()) as probe:
         data_nodes = probe.data_nodes()

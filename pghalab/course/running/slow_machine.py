@@ -17,7 +17,7 @@ SLOW_ADVICE: Final = "Close other programs, or give the container engine more pr
 
 
 def describe_time_limit(deadline: Deadline) -> str:
-    """Return that a limit has run out, as a part of a sentence."""
+    """Return the clause that reports a timeout, for use in a longer message."""
     text = f"the time limit of {deadline.seconds:.0f} s ran out"
     return f"{text} on this slow machine" if deadline.is_slow else text
 

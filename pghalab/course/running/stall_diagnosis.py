@@ -1,4 +1,4 @@
-"""Find out why a preparation or a step makes no progress, while it continues to wait."""
+"""Diagnose the lab in the background while a step, or the preparation of the lab for a lesson, makes no progress."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ log = logging.getLogger(__name__)
 STALL_SECONDS: Final = 8.0
 """Seconds without progress before each diagnosis. A quick preparation needs none."""
 ERROR_INTERVAL: Final = 3.0
-"""Seconds between two readings of the programs' logs while a step is waiting."""
+"""Seconds between two polls of the programs' logs while a step is waiting."""
 LASTING_SECONDS: Final = 12.0
-"""Seconds after which an error is not a stage of a normal start. Patroni removes those in its next loop."""
+"""Seconds for which an error must persist to be shown. Errors of a normal start end with Patroni's next HA loop."""
 SILENT_SECONDS: Final = 15.0
 """Seconds after which a waiting step shows the files that differ, even if no program has logged an error."""
 
@@ -34,9 +34,10 @@ async def watch_causes(
     show: Callable[[Diagnosis | None], object],
     effects: frozenset[str] = STOPS_CLUSTER,
 ) -> AsyncIterator[None]:
-    """Call `show` with the result of `select_obstacle` whenever it changes.
+    """During the block, call `show` with the mistake that blocks progress, or None, whenever that changes.
 
-    The lab is checked only while the activity stays the same. It is None while a step causes a fault on purpose.
+    `get_activity` returns a label of the current work, or None while a step causes a fault on purpose. The lab is
+    diagnosed only while that label stays the same. Only mistakes that explain one of `effects` count.
     """
 
     async def watch() -> None:
@@ -101,7 +102,7 @@ async def follow_errors(
 
 @asynccontextmanager
 async def search_in_background(search: Coroutine[None, None, None]) -> AsyncIterator[None]:
-    """Run an endless search during a block. A defect in the search is logged, and does not fail the block."""
+    """Run a polling coroutine as a background task during the block. Its exceptions are logged, not raised."""
     task = asyncio.create_task(search, name="the search for causes")
     try:
         yield

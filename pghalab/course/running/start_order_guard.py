@@ -1,4 +1,7 @@
-"""Refuse a step that would start Patroni on the wrong node first."""
+"""Refuse a step that would start Patroni on the wrong node first.
+
+After a full stop, the last leader must start first. Otherwise a member with older data is promoted, and rows are lost.
+"""
 
 from __future__ import annotations
 
@@ -86,7 +89,7 @@ class StartOrderGuard:
         return () if step_nodes & set(decision.unreachable) else decision.unreachable
 
     def describe_refusal(self, step: Step, decision: StartDecision) -> tuple[Code, str, str]:
-        """Return the code, the message with a solution, and the step that must run first, if any."""
+        """Return the error code, the message with its fix, and the step that must run first, if any."""
         if decision.verdict == "wait":
             fix = "Run this step again when it is. To see why it waits, read /var/log/patroni/patroni.log."
             return "order", f"{decision.reason} {fix}", ""

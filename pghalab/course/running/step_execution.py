@@ -1,4 +1,7 @@
-"""Run one step: is it done already, may it run, its command, and its checks."""
+"""Run one step: skip it if it is done, verify that it may run, run its command, and poll its checks.
+
+Checks are assertions about the live cluster. A step's guard consists of the checks that must pass before it may run.
+"""
 
 from __future__ import annotations
 
@@ -83,9 +86,10 @@ _ADVICE = "Use --force"
 
 
 def fill_target(step: Step, names: LabNames, values: Mapping[str, str]) -> CommandTarget:
-    """Return the step's command and its node. `values` has the leader, a replica and the kept values that are known.
+    """Return the step's command and its node, with the placeholders filled in from `values`.
 
-    Unknown placeholders stay in the text.
+    `values` has the leader, a replica and the values that earlier steps have captured from their output, as far as they
+    are known. Unknown placeholders stay in the text.
     """
     target = step.kind.target
     values = {**values, "auth_method": names.auth_method}
@@ -117,7 +121,7 @@ async def fetch_target(step: Step, evaluator: StepEvaluator, command: str | None
 
 
 async def stream_lab_command(command: Callable[[Report], Awaitable[None]]) -> CommandStream:
-    """Yield the output and the result of a lab command, like those of a command on a node; raises its error.
+    """Yield the output and the result of a lab command, such as `up`, as a stream; re-raises its error.
 
     Closing the generator cancels the command and waits for its clean-up.
     """
@@ -137,7 +141,7 @@ async def stream_lab_command(command: Callable[[Report], Awaitable[None]]) -> Co
 
 
 class StepExecution:
-    """Runs a step once: is it done already, may it run, its command, and its checks."""
+    """One run of a step, from the test whether it is already done to its final checks."""
 
     def __init__(
         self,
@@ -364,7 +368,7 @@ class StepExecution:
             yield measured
 
     async def measure(self, target: CommandTarget, output: str) -> RunEvent | None:
-        """Return the event with the figures of the finished command; None if it has none."""
+        """Return the event with the outage and lost rows that the command has measured; None if there are none."""
         node = self.lab.nodes.get(target.node)
         if node is None or not is_measuring_step(self._course, self.step):
             return None
@@ -473,7 +477,7 @@ class StepExecution:
         return any(result.verdict == "fails" for result in results)
 
     def _describe_failed_checks(self, failed: Sequence[CheckResult], failure: str, limit: Deadline | None) -> str:
-        """Return why the step has failed. A time limit comes first, because the failed checks follow from it."""
+        """Return why the step has failed. A timeout comes first, because the failed checks follow from it."""
         message = explain(failed[0])
         if failure or len(failed) > 1:
             # The lesson's own words are a sentence.

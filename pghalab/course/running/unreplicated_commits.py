@@ -15,9 +15,9 @@ _MAX_DUMP_SECONDS: Final = 20.0
 
 
 async def count_unreplicated_commits(probe: ClusterProbe, node: Node) -> int | None:
-    """Return a server's commits after the end of their timeline; None if its WAL does not show that. Raises LabError.
+    """Count the commits in a server's WAL after the switch point of their timeline; raises LabError.
 
-    Patroni's key `history` has the position at which each timeline has ended.
+    Return None if the WAL has no records there. Patroni's key `history` has the LSN at which each timeline ended.
     """
     history = json.loads((await probe.dcs()).get("history", "[]"))
     dumps = [

@@ -49,7 +49,7 @@ def list_started_by(step: Step, names: LabNames) -> set[Service]:
 
 
 async def describe_unstarted(evaluator: StepEvaluator, condition: ClusterCondition) -> str:
-    """Return which service a condition needs on more nodes than have started it; empty if there is none."""
+    """Return a message if a precondition needs etcd or Patroni on more nodes than ever started it; else empty."""
     unstarted = await find_unstarted(evaluator)
     nodes = list(evaluator.lab.nodes)
     for program, needed in NEEDED_SERVICES.get(condition, {}).items():

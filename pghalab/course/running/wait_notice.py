@@ -1,4 +1,4 @@
-"""Report what a preparation is waiting for."""
+"""Print a progress message for an operation only if it takes noticeably long."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Final
 from pghalab.lab.types import ReportText
 
 NOTICE_AFTER_SECONDS: Final = 1.0
-"""Most waits end sooner, and their lines would bury those of the steps."""
+"""The delay before the message. Most operations end sooner, and their messages would bury the steps' results."""
 
 
 @contextmanager

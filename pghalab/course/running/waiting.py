@@ -1,4 +1,8 @@
-"""Wait for a cluster that is starting, as long as waiting can help."""
+"""Wait until a starting cluster meets a lesson's precondition, and stop early if a permanent fault is diagnosed.
+
+A precondition is the state of the cluster that a lesson needs at its start. Building steps are the steps of earlier
+lessons that create this state.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +32,7 @@ CHECKING_CLUSTER: Final = "Checking the cluster"
 _STOPPED: Final = ("etcd-ended", "patroni-ended")
 _OF_ETCD: Final = ("etcd-ended", "etcd-stranger", "etcd-no-space", "disk-full", "node-empty")
 _OF_PATRONI: Final = ("patroni-ended", "patroni-yaml-cluster", "watchdog-missing")
-"""With `_OF_ETCD`, the mistakes that stay until someone acts. Others can be a stage of a normal start."""
+"""These mistakes, and those in `_OF_ETCD`, persist until the user acts. Others can be transient during a start."""
 _WITH_PATRONI: Final = ("leader", "replicas", "cluster", "free")
 _STOPPED_AGAIN: Final = "Starting it has not helped. The end of its log in /var/log/{} shows why."
 REBUILT: Final = (
@@ -56,26 +60,26 @@ _STAGES: Final = (
     "etcd-error",
     "patroni-error",
 )
-"""The mistakes that a normal start or build passes through, or that a preparation removes by itself."""
+"""The mistakes that are transient during a normal start or build, or that preparing the lab fixes automatically."""
 STOPS_LEADER: Final = frozenset(
     {"leader", "leader-read-only", "leader-silent", "patroni-ended", "quorum", "etcd-alarm"}
 )
 STOPS_CLUSTER: Final = STOPS_LEADER | {"member", "replica", "etcd-member"}
-"""The alerts and mistakes for whose end a preparation waits."""
+"""The names of the alerts and mistakes that keep a cluster from being ready."""
 
 
 @dataclass(frozen=True, slots=True)
 class UnmetCondition:
-    """What a cluster lacks for a condition."""
+    """Why a cluster does not meet a precondition; `text` is the message of the failing check."""
 
     text: str
     causes: tuple[Diagnosis, ...] = ()
-    """The mistakes that no waiting ends."""
+    """The diagnosed mistakes that waiting cannot resolve."""
     slow_limit: str = ""
-    """The time limit that ran out, if the machine was slow."""
+    """The clause that reports the timeout, if the machine was slow."""
 
     def describe(self) -> str:
-        """Return the message for a cluster that no step brings back."""
+        """Return the error message for the user, with the causes or the next command to try."""
         if self.causes:
             return f"The cluster is not ready. {describe_causes(self.causes)}"
         if self.slow_limit:
@@ -105,24 +109,24 @@ def explains_stop(diagnosis: Diagnosis) -> bool:
 
 
 def is_lasting(diagnosis: Diagnosis) -> bool:
-    """Return whether a mistake would have stopped a start on any machine, however long it had waited."""
+    """Return whether a mistake is permanent, so that a longer timeout or a faster machine would not have helped."""
     return diagnosis.name in (*_OF_ETCD, *_OF_PATRONI, "node-stopped") or explains_stop(diagnosis)
 
 
 def is_stage(diagnosis: Diagnosis) -> bool:
-    """Return whether a normal start or build can pass through this mistake."""
+    """Return whether a mistake can be a transient state of a normal start or build."""
     return diagnosis.name in _STAGES and not diagnosis.has_drift
 
 
 def select_obstacle(lab: LabDiagnosis, effects: frozenset[str] = STOPS_CLUSTER) -> Diagnosis | None:
-    """Return the most severe mistake that has one of these effects, and is no stage of a normal start."""
+    """Return the most severe mistake that explains one of `effects` and is not transient; else None."""
     problems = [cause for cause in lab.diagnoses if cause.severity != "notice"]
     causes = [cause for cause in problems if not is_stage(cause)]
     return next((cause for cause in causes if effects & {*cause.explains}), None)
 
 
 def select_lasting(lab: LabDiagnosis, condition: ClusterCondition, servers: Sequence[str]) -> tuple[Diagnosis, ...]:
-    """Return the causes for which a condition cannot be met by waiting; `servers` are the nodes with PostgreSQL."""
+    """Return the causes that permanently block a precondition; `servers` are the nodes with PostgreSQL."""
 
     def lasts(mistake: Diagnosis) -> bool:
         on_server = condition in _WITH_PATRONI and not set(servers).isdisjoint(mistake.nodes)
@@ -139,10 +143,11 @@ def select_lasting(lab: LabDiagnosis, condition: ClusterCondition, servers: Sequ
 async def wait_for_condition(
     runner: Runner, condition: ClusterCondition, patience: float, report: ReportText
 ) -> UnmetCondition | None:
-    """Return what the cluster lacks after at most `patience` seconds, or as soon as its cause is known.
+    """Poll a precondition for up to `patience` seconds. Return None once it is met, else why it is not.
 
-    The limit is longer on a slow machine. A service that nothing has started ends the wait, too. A server that would
-    wait for ever for its rewind is let in; raises LabError if it does not rejoin.
+    The timeout is longer on a slow machine. The wait ends early if a permanent fault is diagnosed, or if a needed
+    service was never started. A server that lacks the pg_hba rule for its rewind is given a temporary one; raises
+    LabError if it does not rejoin.
     """
     deadline = Deadline(patience, runner.lab.speed)
     stages: set[str] = set()
