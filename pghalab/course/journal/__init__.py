@@ -1,7 +1,9 @@
-"""The journal of a lab: commands and results in `journal.jsonl`, cluster states in `lab.jsonl`, outputs in `logs/`.
+"""The journal, a lab's persistent log of commands, results and cluster states, and its export formats.
 
-The first two have one JSON event a line; see `journal.py` and `cluster_history.py`. Size and age are limited, and
-secrets are removed. The user's progress does not depend on the journal.
+`journal.jsonl` has the commands and results, and `lab.jsonl` the cluster states, each as one JSON event a line; `logs/`
+has the outputs. Start with `journal.py` and `cluster_history.py`, which write them. `reader.py` reads them back, and
+`export.py` selects the entries for every export format. Size and age are limited, and secrets are redacted before
+writing. The user's progress does not depend on the journal.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 A step is done when the console has found it done, never because a command has succeeded. The journal stores each typed
 command under the step that was open, so most of them are not the command of that step.
+
+A verdict is the journal's record that the console checked a step and found it done or not done. A run is one command
+with its result.
 """
 
 from __future__ import annotations
@@ -30,9 +33,9 @@ class StepAttempt:
     """The present id of the step."""
     done: bool
     runs: tuple[Run, ...] = ()
-    """Its command, which has a run for each line if it was typed; empty if no single command has done the step."""
+    """The step's command, as one run for each line if it was typed; empty if no single command completed the step."""
     typed: tuple[Run, ...] = ()
-    """Without `runs`: the commands that were typed until the step was done. They may have nothing to do with it."""
+    """If `runs` is empty, the commands that were typed until the step was done. They may be unrelated to the step."""
 
     @property
     def prepares(self) -> bool:
@@ -70,7 +73,7 @@ class AttemptFinder:
         self.attempts: list[StepAttempt] = []
         """Oldest first."""
         self.checks: list[Run] = []
-        """A run without a command for each step whose checks passed after other commands than its own."""
+        """A synthetic run, with only check results, for each step that was completed without the lesson's command."""
         self._runs: dict[str, list[Run]] = defaultdict(list)
         self._first_open: dict[str, int] = {}
         """For each step that was done, the index of its first run after that."""

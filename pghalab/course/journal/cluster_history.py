@@ -4,6 +4,9 @@
 …}}`, and changes, `{"event": "ClusterMoved", "source": "etcd", "number": 8, "change": …}`. A change is a nested mapping
 of the changed keys or list indexes; each new value is in a list of one. Numbers are consecutive, so that a change after
 a lost line can be ignored.
+
+A source is one part of the monitored state, such as etcd, Patroni or the writers (the sample workload). A reading is
+the latest value of a source, with its time and error.
 """
 
 from __future__ import annotations
@@ -30,9 +33,9 @@ from pghalab.codec import from_json, to_json
 from pghalab.course.journal.storage import get_time
 
 FIGURES_EVERY: Final = 30.0
-"""The least number of seconds between two changes of a source if only figures such as the lag have changed."""
+"""The minimum seconds between two entries of a source if only volatile numbers, such as the lag, have changed."""
 WRITES_EVERY: Final = 5.0
-"""The least number of seconds between two changes of the writers, whose figures a replay shows."""
+"""The same minimum for the writers' statistics. It is shorter, because a replay shows these numbers."""
 REPEAT_EVERY: Final = 600.0
 """Seconds after which an unchanged state is written again, to show that the cluster was still monitored."""
 COMPLETE_EVERY: Final = 50
@@ -176,7 +179,7 @@ def apply_diff(old: Any, change: Any) -> Any:
 
 
 def _remove_volatile_fields(state: Any) -> Any:
-    """Return a JSON value in which each figure that changes all the time only shows whether it is known."""
+    """Return a JSON value with each volatile field, such as the lag, reduced to whether it is None."""
     if isinstance(state, dict):
         return {
             key: value is None if key in _VOLATILE_FIELDS else _remove_volatile_fields(value)
@@ -202,7 +205,7 @@ def _count_down(reading: Patroni, at: float) -> Patroni:
 
 
 MAX_MOMENTS = 200_000
-"""The most moments of a timeline. A cluster that changes all the time writes a few thousand lines a day."""
+"""The maximum number of timestamps in a timeline. A busy cluster writes a few thousand lines a day."""
 
 
 class _Track:
@@ -241,7 +244,7 @@ class ClusterTimeline:
         for line in lines:
             self._add_line(line)
         self.events.sort(key=lambda event: event.at)
-        # The writers' figures change every few seconds, and would hide the other changes.
+        # The writers' statistics change every few seconds, and would hide the other changes.
         tracks = [track for source, track in self._tracks.items() if source != "writes"]
         times = {at for track in tracks for at in track.times} | {event.at for event in self.events}
         self.moments: list[float] = sorted(times)[-MAX_MOMENTS:]

@@ -52,13 +52,13 @@ class JournalExport:
     secrets: Secrets
     versions: Versions | None = None
     before: int = 0
-    """The number of omitted commands on earlier nodes."""
+    """The number of commands that were omitted because they ran before the nodes were last recreated."""
     created: float = 0.0
     """When the nodes were created; 0 if unknown or not included."""
     rehearsed: int = 0
-    """The number of omitted commands from rehearsals."""
+    """The number of commands that were omitted because `pghalab rehearse` ran them."""
     missing: tuple[str, ...] = ()
-    """A sentence for each loss of data."""
+    """A sentence for each part of the journal that is damaged or was removed."""
     attempts: tuple[StepAttempt, ...] = ()
     """The attempts at steps, oldest first. They decide whether a step is done."""
 
@@ -120,7 +120,7 @@ class JournalExport:
         return self.secrets.redact(clean(run.command)).strip("\n")
 
     def is_setup_step(self, run: Run) -> bool:
-        """Return whether pghalab ran a command to set the stage, to count or to clean up."""
+        """Return whether a run is that of a setup step: a script that pghalab runs to set up, count or clean up."""
         step = self.step(run.step)
         if step is None or not step.kind.is_setup or run.typed:
             return False
@@ -219,7 +219,7 @@ def select_entries(
 
 
 def _time_of(place: Place, entries: Sequence[JournalEntry], otherwise: float) -> float:
-    """Return the time of a place; for a lesson, the time of its first entry."""
+    """Return the time of a range boundary; for a lesson, that of the first of `entries`. The default is `otherwise`."""
     if isinstance(place, float):
         return place
     return entries[0].at if place is not None and entries else otherwise
@@ -246,13 +246,16 @@ def _describe_lost_outputs(export: JournalExport) -> Iterable[str]:
 
 
 Place = int | float | None
-"""A lesson by its number, a time, or none."""
+"""A boundary of the exported range: a lesson number (int), a Unix time (float), or None for no boundary."""
 _CLOCK = re.compile(r"[Tt ]\d\d(?P<minute>:?\d\d)?(?P<second>:?\d\d)?")
 """The time of day after a date."""
 
 
 def _parse_place(course: Course, text: str, *, end: bool = False) -> Place:
-    """Return the lesson's number or the time, with `end` the end of its last unit; raises LabError."""
+    """Parse a range boundary into a lesson number or a Unix time; raises LabError.
+
+    With `end`, a time is rounded up to the end of the day, hour, minute or second that it names.
+    """
     if not text:
         return None
     try:
@@ -291,7 +294,7 @@ def _parse_time(text: str) -> datetime:
 
 
 def _select_between(entries: Iterable[JournalEntry], since: Place, until: Place, course: Course) -> list[JournalEntry]:
-    """Return the entries between two places. For entries without a step, the time decides."""
+    """Return the entries between two boundaries. For entries without a step, the time decides."""
     selected = list(entries)
     if isinstance(since, float):
         selected = [entry for entry in selected if entry.at >= since]

@@ -1,4 +1,4 @@
-"""Export the outage and the loss of each failure as a table in Markdown."""
+"""Export a Markdown table of the write outage and the lost rows that the user measured for each failure."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pghalab.course.journal.export import JournalExport
 
 
 def measure_failures(export: JournalExport) -> list[MeasuredFailure]:
-    """Return the failures of the course, each with the figures of the attempt that counts, if it was done."""
+    """Return the failures that the course injects, each with the measurements of its last successful attempt."""
     done = {step: attempt.runs for step, attempt in choose_attempts(export.attempts).items() if attempt.done}
 
     def get_result(step: str) -> tuple[Figures, str]:

@@ -1,4 +1,4 @@
-"""Export a journal as a handout: the lessons that were begun, with the user's own commands, outputs and answers."""
+"""Export a journal as an HTML handout: the lessons that were begun, with the user's commands, outputs and answers."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from pghalab.markdown import parse_line, parse_markdown, to_html
 MAX_OUTPUT_LINES = 60
 """The most lines of an output."""
 MAX_TYPED_COMMANDS = 8
-"""The most commands of a step that was done by hand."""
+"""The maximum number of typed commands that are shown for a manually completed step."""
 STYLE = """
 :root { color-scheme: light dark; --quiet: #5a6672; --line: #c9d1d9; --code: #eef2f5; --accent: #0a617d }
 @media (prefers-color-scheme: dark) { :root { --quiet: #a3afbb; --line: #46525e; --code: #20272e; --accent: #6cc5e0 } }
@@ -125,7 +125,7 @@ class _Handout:
         yield "</html>\n"
 
     def _summarize(self, lessons: Sequence[Lesson]) -> Iterator[str]:
-        """Yield what to keep: the numbers that the user measured, and the rule of each lesson."""
+        """Yield the summary: the numbers that the user measured, and each lesson's one-sentence rule to remember."""
         predictions = [prediction for lesson in lessons for prediction in self._list_predictions(lesson)]
         measured = [prediction for prediction in predictions if prediction.measured is not None]
         if measured:
@@ -248,7 +248,7 @@ class _Handout:
         yield f'<pre class="command">{escape(command)}</pre>\n'
 
     def _render_prediction(self, step: str, question: QuestionStep, experiment: Step) -> Iterator[str]:
-        """Yield a question without its answer, which follows the experiment."""
+        """Yield a prediction question without its answer, which is shown after `experiment`, the step that tests it."""
         yield f"<p>{self._line(question.text)}</p>\n<ul>\n"
         given = self._answers.get(step, [])
         for index, choice in enumerate(question.choices):
@@ -280,7 +280,7 @@ class _Handout:
                 yield self._prose(question.explain[index])
 
     def _render_estimates(self, step: str, question: EstimateStep) -> Iterator[str]:
-        """Yield the estimates of the class, with the value between them that most labs measured."""
+        """Yield the estimates of the class, and among them the value that most labs measured."""
         if (class_answers := self._class_answers_by_step.get(step)) is None or not class_answers.estimates:
             return
         if class_answers.measured is None:

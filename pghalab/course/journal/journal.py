@@ -1,4 +1,4 @@
-"""Write and read the journal of a lab."""
+"""Write a lab's journal, the persistent log of its commands, their results and the states of its cluster."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ class LabCommandRan:
 @wire_name("Versions")
 @dataclass(frozen=True, slots=True)
 class Versions:
-    """The versions from here on: pghalab, the digest of the course, and the programs in the image by name."""
+    """The versions that apply to all later entries: pghalab's, the course's hash, and those of the image's programs."""
 
     pghalab: str
     course: str
@@ -85,7 +85,7 @@ class Journal:
         self.folder = folder
         self.read_only = read_only
         self.rehearsal = False
-        """Mark new events as part of a rehearsal."""
+        """Whether new events are marked as coming from `pghalab rehearse`, so that exports can omit them."""
         self.commands_file = JsonLinesFile(folder / "journal.jsonl", limit)
         """Commands and their results."""
         self.cluster_file = JsonLinesFile(folder / "lab.jsonl", limit)

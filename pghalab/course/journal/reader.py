@@ -80,7 +80,7 @@ class LabCommandRun:
 
 @dataclass(frozen=True, slots=True)
 class StepVerdict:
-    """The console has checked a step outside a run of it, for example after a typed command."""
+    """The result of checking a step without running it, for example after the user typed a command."""
 
     at: float
     step: str
@@ -104,7 +104,7 @@ class JournalContent:
     gaps: list[JournalGap] = field(default_factory=list)
     """Lost entries."""
     verdicts: list[StepVerdict] = field(default_factory=list)
-    """Oldest first. Only the course can tell which typed command a verdict is about."""
+    """Oldest first. Matching a verdict to its typed command needs the course; see `attempts.py`."""
 
     @property
     def commands(self) -> list[Run]:
@@ -189,7 +189,7 @@ def _has_no_nodes(states: ClusterStateReader) -> bool:
 def _read_entries(
     entries: Iterable[Mapping[str, Any]], kept: _NewestEntries, gaps: list[JournalGap]
 ) -> list[StepVerdict]:
-    """Add commands and answers to `kept`, and return the verdicts."""
+    """Append commands and answers to `kept`, and return the `StepVerdict` entries."""
     verdicts: deque[StepVerdict] = deque(maxlen=kept.maxlen)
     running: dict[str, Run] = {}
     last: dict[str, Run] = {}
@@ -324,7 +324,7 @@ _STATE = re.compile(rb'\{"at": [\d.]+, "event": "(\w+)", "source": "(\w+)"')
 
 
 class History:
-    """The moments of a lab, oldest first: each cluster change and event, and the start and end of each command."""
+    """A lab's history as a list of moments: the timestamps of cluster changes, events, and command starts and ends."""
 
     def __init__(
         self,
@@ -357,9 +357,9 @@ class History:
         return max(0, bisect_right(self.moments, at) - 1)
 
     def find_next_command(self, place: int, by: int) -> int:
-        """Return the index at which the next command starts, or the previous one if `by` is negative.
+        """Return the index in `moments` at which the next command starts, or the previous one if `by` is negative.
 
-        Return `place` if there is none.
+        `place` is the current index, which is returned if there is no such command.
         """
         at = self.moments[place]
         index = bisect_right(self._start_times, at) if by > 0 else bisect_left(self._start_times, at) - 1

@@ -32,7 +32,7 @@ ROWS = 32
 MAX_OUTPUT_LINES = 60
 """The most lines of an output."""
 MAX_WAIT_SECONDS = 3.0
-"""The most seconds for a running command."""
+"""The longest pause, in seconds, with which playback shows a running command."""
 READING_SECONDS = 1.5
 """Seconds to read an output before the next step."""
 
@@ -86,7 +86,7 @@ MARGIN_SECONDS = 10.0
 
 
 def to_recording(export: JournalExport) -> bytes:
-    """Return a recording for `pghalab replay`; raises LabError if there are no runs or the lab's names do not fit.
+    """Return a recording for `pghalab replay`; raises LabError without runs, or if node names have the wrong length.
 
     It has the last successful run of each step on the current nodes, and the cluster states during these runs.
     """
@@ -115,7 +115,7 @@ def to_recording(export: JournalExport) -> bytes:
 def _is_usable(export: JournalExport, run: Run) -> bool:
     """Return whether a run is complete, successful, of this course and on the current nodes.
 
-    Lab actions may be older than the nodes.
+    Lab commands, such as `build`, may have run before the nodes were created.
     """
     is_complete = run.outcome in get_args(Outcome) and run.succeeded and bool(run.ended)
     is_foreign = get_course_id(run.step) != BUILTIN and export.step(run.step) is None

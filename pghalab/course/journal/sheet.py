@@ -1,4 +1,4 @@
-"""Export a journal as one printed page: the commands that the user's lessons taught, by purpose."""
+"""Export a one-page cheat sheet in HTML: the commands of the lessons that the user has begun, grouped by purpose."""
 
 from __future__ import annotations
 
@@ -74,7 +74,10 @@ def _format_entries(course: Course, heading: str, lessons: Collection[Lesson]) -
 
 
 def _format_procedures(course: Course, lessons: Collection[Lesson]) -> Iterator[str]:
-    """Yield the way to each procedure. Its commands are not safe without its checks, which do not fit on the sheet."""
+    """Yield the `pghalab ask` command that shows each procedure.
+
+    The procedure's commands are not listed: they are not safe without its checks, which do not fit on the sheet.
+    """
     ids = {lesson.id for lesson in lessons}
     for answer in course.answers:
         lesson = find_practice_lesson(course, answer)

@@ -34,7 +34,7 @@ _BLOCK_BYTES = 65_536
 
 @dataclass(frozen=True, slots=True)
 class JournalGap:
-    """Lost entries of a file."""
+    """A range of entries that is missing from a journal file, because it was removed or cannot be read."""
 
     file: str
     """The file's name."""
