@@ -1,4 +1,4 @@
-"""Format the page of an answer for a terminal, so that its commands can be copied."""
+"""Render a help article of `pghalab ask` (an answer) in colour for a terminal, keeping its commands copyable."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _JOINER: Final = "\ue000"
 
 
 def to_colours(answer: Answer, parts: Sequence[Part]) -> str:
-    """Return some parts of a page with the control codes for their colours."""
+    """Return the given parts of an article with ANSI colour codes, and highlight the article's placeholders."""
     page = Text("\n\n").join(map(_format_part, parts))
     page.highlight_regex(to_pattern(answer.placeholders), "bold magenta")
     return to_control_codes(page).replace(_JOINER, " ")

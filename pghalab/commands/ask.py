@@ -1,4 +1,7 @@
-"""`pghalab ask` prints the answer to a question, or to the messages in a log."""
+"""`pghalab ask` prints the answer to a question, or to the messages in a log.
+
+An answer is a help article of the course, whose title is a question. Its page is its formatted text.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""`pghalab class prepare` and `pghalab class plan`: the lessons of a class, before it begins or while it runs."""
+"""`pghalab class prepare` and `pghalab class plan`: the lessons of a class, before it begins or while it runs.
+
+In a class, each participant has a lab. `prepare` builds the cluster for a lesson in advance, and `plan` prints a
+timetable. A route is a named selection of lessons.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ from pghalab.out import ProgressBar, can_draw, say, say_table
 
 
 async def prepare_lessons(names: Sequence[str]) -> int:
-    """Prepare the start of some lessons, so that labs move there within seconds; raises LabError."""
+    """Save a snapshot of each lesson's starting state, which the labs can restore in seconds; raises LabError."""
     classroom = load_classroom()
     with use_course(_get_course_name(classroom)):
         course = open_course()

@@ -1,4 +1,7 @@
-"""`pghalab class`: every participant has a lab and a console in the browser, and the instructor has a board."""
+"""`pghalab class`: every participant has a lab and a console in the browser, and the instructor has a board.
+
+The board is the instructor's dashboard, with each participant's progress. A background server runs the class.
+"""
 
 from __future__ import annotations
 
@@ -198,7 +201,7 @@ async def _start(arguments: argparse.Namespace) -> int:
 
 
 async def _create_own_lab(classroom: Classroom) -> None:
-    """Create the lab in which the instructor presents, from the copy for the class. A lab with data stays as it is."""
+    """Create the instructor's lab from the snapshot of the class's starting lesson, unless that lab has data."""
     lab = classroom.instructor_lab
     try:
         snapshot = await prepare_lesson(classroom.lesson, lambda _: None, classroom.group)
@@ -265,7 +268,7 @@ async def _fetch_engine_info() -> Mapping[str, Any]:
 
 
 def print_capacity(capacity: Capacity, count: int, force: bool) -> None:
-    """Print how many labs fit, with the figures used; raises LabError if there are too few."""
+    """Print how many labs fit, with the resources that limit them; raises LabError if there are too few."""
     say(f"{capacity.labs} labs fit on this machine:")
     for resource in capacity.resources:
         say(f"  {resource}")
@@ -275,7 +278,7 @@ def print_capacity(capacity: Capacity, count: int, force: bool) -> None:
 
 
 def _print_addresses(classroom: Classroom) -> None:
-    """Print the participants' address. Only a script gets the board's, because a terminal may be on a projector."""
+    """Print the participants' URL. The board's secret URL is printed only to a pipe: a terminal may be projected."""
     address = join_address(classroom)
     say(f"\nParticipants open\n  {address}")
     if not is_terminal():
@@ -323,7 +326,7 @@ async def _follow_start(count: int) -> int:
 
 
 async def _serve() -> int:
-    """Be the server of the class until it ends."""
+    """Run the class's server in this process until the class ends."""
     with lock_server():
         if (classroom := load_classroom()) is None:
             raise LabError("There is no class.", fix="Start one: pghalab class start 15", kind="not-found")
@@ -391,7 +394,7 @@ async def _watch_lab(number: int) -> None:
 
 
 def _watch(number: int) -> int:
-    """Open a participant's console, which can change nothing."""
+    """Open a participant's console read-only."""
     classroom = load_classroom()
     if classroom is not None and (machine := classroom.find_machine(number=number)):
         if is_terminal():

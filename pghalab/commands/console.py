@@ -1,4 +1,7 @@
-"""Open the console, on a lab or on a recording."""
+"""Open the console, pghalab's full-screen terminal app, on a live lab or on a recording.
+
+The console closes to run a night (an on-call exercise) or "What if?" (the failure sandbox), and then opens again.
+"""
 
 from __future__ import annotations
 
@@ -35,9 +38,9 @@ def console(
 ) -> int:
     """Open the console of a lab and return its exit status; raises LabError.
 
-    `on_open` is called once the lab is open. `recorded` describes the recording that `connect` opens, if any.
-    `notice` is an error to show at the start. `presents`: `on_open` starts a presentation. `demo_arguments` are
-    repeated in the command that continues it.
+    `on_open` is called once the lab is open. `recorded` describes the recording that `connect` opens, if any. `notice`
+    is an error to show at the start. `presents` means that `on_open` starts a presentation. `demo_arguments` are
+    repeated in the `pghalab demo` command that is printed for continuing it.
     """
 
     def print_leaving(closed: PghalabApp) -> None:
@@ -124,7 +127,7 @@ def format_demo_command(course: Course, lessons: Sequence[Lesson], arguments: Se
 
 
 def describe_leaving(cluster: ClusterState, demo: str = "") -> str:
-    """Return how to come back, and how to stop the nodes if they were last seen running.
+    """Return the exit message: how to reopen the console, and how to stop the nodes if they were last seen running.
 
     `demo` is the command that continues an unfinished presentation.
     """

@@ -1,4 +1,8 @@
-"""`pghalab course` lists the installed courses, creates one, and tests one."""
+"""`pghalab course` lists the installed courses, creates a new one, tries a lesson, or tests a course.
+
+To prove a step is to verify that its checks fail before it and pass after it, that its output is as expected, and that
+it is idempotent.
+"""
 
 from __future__ import annotations
 
@@ -131,7 +135,7 @@ def _try(arguments: argparse.Namespace) -> int:
 
 
 def _find_own_lesson(course: Course, name: str) -> Lesson:
-    """Return a lesson by its id or number; raises LabError if the course does not have it itself."""
+    """Return a lesson by its id or number; raises LabError if it is unknown or only inherited."""
     lesson = find_lesson(course, name)
     if lesson not in course.own_lessons:
         raise LabError(f"`{lesson.id}` is a built-in lesson.", fix="Name lessons of your course.", kind="bad-value")

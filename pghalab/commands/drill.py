@@ -1,4 +1,4 @@
-"""`pghalab drill` causes failures under the user's program, and reports what they cost it."""
+"""`pghalab drill` runs a failover test: it injects failures under the user's application, and reports their impact."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from pghalab.out import say, say_error, say_json
 from pghalab.suggested_commands import DRILL_LAB, find_program, use_lab
 
 OUTPUT_NAME = "drill-output.log"
-"""In the lab's state folder."""
+"""The file in the lab's state folder that receives the application's output."""
 _PROGRAM_OPTIONS = ("probe", "probe-command", "env", "setup", "check", "restart")
 
 

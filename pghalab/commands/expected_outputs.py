@@ -47,7 +47,8 @@ def write_outputs(recordings: Sequence[RecordedOutput], course: Course) -> list[
 def _read_last_outputs(lab: str, course: Course, *, to_write: bool = False) -> list[RecordedOutput]:
     """Return the last output of each of the course's own steps on a lab; raises LabError if there is none.
 
-    Outputs `to_write` into lessons need a lab whose names are as long as theirs.
+    With `to_write`, the outputs will be written into lessons. The lab's node names must then be as long as those in the
+    lessons, so that tables stay aligned.
     """
     settings = load_settings(lab, read_only=True)
     names = LabNames.from_lab(settings)

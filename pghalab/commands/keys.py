@@ -20,7 +20,7 @@ def add_arguments(parser: CommandParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """List the actions, those with a key of the user's marked, and the invalid entries of the keymap."""
+    """List the actions and their keys, mark those that the user has remapped, and report invalid keymap entries."""
     report_ignored_lab(arguments)
     keymap, problems = load()
     for name, place in PLACES.items():

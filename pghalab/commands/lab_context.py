@@ -65,8 +65,9 @@ async def open_lab(
 ) -> AsyncGenerator[LocalLab, None]:
     """Open a lab until the context exits, and pass its notices to `notify`, also those that follow; raises LabError.
 
-    With `link`, its running nodes are connected. With `creates`, the lab may be new, and then needs the settings of the
-    chosen course. `read_only` and `force` are as in `LocalLab`. `claim` can refuse the lab before anything changes it.
+    With `link`, SSH connections to its running nodes are opened. With `creates`, the lab may be new, and then needs the
+    settings of the chosen course. `read_only` and `force` are as in `LocalLab`. `claim` is an ownership check that runs
+    before anything changes the lab, and can raise LabError to refuse it.
     """
     settings = load_settings(name, read_only=read_only)
     try:
@@ -99,7 +100,8 @@ async def open_lab(
 async def open_lab_for_course(name: str, doing: str = "", claim: Claim | None = None) -> AsyncGenerator[LocalLab, None]:
     """Lock and open a lab until the context exits, and connect to its running nodes; raises LabError.
 
-    `doing` is the activity that others see, by default the activity of `pghalab run`. `claim` is as in `open_lab`.
+    `doing` describes the activity to other processes that find the lab locked; the default is that of `pghalab run`.
+    `claim` is as in `open_lab`.
     """
     doing = doing or COURSE
     with LabLock(name, doing=doing):
@@ -142,7 +144,7 @@ def run_on_lab(
     creates: bool = False,
     build_first: bool = False,
 ) -> int:
-    """Run an action on the lab, print its output and return the exit status; a signal cancels it in order.
+    """Run an action on the lab, print its output and return the exit status; a signal cancels it gracefully.
 
     With a `title`, the action is added to the lab's journal. An `activity` is shown while the action prints nothing.
     An action that `changes` the lab is refused while a console controls the lab, unless it is forced.
@@ -194,7 +196,7 @@ def print_output(bar: ActivityBar | None = None, *, bar_only: bool = False) -> I
 
 
 def with_options(settings: LabSettings, arguments: argparse.Namespace) -> LabSettings:
-    """Return the settings with those that the command line changes."""
+    """Return the lab's settings, overridden by the options on the command line."""
     changed = {name: value for name in _SETTINGS if (value := getattr(arguments, name, None)) is not None}
     return checked(replace(settings, **changed)) if changed else settings
 

@@ -1,4 +1,4 @@
-"""`pghalab night` plays an incident: an alert, a shell, and no list of steps."""
+"""`pghalab night` runs a night, an on-call exercise: the user gets an alert and a shell, but no list of steps."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def _list(nights: list[Night], *, as_json: bool) -> int:
 
 
 async def _prepare(lab: LocalLab, runner: Runner, night: Night) -> None:
-    """Return to the evening of a night. Only a terminal shows the progress."""
+    """Restore the lab to the exercise's initial state. Progress is shown only on a terminal."""
     if is_terminal():
         say("It is getting dark…" if await has_initial_snapshot(lab, runner, night) else FIRST_START)
     with print_output(bar_only=True) as report:

@@ -1,4 +1,4 @@
-"""Open the nights, their lab and their screen, for `pghalab night` and for the console."""
+"""Load the nights (on-call exercises), and open their lab and screen, for `pghalab night` and for the console."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 @contextmanager
 def use_nights() -> Iterator[Course]:
-    """Yield the chosen course, or instead of the built-in one its nights; raises LabError."""
+    """Yield the course with the nights: the user's chosen course, or else the built-in nights; raises LabError."""
     with use_course(None if find_chosen_course() else str(NIGHTS_FOLDER)):
         yield open_course()
 

@@ -97,7 +97,7 @@ class CommandParser(argparse.ArgumentParser):
         return parsed, unknown
 
     def _assign_late_arguments(self, parsed: argparse.Namespace, unknown: list[str]) -> list[str]:
-        """Assign words to missing optional arguments, because argparse accepts none after the first option."""
+        """Assign leftover words to unset optional positionals, which argparse does not fill after the first option."""
         missing = [
             action
             for action in self._actions
@@ -147,7 +147,7 @@ def report_ignored_lab(arguments: argparse.Namespace, reason: str = "This comman
 
 
 def choose_own_lab(arguments: argparse.Namespace, own_lab: str) -> str:
-    """Return the lab for a command that replaces its data: the named one, but never the user's default lab."""
+    """Return the lab that `--lab` names, or `own_lab` instead of the default lab, whose data must not be replaced."""
     if arguments.lab != DEFAULT_LAB:
         return str(arguments.lab)
     report_ignored_lab(arguments, f"This command would replace its data, so it uses the lab {own_lab}.")

@@ -1,4 +1,4 @@
-"""`pghalab play` opens the map of a cluster that the user can break."""
+"""`pghalab play` opens "What if?", a sandbox in which the user injects failures into a live cluster."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _present(presentation: socket.socket, background: str) -> int:
-    """Play for a presentation. An error is sent to it, because a printed one would be on the projector."""
+    """Run the sandbox as a presentation's child process. Errors go to its socket, to keep them off the projector."""
     from pghalab.presenter.screens.presented_play import PresentedPlayApp
 
     with use_play_lab():

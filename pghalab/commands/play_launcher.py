@@ -1,4 +1,4 @@
-"""Open the lab and the screen of "What if?", for `pghalab play` and for the console."""
+"""Open the lab and the screen of "What if?", the failure sandbox, for `pghalab play` and for the console."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ log = logging.getLogger(__name__)
 
 @contextmanager
 def use_play_lab() -> Iterator[None]:
-    """Let messages name the lab of play, and choose the built-in course, because another could ask for other nodes."""
+    """Use the sandbox's lab in suggested commands, and select the built-in course, as others may need other nodes."""
     with use_lab(PLAY_LAB, find_program()), use_course(str(LESSONS_FOLDER)):
         yield
 
 
 @asynccontextmanager
 async def open_play_lab() -> AsyncGenerator[LocalLab]:
-    """Lock, open and claim the lab of play, and stop its nodes at the exit; raises LabError."""
+    """Lock and open the sandbox's lab after an ownership check, and stop its nodes on exit; raises LabError."""
     # Each change takes its own lock. One for the whole time would block a repair that runs in another task.
     with LabLock(PLAY_LAB, doing=WHAT_IF):
         # A printed notice would be drawn over the screen.

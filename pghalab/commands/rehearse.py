@@ -1,4 +1,4 @@
-"""`pghalab rehearse` checks the setup of a presentation, and measures its lessons."""
+"""`pghalab rehearse` checks the setup of a presentation, and times its lessons in a trial run."""
 
 from __future__ import annotations
 

@@ -15,9 +15,9 @@ from pghalab.session.backend import Connect
 
 @contextmanager
 def use_recording(path: Path | None) -> Iterator[tuple[PlaybackPosition, Connect]]:
-    """Choose the course of a recording, and yield its position and the function that opens it; raises LabError.
+    """Select a recording's course, and yield its playback position and the function that opens it; raises LabError.
 
-    Without a path, it is the recording of the whole course.
+    Without a path, the bundled recording of the whole course is used.
     """
     position = PlaybackPosition(read_recording(path or SHIPPED))
     with use_recorded_course(position.recorded.course_id):

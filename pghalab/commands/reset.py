@@ -87,7 +87,7 @@ def _restart_lesson(arguments: argparse.Namespace, course: Course, lesson: Lesso
 
 
 async def _end_and_reset(lab_name: str, course: Course, lesson: Lesson) -> int:
-    """Put back what a lesson has changed, and reset its steps."""
+    """Revert a lesson's changes by running its last step, and reset its progress."""
     async with open_lab_for_course(lab_name) as lab:
         try:
             with print_output() as report:

@@ -1,4 +1,4 @@
-"""`pghalab serve`: the page that the audience follows in their browsers."""
+"""`pghalab serve` serves the web page on which an audience follows a presentation and answers its questions."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _open_socket(arguments: argparse.Namespace, last: Address | None) -> tuple[socket.socket, Address]:
-    """Return a socket and its address: the last one if its port is free and no other port is requested."""
+    """Return a listening socket and the page's port and access code. The `last` ones are reused if possible."""
     code = new_code() if last is None or arguments.new_address else last.code
     if not arguments.port and last is not None:
         with contextlib.suppress(LabError):

@@ -89,7 +89,7 @@ async def examine_lab(lab: LocalLab) -> tuple[ClusterState, LabDiagnosis]:
 
 
 def _create_state() -> ClusterState:
-    """Return the state of the chosen course's cluster before the first reading."""
+    """Return the initial cluster state for the chosen course, before the monitor's first poll."""
     # A mistake in the course is reported when the lab is opened.
     with suppress(LabError):
         if (definition := read_chosen_definition()) is not None:
@@ -137,7 +137,7 @@ async def _follow(lab: LocalLab, *, as_json: bool) -> None:
 
 
 def format_tables(cluster: ClusterState) -> str:
-    """Return the tables of the nodes, etcd and Patroni, the writers, then the alerts, the most severe first."""
+    """Return the tables of the nodes, etcd and Patroni, the workload's writes, then the alerts by severity."""
     blocks = []
     for title, reading, table in build_tables(cluster):
         blocks.append([f"{title}{_age(reading)}", *format_table(table)])

@@ -1,4 +1,8 @@
-"""`pghalab course try LESSON` runs a lesson from its start, as often as its author changes it."""
+"""`pghalab course try LESSON` lets an author run a lesson from its start, and records its outputs in its file.
+
+Each step is proven: its checks must fail before it and pass after it, and it must be idempotent. A try is one such run
+of the lesson.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +47,7 @@ class _TryReporter(TextReporter):
 
 
 async def try_lesson(course: Course, lesson: Lesson, name: str) -> int:
-    """Run a lesson on a lab that is as before the lesson, and record its outputs; raises LabError.
+    """Reset the lab `name` to the lesson's starting state, run the lesson, and record its outputs; raises LabError.
 
     The first try prepares the lab and saves a snapshot, which later ones restore until the steps before it change.
     """
@@ -61,7 +65,7 @@ async def try_lesson(course: Course, lesson: Lesson, name: str) -> int:
 
 
 async def _claim(course: Course, lab: LocalLab) -> None:
-    """Claim the lab, unless the author has named one with other data. The lesson then runs on that data."""
+    """Mark the lab as owned by `course try`, unless `--lab` names one with other data, on which the lesson runs."""
     _require_recordable(course, lab)
     if lab.name == TRY_LAB or await TRY_OWNER.may_wipe(lab):
         await TRY_OWNER.claim(lab)

@@ -54,7 +54,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def wants_build(arguments: argparse.Namespace) -> bool:
-    """Ask whether to rebuild an image that does not fit before nodes are made from it; False without a terminal."""
+    """Ask whether to rebuild a mismatched image before nodes are created from it; return False without a terminal."""
     if not sys.stdin.isatty() or not is_terminal():
         return False
 
