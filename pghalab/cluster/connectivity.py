@@ -1,6 +1,7 @@
-"""Connect to each member from other nodes, as its clients and the other members do.
+"""Test the connections to each Patroni member from other nodes, as its clients and the other members make them.
 
-A server that is fine from the inside can listen on the wrong address, announce one, or reject those who need it.
+A server that looks healthy from its own node can still listen on the wrong address, advertise a wrong one, or reject
+logins. The results are cached until they expire or the state of the service changes.
 """
 
 from __future__ import annotations
@@ -22,10 +23,10 @@ from pghalab.lab.types import Lab, LabError, Node
 
 API_TIMEOUT_SECONDS: Final = 4.0
 VALID_SECONDS: Final = 30.0
-"""A reload, a restart, a promotion and a changed role cause a new attempt before that."""
+"""How long a result is cached. A reload, a restart, a promotion or a changed database role invalidates it earlier."""
 RETRY_SECONDS: Final = 3.0
 LOGGED_RETRY_SECONDS: Final = 60.0
-"""The pause after a rejected login, which writes a line into the server's log."""
+"""The retry delay after a rejected login. It is long, because each rejection adds a line to the server's log."""
 OPEN: Final = Connectivity("open")
 UNKNOWN: Final = Connectivity("unknown")
 
@@ -35,9 +36,11 @@ Attempt = tuple[Connectivity, float]
 
 
 def _judge_rejection(message: str, role: ServerRole | None, lab: Lab, server: Node) -> Connectivity:
-    """Return whether a rejected login stands for all clients, for the application, or only for a missing role.
+    """Classify a rejected login of the lab's application by its cause.
 
-    The rules only tell these apart, because `pg_hba_file_rules` shows the file instead of the loaded rules.
+    The result is `closed` if pg_hba.conf rejects all clients, `open` if the application's database role merely does not
+    exist, and otherwise `limited`. The pg_hba.conf rules serve only to tell these cases apart, because
+    `pg_hba_file_rules` shows the file instead of the loaded rules.
     """
     if postgres.BY_RULES in message and (role is None or role.rejects_clients(lab, server)):
         return Connectivity("closed", "pg_hba.conf rejects the clients")
@@ -47,7 +50,10 @@ def _judge_rejection(message: str, role: ServerRole | None, lab: Lab, server: No
 
 
 async def log_in(client: Node, server: str, target: login.LoginTarget, roles: WriteRoleTracker) -> login.Login:
-    """Log in from a node. A server that does not answer on its own node either is stopping or slow."""
+    """Try to log in to `server` from the node `client`, and return the result.
+
+    An unreachable server that does not answer on its own node either is stopping or slow, so the result is `unknown`.
+    """
     answer = await login.attempt(client, target)
     if answer.result == "unreachable" and not await roles.answers_locally(server):
         return login.Login("unknown")
@@ -55,7 +61,7 @@ async def log_in(client: Node, server: str, target: login.LoginTarget, roles: Wr
 
 
 async def try_api(peer: Node, member: str, url: str) -> Connectivity:
-    """Return whether this very member answers a peer at the address of its REST API."""
+    """Request the REST API `url` from the node `peer`. The result is `open` only if the expected `member` answers."""
     try:
         address = urlsplit(url)
         port = address.port or patroni.PORT
@@ -74,21 +80,25 @@ async def try_api(peer: Node, member: str, url: str) -> Connectivity:
 class _Result:
     access: Connectivity
     basis: object
-    """The state of the service at the attempt. The result is void in any other."""
+    """The state of the service at the time of the attempt. The result is invalid as soon as that state changes."""
     expires: float
 
 
 class ConnectivityCheck(Generic[Key]):
-    """Stores the results of one kind of connection, by node or route."""
+    """Caches the results of one kind of connection test. A key identifies the connection, such as by a node's name."""
 
     def __init__(self, get_basis: Callable[[Key], object], attempt: Callable[[Key], Awaitable[Attempt]]) -> None:
-        """`get_basis` returns the facts on which a result depends, or None if there is nothing to try."""
+        """Create an empty cache. `attempt` tests the connection of a key.
+
+        `get_basis` returns the state on which a result depends, so that a change invalidates the result. It returns
+        None if there is nothing to test.
+        """
         self._get_basis = get_basis
         self._attempt = attempt
         self._results: dict[Key, _Result] = {}
 
     def get(self, key: Key) -> Connectivity | None:
-        """Return the result of a connection; None if it was not tried in its present state."""
+        """Return the cached result; None if the connection was not tested since the state of its service changed."""
         result = self._results.get(key)
         return result.access if result is not None and result.basis == self._get_basis(key) else None
 
@@ -107,7 +117,7 @@ class ConnectivityCheck(Generic[Key]):
 
 
 class ConnectivityProbe:
-    """Checks the connections to each member that a leader needs."""
+    """Tests each member for the connections that a leader must accept: clients, replication and its REST API."""
 
     def __init__(
         self, lab: Lab, data_nodes: int, roles: WriteRoleTracker, members: PatroniDcsReader, configs: MemberConfigReader
@@ -127,11 +137,11 @@ class ConnectivityProbe:
         return any(check.get(name) not in (None, OPEN) for check in self._checks)
 
     def is_due(self, name: str) -> bool:
-        """Return whether `poll` would try a node."""
+        """Return whether a connection test of this node is due, so that `poll` would run it."""
         return any(check.is_due(name) for check in self._checks)
 
     async def poll(self, name: str) -> None:
-        """Try the services of a node that are due."""
+        """Run the connection tests of a node that are due, in parallel."""
         await asyncio.gather(*(check.poll(name) for check in self._checks))
 
     def _get_server_state(self, name: str) -> object:
@@ -152,7 +162,7 @@ class ConnectivityProbe:
         return login.LoginTarget(member.host, member.port or postgres.PORT, user, replicates=True, sends_password=False)
 
     def _get_api_url(self, name: str) -> str | None:
-        """Return the address that a member announces; None unless it and another one answer on their own nodes."""
+        """Return a member's advertised REST API URL; None unless its Patroni and that of a peer answer locally."""
         member = self._members.get_member(name)
         if member is None or not self._members.answers(name) or not self._list_peers(name):
             return None
@@ -185,7 +195,7 @@ class ConnectivityProbe:
         return UNKNOWN, 0.0
 
     async def _try_replication(self, name: str) -> Attempt:
-        """Return whether any other member could stream from a replica, at the address that it announces."""
+        """Return whether any other member could stream from a replica, at the replica's advertised address."""
         target = self._get_replication_target(name)
         assert target is not None
         if target.host in postgres.LOOPBACK_HOSTS:
@@ -203,7 +213,10 @@ class ConnectivityProbe:
         return UNKNOWN, 0.0
 
     async def _try_peers(self, name: str) -> Attempt:
-        """Return whether any other member reaches a Patroni. A peer that alone fails is cut off itself."""
+        """Return whether any other member reaches this member's REST API.
+
+        One success is enough: if only one peer fails, that peer is cut off itself.
+        """
         url = self._get_api_url(name)
         assert url is not None
         results = []
@@ -212,7 +225,7 @@ class ConnectivityProbe:
             if access == OPEN:
                 return access, VALID_SECONDS
             results.append(access)
-        # It may have stopped since its last answer.
+        # The member's Patroni may have stopped since its last answer.
         if UNKNOWN in results or not await self._members.poll(name):
             return UNKNOWN, 0.0
         return results[0], RETRY_SECONDS

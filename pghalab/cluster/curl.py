@@ -1,4 +1,4 @@
-"""Send the requests of Patroni and etcd with curl on a node, because only the node has their certificates."""
+"""Send HTTP requests as Patroni and etcd would, with curl on a node, because only the node has their certificates."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ _RESULT: Final = re.compile(r"(\d+) (\d+) (\S*)")
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """What a client presents to a service."""
+    """The credentials of an HTTP client: a TLS client certificate, and a login for basic authentication."""
 
     certificate: str = ""
     key: str = ""
-    """Paths on its node."""
+    """`certificate` and `key` are paths on the client's node."""
     login: str = field(default="", repr=False)
     """`user:password`"""
 
@@ -34,13 +34,16 @@ class Response:
     """The result of a request."""
 
     address: str = ""
-    """Where a service has answered in the protocol of the URL; empty if none has."""
+    """The IP address at which a service answered in the URL's protocol (HTTP or HTTPS); empty if none did."""
     status: int = 0
-    """0 if the service wants another certificate."""
+    """The HTTP status; 0 without a response, as when the service rejects the client certificate."""
 
 
 async def post(client: Node, url: str, identity: Identity) -> Response | None:
-    """Send a request without a body. Return None if the result is unknown, as after a late answer."""
+    """Send a POST without a body from the node `client`.
+
+    Return None if the result is unknown, as after a timeout on an established connection.
+    """
     options = {"url": url, "cert": identity.certificate, "key": identity.key, "user": identity.login}
     # Other processes could read a password among the arguments.
     config = "".join(f"{name} = {json.dumps(value, ensure_ascii=False)}\n" for name, value in options.items() if value)

@@ -17,10 +17,10 @@ PATRONI_MARKER: Final = "patroni.dynamic.json"
 PATRONI_MARKER_PATH: Final = f"{PGDATA}/{PATRONI_MARKER}"
 PATRONI_CONFIG: Final = "/pgha/config/patroni.yaml"
 COMMAND_TIMEOUT_SECONDS: Final = 3.0
-"""Seconds for the command on a node."""
+"""The timeout of the command on a node."""
 _DONE: Final = "checked"
 _HAS_OTHER_SCOPE: Final = f"grep -s ^scope: {PATRONI_CONFIG} | grep -qv {SCOPE}"
-"""Succeeds if the node's Patroni belongs to another cluster, and so its data."""
+"""Succeeds if the node's patroni.yaml has another scope, so that its data belongs to another Patroni cluster."""
 _SCOPE_KEY: Final = "scope:"
 _PRINT_OTHER_SCOPE: Final = (
     f"{_HAS_OTHER_SCOPE} && "
@@ -44,10 +44,11 @@ class DataDirProbe:
         self._other_scopes: dict[str, str] = {}
 
     async def poll(self, name: str, unseen: Sequence[ServiceName], *, has_other_cluster: bool = False) -> bool:
-        """Check a node for data of the `unseen` services, which belong to no known cluster here.
+        """Check a node for data directories. Return False if the check must be repeated soon.
 
-        With `has_other_cluster`, also check a node on which none of them is known to have run.
-        Return False if the check must be repeated soon.
+        `unseen` lists the services (etcd, Patroni) for which the node is not a known member of a cluster. Normally, the
+        node is checked only if one of them is known to be running or stopped there. Set `has_other_cluster` if a
+        Patroni cluster with another scope exists, to check for its database even if they have never run on the node.
         """
         node = self._nodes[name]
         states = [self._services.state(service, name) for service in unseen]
@@ -66,11 +67,11 @@ class DataDirProbe:
             return False
         self._paths[name] = frozenset(lines) if has_run else None
         self._other_scopes[name] = _parse_scope(lines)
-        # A lesson deletes such a database right after it has stopped the server.
+        # A lesson deletes the other cluster's database right after it has stopped the server.
         return not self._other_scopes[name] or self._services.state("patroni", name) == "running"
 
     def get_other_scope(self, name: str) -> str:
-        """Return the other Patroni cluster whose database a node has; empty if there is none, or if unknown."""
+        """Return the scope of another Patroni cluster whose database is on a node; empty if none is, or if unknown."""
         return self._other_scopes.get(name, "")
 
     def has_path(self, path: str, name: str) -> bool | None:

@@ -10,7 +10,7 @@ from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
 
 SERVER_PATHS: Final = (f"{PGDATA}/base/", f"{PGDATA}/pg_wal/")
-"""The folders in which each write needs space. Either can be a link to another disk."""
+"""The directories in which each write needs space. Either can be a symlink to another disk."""
 
 
 def build_space_command(*paths: str) -> str:
@@ -19,13 +19,13 @@ def build_space_command(*paths: str) -> str:
 
 
 def find_full_disk(output: str, megabytes: int) -> str | None:
-    """Return the mount point of the first disk with less free space than that."""
+    """Return the mount point of the first disk in the output of `df` that has less than `megabytes` free."""
     rows = [line.split(maxsplit=1) for line in output.splitlines()]
     return next((row[1] for row in rows if row[0].isdigit() and int(row[0]) < megabytes * 1024), None)
 
 
 class DiskProbe:
-    """Stores the disk of each server that has no space left."""
+    """Polls the free disk space of the database servers, and stores the mount point of each full disk."""
 
     def __init__(self, nodes: Mapping[str, Node]) -> None:
         self._nodes = nodes

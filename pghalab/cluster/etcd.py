@@ -1,6 +1,7 @@
-"""Read etcd through the member of one node.
+"""Read etcd's status, member list and keys through the member on a node, and watch a key prefix.
 
-`etcd3` has etcd's calls and messages of 2019. Newer fields of its messages are read from protobuf's unknown fields.
+The `etcd3` library has the gRPC stubs of etcd's API as of 2019. Newer message fields are read from protobuf's unknown
+fields.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ log = logging.getLogger(__name__)
 PORT: Final = 2379
 PEER_PORT: Final = 2380
 TIMEOUT_SECONDS: Final = 3.0
-"""Seconds for one request."""
+"""The timeout of one request."""
 ASK_PEER_AFTER_SECONDS: Final = 0.7
 """Seconds without an answer after which a member is also asked over its peer port."""
 _SERVICE: Final = "etcd"
@@ -39,14 +40,14 @@ _NO_USER: Final = "user name is empty"
 WAITING_TEXT: Final = "is waiting for a majority of the members"
 FIRST_PAUSE_SECONDS: Final = 0.5
 MAX_PAUSE_SECONDS: Final = 5.0
-"""Seconds between attempts on all nodes while no member serves the watch."""
+"""The bounds of the exponential backoff between rounds over all nodes, while no member serves the watch."""
 MEMBERS_EVERY: Final = 15.0
 """Seconds between two requests for the member list, while no member changes."""
 FIRST_ANSWERS_TIMEOUT_SECONDS: Final = 3.0
-"""Seconds from the first answer of any member until the others count as silent."""
+"""How long to wait for the other members after the first one has answered, before they count as not answering."""
 CONFIRM_AFTER_SECONDS: Final = 0.3
 PUBLISH_AFTER_SECONDS: Final = 1.0
-"""Seconds until a changed state is polled again, and until a state that keeps changing is published anyway."""
+"""The debounce delays: until a changed state is polled again, and until a flapping state is published anyway."""
 CHANNEL_OPTIONS: Final = (
     # Otherwise the path of the socket is sent as the name of the host.
     ("grpc.default_authority", "localhost"),
@@ -68,7 +69,7 @@ _STATUS_IS_LEARNER: Final = 10
 _MEMBER_IS_LEARNER: Final = 5
 
 _channels: WeakKeyDictionary[Node, Any] = WeakKeyDictionary()
-"""The open connection to the member of each node. It ends with the node's tunnel."""
+"""The cached gRPC channel to the member on each node. It ends with the node's SSH tunnel."""
 
 
 async def fetch_endpoint(node: Node) -> EtcdEndpoint:
@@ -161,7 +162,7 @@ async def fetch_lease_ttl(node: Node, key: str) -> int | None:
 
 
 async def fetch_members(node: Node) -> tuple[EtcdMember, ...]:
-    """Return the member's own member list, which needs no majority; raises as `fetch_endpoint` does.
+    """Return the member list as this member knows it, which needs no majority; raises as `fetch_endpoint` does.
 
     A member that waits for a majority is asked over its peer port.
     """
@@ -278,11 +279,11 @@ async def follow_prefix(node: Node, prefix: str) -> AsyncGenerator[dict[str, str
 
 
 class PrefixWatch:
-    """Keeps a copy of the keys below a prefix up to date.
+    """Watches the keys below a prefix, and switches to another node's member when the watch fails.
 
-    `received` is called in the event loop with all keys, at the start and after every change. `lost` is called with the
-    reason if the copy may be out of date: no node serves the watch, or two in a row failed. `may_serve` returns whether
-    a node may be asked.
+    The callback `received` is called in the event loop with all keys, at the start and after every change. The callback
+    `lost` is called with the error if those keys may be stale: no node serves the watch, or two nodes in a row failed.
+    `may_serve` takes a node's name, and returns whether its member may be used.
     """
 
     def __init__(
@@ -313,7 +314,7 @@ class PrefixWatch:
         followed = reported = False
         for node in cycle(self._nodes):
             if failures % len(self._nodes) == 0:
-                # Not after the round: a member may start after it was tried.
+                # Cleared before a round instead of after it, because a member may start after it was tried.
                 self._retry.clear()
             try:
                 if not self._may_serve(node.name):
@@ -345,7 +346,7 @@ class PrefixWatch:
 
 @cache
 def _import_etcd3() -> Any:
-    """Return etcd's calls and messages. They are imported late, because that takes 0.3 s."""
+    """Return etcd's gRPC stubs and messages. They are imported lazily, because that takes 0.3 s."""
     environment.prepare_grpc()
     from etcd3 import etcdrpc
 
@@ -398,7 +399,7 @@ def _decode_item(item: Any) -> tuple[str, str]:
 
 
 class EtcdMemberReader:
-    """Stores the last status of every member."""
+    """Polls the etcd members, and stores the last status of each and the member list of their cluster."""
 
     def __init__(self, nodes: Mapping[str, Node], services: ServiceTracker) -> None:
         self._nodes = nodes
@@ -406,7 +407,7 @@ class EtcdMemberReader:
         self._rows = {name: EtcdEndpoint(name, f"{name}:{PORT}") for name in nodes}
         self._members_by_cluster: dict[str | None, tuple[EtcdMember, ...]] = {}
         self._listed_at: dict[str | None, float] = {}
-        """When each list was read; missing if it must be read again."""
+        """When the member list was read, by cluster ID; missing if it must be read again."""
         self._own_cluster_id: str | None = None
         self._reached_at = (time.monotonic(), time.time())
         self._published_state: tuple[object, ...] = ()
@@ -457,11 +458,11 @@ class EtcdMemberReader:
             raise
 
     def expire_list(self) -> None:
-        """Have the member list read again at the next poll."""
+        """Invalidate the cached member list, so that the next poll reads it again."""
         self._listed_at.clear()
 
     def _expire_list_if_changed(self, row: EtcdEndpoint) -> None:
-        """Have the member list read again if a member came, went or was promoted, or has a leader again."""
+        """Invalidate the member list if a member started, stopped or was promoted, or lost or regained its leader."""
         old = self._rows[row.node]
         if (old.member_id, old.is_learner, old.follows) != (row.member_id, row.is_learner, row.follows):
             self.expire_list()
@@ -488,11 +489,17 @@ class EtcdMemberReader:
             return None
 
     def awaits_first_answers(self) -> bool:
-        """Whether some members have answered and others have not had the time, so that a count would be too low."""
+        """Whether some members have answered, while the first request to others is still pending.
+
+        Until then, the number of live members would be too low.
+        """
         return bool(self._awaited) and time.monotonic() < self._awaited_until < math.inf
 
     def is_stable(self) -> bool:
-        """Whether the members' state may be published: it was the same twice, or has been changing for a while."""
+        """Debounce the members' state: return whether it may be published.
+
+        A changed state must be the same in two calls in a row, or have kept changing for `PUBLISH_AFTER_SECONDS`.
+        """
         state = tuple((row.runs, row.follows, row.is_leader, row.cluster_id) for row in self._rows.values())
         now = time.monotonic()
         previous = self._previous_state
@@ -509,7 +516,7 @@ class EtcdMemberReader:
         return True
 
     def reading(self) -> Etcd:
-        """Return the members' state; no value before the first member has answered."""
+        """Return the etcd cluster's state with its age and error; the value is None until a member has answered."""
         rows = tuple(self._rows.values())
         self._own_cluster_id = select_own_cluster(rows, self._own_cluster_id)
         listed = self._members_by_cluster.get(self._own_cluster_id, ())
@@ -522,12 +529,12 @@ class EtcdMemberReader:
         return Reading(value, "no node can be reached", *self._reached_at)
 
     def get_working_member(self, name: str) -> EtcdMember | None:
-        """Return the entry of a node's member in the list; None unless it follows the cluster's leader."""
+        """Return a node's entry in the member list; None unless its member is in the lab's cluster and has a leader."""
         listed = self._members_by_cluster.get(self._own_cluster_id, ()) if self.serves_keys(name) else ()
         return next((member for member in listed if member.member_id == self._rows[name].member_id), None)
 
     def is_in_own_cluster(self, name: str) -> bool:
-        """Whether the member on this node is not known to belong to another cluster."""
+        """Whether the member on this node belongs to the lab's etcd cluster; also True if that is unknown."""
         return self._own_cluster_id is None or self._rows[name].cluster_id in (None, self._own_cluster_id)
 
     def serves_keys(self, name: str) -> bool:

@@ -1,7 +1,8 @@
 """Detect what changed in the cluster between two polls, and describe it as events.
 
-Each poll is reduced to facts: one short value for each thing that can change. An unknown value is left out, so that it
-neither makes nor hides an event. A failure counts only after two polls in a row (`confirm_changes`).
+Each poll of a source (the nodes, etcd or Patroni) is reduced to facts: one short value for each thing that can change.
+An unknown value is left out, so that it neither causes nor hides an event. Missing answers are debounced: they count
+only after two polls in a row (`confirm_changes`).
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ Facts = Mapping[tuple[str, str], str]
 _SILENT: Final = frozenset({"down", "lost"})
 """Values for a missing answer, which count only after two polls in a row."""
 _NO_LEADER: Final = ", but none is the leader"
-"""The end of the number of members if they are a majority."""
+"""The suffix of the fact `alive` if a majority of the etcd members is running without a leader."""
 _FAILED: Final = frozenset(
     {"stopped", "crashed", "initdb failed", "custom bootstrap failed", "start failed", "restart failed", "stop failed"}
 )
@@ -47,7 +48,7 @@ def node_facts(nodes: Iterable[NodeHealth]) -> dict[tuple[str, str], str]:
 
 
 def etcd_facts(view: EtcdView, reachable: Iterable[str]) -> dict[tuple[str, str], str]:
-    """Return which members answer, their leader and the state of the quorum.
+    """Return which etcd members answer, their leader and the state of the quorum.
 
     Only nodes in `reachable` count: the others could not be asked. Before the cluster is formed, only the nodes on
     which etcd is not running are returned.
@@ -134,10 +135,11 @@ def leader_facts(leader: str | None) -> dict[tuple[str, str], str]:
 
 
 def confirm_changes(confirmed: Facts, previous: Facts, current: Facts) -> dict[tuple[str, str], str]:
-    """Return the confirmed facts, updated with the current poll.
+    """Return the `confirmed` facts, updated with the `current` poll.
 
-    An answer counts at once, a missing answer only if the previous poll got none either. Facts that the current poll
-    does not know stay as they were, except that an old answer must not make a second writer beside a new one.
+    An answer counts at once, a missing answer only if the `previous` poll got none either. Facts that the current poll
+    lacks stay as they were, with one exception. When a server begins to accept writes, a stale "accepts writes" of
+    another server becomes `unconfirmed`, so that it does not look like a split brain.
     """
     updated = dict(confirmed)
     for key, value in current.items():
@@ -172,9 +174,10 @@ class ChangeDetector:
 
 
 def detect_changes(old: Facts, new: Facts, at: float) -> tuple[ClusterEvent, ...]:
-    """Return the events between two sets of facts; a fact that was unknown before makes none."""
+    """Return an event, dated `at`, for each changed fact. A fact that was unknown before causes no event."""
     events = []
-    # The other order would read as if both servers had accepted writes for a moment.
+    # The end of a server's writes comes first. Otherwise, the events would read as if two servers had accepted writes
+    # for a moment.
     ended = {("writes", node) for node in _find_writing(old) - _find_writing(new)}
     for key, value in sorted(new.items(), key=lambda fact: fact[0] not in ended):
         before = old.get(key)
@@ -202,7 +205,7 @@ def detect_config_changes(old: Mapping[str, Any], new: Mapping[str, Any], at: fl
 def _describe(
     kind: str, node: str, before: str, now: str, old: Facts, new: Facts
 ) -> tuple[EventKind, str, bool] | None:
-    """Return an event's kind, its text and whether it is good; None if the change is no event."""
+    """Return an event's kind, its text and whether it is good news; None if the change is not worth an event."""
     if kind == "leader":
         last = old.get(("last leader", ""), "")
         if not now:

@@ -13,11 +13,11 @@ from pghalab.lab.types import LabError, Node
 log = logging.getLogger(__name__)
 
 COMMAND_TIMEOUT_SECONDS: Final = 3.0
-"""Seconds for the command on a node."""
+"""The timeout of the command on a node."""
 _PRINT_RULESET: Final = (
     "read -r < /proc/net/ip_tables_names || read -r < /proc/net/ip6_tables_names || nft -as list ruleset"
 )
-"""Prints all rules, or nothing if the legacy filter is in use, whose rules nft does not show."""
+"""Prints the nftables ruleset, or nothing if legacy iptables is in use, whose rules nft does not show."""
 _BLOCKING: Final = re.compile(r"^(?:.*-j (?:DROP|REJECT)|.*-P \w+ DROP|nft .* (?:drop|reject))\b.*$", re.MULTILINE)
 
 
@@ -28,7 +28,7 @@ def find_blocking_rule(listing: str) -> str:
 
 
 class FirewallProbe:
-    """Stores the first rule of each node that blocks packets, apart from the lab's own filter."""
+    """Polls each node's firewall, and stores the first rule that blocks packets, except the lab's built-in rules."""
 
     def __init__(self, nodes: Mapping[str, Node]) -> None:
         self._nodes = nodes

@@ -11,7 +11,10 @@ from typing import Final
 RULES: Final = """(
     select json_agg(json_build_array(type, database, user_name, address, netmask, auth_method) order by rule_number)
       from pg_hba_file_rules having count(error) = 0)"""
-"""A column with the arguments of each `HbaRule`. Null if a rule is invalid: the server then keeps the old ones."""
+"""An SQL subquery for a JSON array with the fields of each `HbaRule`.
+
+It is null if a rule is invalid, because the server then keeps the old rules.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,7 +29,7 @@ class HbaRule:
     method: str
 
     def covers(self, client: str) -> bool | None:
-        """Return whether the rule applies to a client's IPv4 address; None if it has a host name."""
+        """Return whether the rule applies to a client's IPv4 address; None if the rule has a host name instead."""
         if self.address in (None, "samehost", "localhost") or ":" in str(self.address):
             return False
         if self.netmask is None:
@@ -36,7 +39,10 @@ class HbaRule:
 
 
 def admits_clients(rules: Sequence[HbaRule], clients: Sequence[str]) -> bool:
-    """Return whether any user may reach any database from one of these addresses. A doubtful rule admits them."""
+    """Return whether any user may reach any database from one of the addresses in `clients`.
+
+    A rule with a host name cannot be evaluated, and is assumed to admit them.
+    """
 
     def rejects(rule: HbaRule, kind: str, client: str, database: str, user: str) -> bool:
         has_names = bool({"all", database} & {*rule.databases}) and bool({"all", user} & {*rule.users})

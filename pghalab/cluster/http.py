@@ -1,4 +1,4 @@
-"""Send HTTP requests to services on a node, and tell apart why a service does not answer."""
+"""Send HTTP requests to services on a node through SSH tunnels, and classify why a service does not answer."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pghalab.lab.types import ErrorKind, LabError, Node, Tunnel
 log = logging.getLogger(__name__)
 
 MAX_BODY_BYTES: Final = 8 * 1024 * 1024
-"""Bytes of a response; a longer one is an error."""
+"""The size limit of a response body; a longer one is an error."""
 
 _use_tls: WeakKeyDictionary[Node, dict[tuple[str, int], bool]] = WeakKeyDictionary()
 """Whether the service at a host and port used TLS for its last response."""
@@ -59,7 +59,7 @@ class HttpReply:
 
 
 def require_link(node: Node) -> None:
-    """Raise NodeUnreachable if the node is not connected."""
+    """Raise NodeUnreachable if there is no SSH connection to the node."""
     if node.link != "up":
         raise unreachable(node)
 
@@ -70,7 +70,7 @@ def unreachable(node: Node) -> NodeUnreachable:
 
 
 async def open_tunnel(node: Node, port: int, host: str = "localhost", *, tls: bool = False) -> Tunnel:
-    """Open a tunnel, unless it exists; raises NodeUnreachable."""
+    """Return an SSH tunnel through the node to a port, reusing an open one; raises NodeUnreachable."""
     require_link(node)
     try:
         return await node.tunnel(port, host, tls=tls)

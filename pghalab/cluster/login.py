@@ -1,4 +1,7 @@
-"""Log in to a server with psql on another node. A tunnel would not do, because libpq uses no TLS on its socket."""
+"""Test a PostgreSQL login by running psql on another node.
+
+An SSH tunnel would not do: it ends in a Unix socket, on which libpq does not use TLS.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,10 @@ class LoginTarget:
     user: str = APPLICATION_ROLE
     replicates: bool = False
     sends_password: bool = True
-    """Otherwise the client leaves once pg_hba.conf has admitted it, which the server does not log."""
+    """If False, the client disconnects when pg_hba.conf has admitted it and a password is requested.
+
+    The server does not log that.
+    """
     password: str = field(default="", repr=False)
     """By default, the one in the node's .pgpass."""
     options: tuple[str, ...] = ()
@@ -43,12 +49,16 @@ class Login:
     """The result of one attempt to log in."""
 
     result: Literal["admitted", "rejected", "unreachable", "unknown"]
-    """`rejected` is the server's own decision."""
+    """`rejected` means that the server answered and refused the login."""
     message: str = ""
 
 
 def list_clients(nodes: Mapping[str, Node], data_nodes: int, server: str) -> list[Node]:
-    """Return the nodes from which to try a server: the application's, and then another server for comparison."""
+    """Return the nodes from which to test logins to `server`.
+
+    The first `data_nodes` nodes are the database servers. The result has one reachable node that is not among them, as
+    the application's host, and then another database server for comparison.
+    """
     ordered = list(nodes.values())
     clients = []
     for group in (ordered[data_nodes:], ordered[:data_nodes]):
@@ -59,7 +69,7 @@ def list_clients(nodes: Mapping[str, Node], data_nodes: int, server: str) -> lis
 
 
 def build_command(target: LoginTarget, connect_timeout: float = CONNECT_TIMEOUT_SECONDS) -> str:
-    """Return the command for `parse_result`. It runs no statement, and reads a password from its input."""
+    """Return the psql command whose output `parse_result` reads. It runs no SQL, and reads the password from stdin."""
     options = ["application_name=pghalab", "target_session_attrs=any", f"connect_timeout={connect_timeout:g}"]
     options.append("replication=true" if target.replicates else "dbname=postgres")
     options += target.options
@@ -70,7 +80,7 @@ def build_command(target: LoginTarget, connect_timeout: float = CONNECT_TIMEOUT_
 
 
 def parse_result(target: LoginTarget, exit_status: int, output: str) -> Login:
-    """Return the result of `build_command`."""
+    """Return the result of a login, from the exit status and output of the command of `build_command`."""
     lines = output.splitlines()
     if exit_status == 0 and "admitted" in lines:
         return Login("admitted")
@@ -78,7 +88,7 @@ def parse_result(target: LoginTarget, exit_status: int, output: str) -> Login:
     if exit_status != _NO_CONNECTION or not errors:
         return Login("unknown")
     message = errors[0]
-    # The server's own state has these two, and shows at once when they end.
+    # The monitor polls these two states separately, and so notices at once when they end.
     if postgres.NOT_READY in message or postgres.is_out_of_connections(message):
         return Login("unknown")
     if "no password supplied" in message:
@@ -89,7 +99,7 @@ def parse_result(target: LoginTarget, exit_status: int, output: str) -> Login:
 
 
 async def attempt(client: Node, target: LoginTarget) -> Login:
-    """Log in from a node."""
+    """Try to log in from the node `client`, and return the result."""
     password = target.password if target.sends_password else ""
     connect_timeout = client.speed.stretch_timeout(CONNECT_TIMEOUT_SECONDS)
     command = build_command(target, connect_timeout)
@@ -104,5 +114,5 @@ async def attempt(client: Node, target: LoginTarget) -> Login:
 
 
 async def was_too_short(client: Node, connect_timeout: float) -> bool:
-    """Return whether a timeout that has run out proves nothing, because the machine turns out to be slow."""
+    """Return whether an expired timeout is inconclusive: it was not extended, but the machine turns out to be slow."""
     return connect_timeout == CONNECT_TIMEOUT_SECONDS and await client.speed.is_slow()

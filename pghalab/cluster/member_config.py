@@ -1,4 +1,4 @@
-"""Read the settings that no service reports from the files of the members."""
+"""Read the settings that no service reports, such as credentials, from patroni.yaml and other files on the nodes."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ if [ -e {PGDATA}/standby.signal ] && source=$(grep -m1 ^primary_conninfo {PGDATA
 fi
 printf '%s\\n' '{_SEPARATOR}' "$config"
 """
-"""Its output has passwords."""
+"""The shell script whose output `fetch_config` parses. That output contains passwords."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,19 +48,19 @@ class MemberConfig:
     """The settings in a node's patroni.yaml; empty if it cannot be read."""
 
     etcd_hosts: tuple[str, ...] = ()
-    """Without their ports."""
+    """The hosts at which Patroni contacts etcd, without their ports."""
     replication_user: str = ""
     has_pre_promote: bool = False
     superuser: LoginTarget | None = None
     replication: LoginTarget | None = None
     rewind: LoginTarget | None = None
     api_identity: Identity | None = None
-    """The four logins that Patroni is using, without an address; None if they are unknown."""
+    """This field and the three before it are the credentials that Patroni is using, without a host; None if unknown."""
     etcd_identity: Identity = field(default_factory=Identity)
     switches: Mapping[str, bool] = field(default_factory=dict)
-    """Those keys under `postgresql` that decide which connections Patroni opens."""
+    """The boolean settings under `postgresql` that decide which connections Patroni opens, such as `use_pg_rewind`."""
     load: ConfigLoad | None = None
-    """None if Patroni is not running."""
+    """When Patroni last loaded the file, and when it was changed; None if Patroni is not running."""
 
     @property
     def has_unloaded_edit(self) -> bool:
@@ -113,7 +113,7 @@ def _parse_account(section: Mapping[str, Any] | None, *, replicates: bool = Fals
 
 
 def _parse_api_identity(config: Mapping[str, Any]) -> Identity:
-    """Return what Patroni presents to other members (`PatroniRequest` in its request.py)."""
+    """Return the credentials that Patroni sends to other members' REST APIs (`PatroniRequest` in its request.py)."""
     client = config.get("ctl") or {}
     account = client.get("authentication") or (config.get("restapi") or {}).get("authentication")
     login = f"{account.get('username')}:{account.get('password')}" if account else ""
@@ -135,7 +135,7 @@ def parse_listener(pid_file: str) -> Listener | None:
 # The same few files are read again and again.
 @lru_cache(16)
 def parse_config(text: str) -> MemberConfig:
-    """Return the settings in a patroni.yaml; none if it is invalid."""
+    """Return the settings in the text of a patroni.yaml; empty settings if it is invalid."""
     try:
         config = yaml.safe_load(text)
         server = config.get("postgresql", {})
@@ -164,7 +164,7 @@ def _parse_hosts(section: Mapping[str, Any]) -> tuple[str, ...]:
 
 
 class MemberConfigReader:
-    """Stores the last settings of each node."""
+    """Polls each node's patroni.yaml and the address of its PostgreSQL, and stores the last results."""
 
     def __init__(self, nodes: Mapping[str, Node]) -> None:
         self._nodes = nodes
@@ -187,11 +187,11 @@ class MemberConfigReader:
         return self._configs.get(name, _UNREAD)
 
     def list_etcd_nodes(self, members: Iterable[str]) -> tuple[str, ...]:
-        """Return the nodes, and other hosts, on which these members of Patroni are configured to use etcd."""
+        """Return the etcd hosts in the configuration of these Patroni members, as node names where possible."""
         return tuple(sorted({self._find_node(host, name) for name in members for host in self.get(name).etcd_hosts}))
 
     def _find_node(self, host: str, reader: str) -> str:
-        """Return the node that a host means on the node `reader`, or else the host."""
+        """Return the node to which `host` refers in the configuration of the node `reader`; otherwise `host` itself."""
         if host in LOOPBACK_HOSTS:
             return reader
         for number, node in enumerate(self._nodes.values(), 1):

@@ -1,4 +1,8 @@
-"""The state of the cluster, as immutable values."""
+"""The state of the cluster, as immutable values.
+
+`ClusterState` has a `Reading` for each monitored source: the nodes, etcd, Patroni and the writers. A writer is the
+sample workload, a program on a node that inserts numbered rows.
+"""
 
 from __future__ import annotations
 
@@ -31,14 +35,14 @@ ALARMS: Final = ("NOSPACE", "CORRUPT")
 
 @dataclass(frozen=True, slots=True)
 class Reading(Generic[T]):
-    """A value and its age; after a failure the last value and the error."""
+    """The latest value from one monitored source, with its age. After a failed poll, the old value and the error."""
 
     value: T | None
     error: str | None
     taken_at: float
     """When `value` was last confirmed, or when the error happened if there is no value (`time.monotonic`)."""
     at: float = field(default_factory=time.time, compare=False)
-    """The same moment as `time.time`, for stored readings."""
+    """`taken_at` on the wall clock (`time.time`), for readings that are stored."""
 
     @property
     def age(self) -> float:
@@ -48,13 +52,13 @@ class Reading(Generic[T]):
 
 @dataclass(frozen=True, slots=True)
 class Receiver:
-    """A server that copies from another one: a row of `pg_stat_replication` there."""
+    """A downstream server, as a row of `pg_stat_replication` on its upstream shows it."""
 
     node: str
     is_copy: bool = False
     """It takes a base backup, instead of streaming the WAL."""
     is_sync: bool = False
-    """Commits can wait for it."""
+    """It is a synchronous or quorum standby, so commits can wait for it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +66,7 @@ class Connectivity:
     """The result of connecting to a service from other nodes."""
 
     state: Literal["open", "limited", "closed", "unknown"]
-    """`limited`: the lab's application is kept out, but other roles or nodes are not."""
+    """`limited`: the lab's application cannot connect, but other database roles or nodes can."""
     reason: str = ""
 
 
@@ -72,7 +76,7 @@ class NodeHealth:
 
     name: str
     container: ContainerState | Literal["unknown"]
-    """`unknown` if the engine did not list it and the node cannot be reached."""
+    """`unknown` if the container engine did not list it and the node cannot be reached."""
     address: str
     ssh: LinkState
     etcd: Service
@@ -103,9 +107,9 @@ class NodeHealth:
     stalled: bool = False
     """It is connected to its source, which has newer WAL, but nothing arrives."""
     receivers: tuple[Receiver, ...] = ()
-    """The servers that copy from its PostgreSQL."""
+    """The servers that stream WAL or take a base backup from its PostgreSQL."""
     refusal: str = ""
-    """Another reason why clients cannot write to this primary, such as `the disk /pgdata is full`."""
+    """Why clients cannot write to this primary, if no other field shows it; such as `the disk /pgdata is full`."""
     other_scope: str = ""
     """The name of another Patroni cluster whose database is on its disk, whether or not that is running."""
     client_access: Connectivity | None = None
@@ -115,7 +119,7 @@ class NodeHealth:
     replication_access: Connectivity | None = None
     """Whether other members could stream from this replica; None if that was not tried."""
     has_pre_promote: bool = False
-    """A script can veto its promotion."""
+    """Its patroni.yaml has a `pre_promote` script, which can veto its promotion."""
     replay_hold: str = ""
     """Why this replica does not replay its WAL at once, such as `recovery_min_apply_delay = 8h`."""
     patroni_logins: Connectivity | None = None
@@ -125,7 +129,10 @@ class NodeHealth:
     has_unloaded_edit: bool = False
     """Its patroni.yaml has changed since Patroni read it."""
     etcd_access: Connectivity | None = None
-    """Whether its etcd is at the addresses that it advertises. These three are None if there is nothing to try."""
+    """Whether its etcd answers at the addresses that it advertises.
+
+    This field, `patroni_logins` and `rewind_logins` are None if there is nothing to test.
+    """
 
     @property
     def accepts_writes(self) -> bool:
@@ -203,11 +210,11 @@ class EtcdView:
     leaderless: bool = False
     """Members run, but those with a leader are not a majority."""
     cluster_id: str | None = None
-    """The cluster of most nodes, hexadecimal; members of other clusters are not counted."""
+    """The hexadecimal ID of the cluster to which most nodes belong; members of other clusters are not counted."""
     listed: tuple[EtcdMember, ...] = ()
     """The member list of that cluster, learners included."""
     configured: tuple[str, ...] = ()
-    """The nodes, and other hosts, on which Patroni is configured to use etcd; empty if unknown."""
+    """The etcd hosts in Patroni's configuration, as node names where possible; empty if unknown."""
 
     @property
     def exists(self) -> bool:
@@ -227,7 +234,7 @@ class EtcdView:
 
     @property
     def removed(self) -> tuple[str, ...]:
-        """The nodes that Patroni is configured to use, but that have no working member and are not on the list."""
+        """The nodes that Patroni is configured to use, but that have no working member and are not listed in etcd."""
         names = {member.name for member in self.listed}
         if not names:
             return ()
@@ -325,7 +332,7 @@ class OtherCluster:
     scope: str
     system_id: str
     members: tuple[PatroniMember, ...]
-    """Their `host` is the name of the node."""
+    """The `host` of each member is the name of its node."""
     paused: bool = False
 
     @property
@@ -336,7 +343,7 @@ class OtherCluster:
 
 @dataclass(frozen=True, slots=True)
 class PatroniView:
-    """The Patroni cluster."""
+    """The state of the lab's Patroni cluster."""
 
     scope: str
     system_id: str
@@ -380,13 +387,13 @@ class ClusterEvent:
     good: bool
     """False for a problem that a DBA would be paged for."""
     node: str = ""
-    """Who decided or acted. `text` continues the sentence that begins with it."""
+    """The node that decided, or the actor of an action. It is the subject of the sentence that `text` continues."""
     evidence: str = ""
     """Patroni's own message, cleaned and redacted, or the command of an action."""
     inferred: bool = False
     """The text has a reason that pghalab concluded from the cluster's state, and that Patroni did not log."""
     decision: str = ""
-    """A stable identifier, such as `promoted`; see `cluster/story/decisions.py`."""
+    """A stable identifier of Patroni's decision, such as `promoted`; see `cluster/story/decisions.py`."""
 
     @property
     def sentence(self) -> str:
@@ -413,7 +420,7 @@ class ClusterAlert:
 
 @dataclass(frozen=True, slots=True)
 class WriterStatus:
-    """A program `writer` that writes numbered rows; times are `time.time` on its node."""
+    """The status of one `writer` process, which inserts numbered rows; times are `time.time` on its node."""
 
     name: str
     runs: bool
@@ -433,7 +440,7 @@ class WriterStatus:
     gap: float = 0.0
     """The longest time without a confirmed row, seconds."""
     lost: int | None = None
-    """Confirmed rows that are missing since the last reconnect; None before the first one."""
+    """The number of confirmed rows that the server lacked at the last reconnect; None before the first reconnect."""
     per_second: tuple[int, ...] = ()
     """Confirmed rows in each second of the last minute, oldest first."""
 
@@ -448,7 +455,7 @@ SOURCES: Final[tuple[Source, ...]] = get_args(Source)
 NOT_READ: Final[Reading[Any]] = Reading(None, None, taken_at=0.0, at=0.0)
 """The reading of a source that was not polled yet."""
 MAX_KEPT_EVENTS: Final = 1000
-"""The number of events to keep. About half of them are decisions."""
+"""The number of events to keep. About half of them are decisions from Patroni's logs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -462,16 +469,16 @@ class ClusterState:
     events: tuple[ClusterEvent, ...] = ()
     """The last `MAX_KEPT_EVENTS` events, oldest first."""
     recorded: bool = False
-    """The state of an earlier moment. Its readings have no age."""
+    """This is a historical state instead of the live one, so the age of its readings is meaningless."""
     taught: bool = True
-    """The course creates etcd and Patroni, so the empty panes refer to it."""
+    """The course's lessons set up etcd and Patroni, so the text of an empty pane may refer to the course."""
     data_nodes: int = DATA_NODES
     """The number of nodes, counted from the first, on which the course runs PostgreSQL."""
     hides_story: bool = False
-    """The user is to find or predict the reasons, so no screen may explain the state."""
+    """An exercise asks the user to find or predict the cause, so no screen may show Patroni's decisions or reasons."""
 
     def get_node(self, name: str | None) -> NodeHealth | None:
-        """Return the last reading of a node."""
+        """Return the last known state of a node."""
         return next((row for row in self.nodes.value or () if row.name == name), None)
 
     @property
@@ -480,7 +487,7 @@ class ClusterState:
         return {"nodes": self.nodes, "etcd": self.etcd, "patroni": self.patroni, "writes": self.writes}
 
     def confirms(self, earlier: ClusterState) -> bool:
-        """Return whether every source still answers, and with the values of an earlier state."""
+        """Return whether this state equals an `earlier` one apart from its timestamps, and no source has an error."""
         if self.hides_story != earlier.hides_story:
             return False
         if (self.events, self.recorded, self.taught) != (earlier.events, earlier.recorded, earlier.taught):
@@ -490,7 +497,10 @@ class ClusterState:
 
 
 Change = Source | ClusterEvent | None
-"""The source that was polled, or the event that was detected; None if only another moment or a pause is shown."""
+"""The reason for an update: the source that was polled, or the event that was detected.
+
+None if only the display changed, because it was paused or moved to another point in time.
+"""
 Publish = Callable[[ClusterState, Change], None]
 """Receives the state of the cluster after each change."""
 
@@ -504,7 +514,10 @@ def find_largest_cluster(endpoints: Iterable[EtcdEndpoint]) -> str | None:
 
 
 def select_own_cluster(rows: Sequence[EtcdEndpoint], previous: str | None) -> str | None:
-    """Return the id of the cluster with the most running members; if equal, with a leader, then the `previous` one."""
+    """Return the ID of the etcd cluster that counts as the lab's: the one with the most running members.
+
+    A tie goes to the cluster in which more members have a leader, and then to the `previous` choice.
+    """
     running = [row for row in rows if row.runs and row.cluster_id is not None]
     if not running:
         return previous
@@ -519,13 +532,13 @@ def select_own_cluster(rows: Sequence[EtcdEndpoint], previous: str | None) -> st
 def build_etcd_view(
     rows: Sequence[EtcdEndpoint], listed: Sequence[EtcdMember], cluster_id: str | None = None
 ) -> EtcdView:
-    """Return the endpoints with the quorum of the `listed` members.
+    """Return the state of the etcd cluster, from the endpoint statuses `rows` and the member list `listed`.
 
     Learners, which have no vote, and members of other clusters than `cluster_id` do not count. The cluster has a leader
     only if a majority reports one: a minority may still report a leader that it has lost.
 
-    The list is read at another moment than the rows, so it can be outdated. A voter that follows the cluster's leader
-    is a member even if the list lacks it, and never are more members alive than the cluster has.
+    The member list is not read at the same time as the statuses, so it can be stale. A voter that follows the cluster's
+    leader therefore counts even if the list lacks it, and `alive` never exceeds `members`.
     """
     cluster_id = cluster_id or select_own_cluster(rows, None)
     voters = sum(not member.is_learner for member in listed)

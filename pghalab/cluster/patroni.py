@@ -30,7 +30,7 @@ log = logging.getLogger(__name__)
 
 PORT: Final = 8008
 LEASE_EVERY: Final = 3.0
-"""Seconds between two requests for the lease of a leader that does not answer."""
+"""Seconds between two requests for the remaining TTL of the leader key, while its holder does not answer."""
 DEFAULT_MAX_LAG_BYTES: Final = 1048576
 """Patroni's default for `maximum_lag_on_failover`."""
 NAMESPACE: Final = "pgha"
@@ -75,13 +75,13 @@ def accepts_writes(status: PatroniStatus) -> bool | None:
 
 
 def get_lsn(status: PatroniStatus, key: str) -> int | None:
-    """Return a byte position: `location` of a primary, `received_location` or `replayed_location` of a replica."""
+    """Return an LSN in bytes: `location` of a primary, `received_location` or `replayed_location` of a replica."""
     xlog = status.get("xlog")
     return positive_int(xlog.get(key)) if isinstance(xlog, Mapping) else None
 
 
 def compute_lag(leader_lsn: int | None, lsn: int | None) -> int | None:
-    """Return how many bytes a position is behind the leader's; None if one of them is unknown."""
+    """Return how many bytes an LSN is behind the leader's; None if either is unknown."""
     return None if leader_lsn is None or lsn is None else max(0, leader_lsn - lsn)
 
 
@@ -121,7 +121,10 @@ class DcsMember:
 
 
 def forbids_failover(tags: Mapping[str, Any]) -> bool:
-    """Return whether tags forbid a promotion. As in Patroni, any text is true, and `nofailover` beats the priority."""
+    """Return whether a member's tags forbid its promotion.
+
+    As in Patroni, any non-empty string counts as true, and `nofailover` takes precedence over `failover_priority`.
+    """
     if tags.get("nofailover") is not None:
         return bool(tags["nofailover"])
     priority = _parse_int(tags.get("failover_priority"))
@@ -140,7 +143,7 @@ class DcsState:
     config: Mapping[str, Any] = field(default_factory=dict)
     sync: Mapping[str, Any] = field(default_factory=dict)
     leader_lsn: int = 0
-    """The position that the leader has published last."""
+    """The LSN that the leader last published in etcd."""
 
     @property
     def paused(self) -> bool:
@@ -149,7 +152,10 @@ class DcsState:
 
     @property
     def leader_and_states(self) -> tuple[object, ...]:
-        """The leader and the members' states; if they change, the nodes must be polled at once."""
+        """A value to compare between updates of the keys: the leader and the members' states.
+
+        When it changes, the nodes must be polled at once.
+        """
         members = tuple((m.name, m.state, m.replication_state, m.role, m.timeline) for m in self.members)
         return self.leader, self.initialize, members
 
@@ -171,7 +177,7 @@ class DcsState:
 
     @property
     def has_synchronous_mode(self) -> bool:
-        """Whether `synchronous_mode` is set, in either of its kinds."""
+        """Whether `synchronous_mode` is `on` or `quorum`."""
         return self.is_quorum_mode or is_true(self.config.get("synchronous_mode"))
 
     @property
@@ -292,11 +298,11 @@ def build_view(
     writes: Mapping[str, bool | None] | None = None,
     lease_left: int | None = None,
 ) -> PatroniView:
-    """Return the rows of `patronictl list`, updated with each node's own status.
+    """Return the rows of `patronictl list` from the keys in `dcs`, updated with each node's REST API status.
 
     `statuses` has the last `GET /patroni` of every node that answers, and `writes` whether each server itself reports
-    that it accepts writes. Without keys (etcd was never reached) no member is the leader, as only the key makes one.
-    Nodes whose Patroni has another scope form clusters of their own.
+    that it accepts writes. If `dcs` is None (etcd was never reached), no member is the leader, because only the leader
+    key decides that. Nodes whose Patroni has another scope are grouped into separate clusters.
     """
     writable = {name: accepts_writes(status) for name, status in statuses.items()} | dict(writes or {})
     others = _build_others(statuses, writable)
@@ -329,7 +335,7 @@ def build_view(
 
 
 def _build_others(statuses: Mapping[str, PatroniStatus], writes: Mapping[str, bool | None]) -> tuple[OtherCluster, ...]:
-    """Return the clusters with another scope than the lab's own."""
+    """Return the Patroni clusters whose scope differs from that of the lab's main cluster."""
     scopes = sorted({get_scope(status) for status in statuses.values()} - {"", SCOPE})
     return tuple(
         _build_other(scope, {name: status for name, status in statuses.items() if get_scope(status) == scope}, writes)
@@ -450,7 +456,10 @@ def _find_obstacle(
 
 
 def _has_enough_votes(dcs: DcsState, candidate: str, statuses: Mapping[str, PatroniStatus]) -> bool:
-    """Return whether `quorum` other standbys can vote. One that may not lead has no vote (`failover_limitation`)."""
+    """Return whether as many other quorum standbys can vote for a candidate as `quorum` in the sync key requires.
+
+    A member that may not become the leader has no vote (`failover_limitation` in Patroni).
+    """
     others = [member for member in dcs.members if member.name != candidate and not member.nofailover]
     voters = [statuses.get(member.name, {}) for member in others if dcs.role(member.name) == "Quorum Standby"]
     votes = sum(has_postgres_answer(status) and not status.get("watchdog_failed") for status in voters)
@@ -505,7 +514,7 @@ class PatroniDcsReader:
         return True
 
     def update_keys(self, keys: Mapping[str, str]) -> tuple[DcsState | None, DcsState]:
-        """Store the keys; return the previous and the new state."""
+        """Store the keys from the etcd watch; return the previous and the new state."""
         before = self.dcs
         self.dcs = parse_dcs(keys)
         self.error = None
@@ -514,7 +523,7 @@ class PatroniDcsReader:
         return before, self.dcs
 
     def mark_lost(self, error: LabError) -> None:
-        """Record that the keys are no longer updated."""
+        """Record that the etcd watch has failed, so the stored keys may be stale."""
         if self.error is None:
             self._current_at = (time.monotonic(), time.time())
         self.error = error
@@ -529,12 +538,12 @@ class PatroniDcsReader:
         return self.dcs.leader if self.dcs is not None and self.error is None else None
 
     def has_server_setting(self, name: str) -> bool:
-        """Return whether the dynamic configuration sets or enables a key under `postgresql`."""
+        """Return whether the setting `postgresql.NAME` has a true value in the dynamic configuration."""
         section = self.dcs.config.get("postgresql") if self.dcs is not None else None
         return isinstance(section, Mapping) and bool(section.get(name))
 
     def get_member(self, name: str) -> DcsMember | None:
-        """Return the last key of a member, once its cluster has been created."""
+        """Return the last known content of a member's key in etcd; None without one, or before the bootstrap."""
         if self.dcs is None or not self.dcs.initialize:
             return None
         return next((member for member in self.dcs.members if member.name == name), None)
@@ -579,7 +588,7 @@ class PatroniDcsReader:
         self._lease_asked = float("-inf")
 
     def reading(self, error: str | None) -> Patroni:
-        """Return the cluster's state, with the `error` if the keys may be out of date."""
+        """Return the Patroni cluster's state with its age. Pass an `error` if the keys may be stale."""
         value = None
         if self.has_data:
             writes = {name: self._roles.answers.writes(name) for name in self._nodes}

@@ -1,4 +1,4 @@
-"""Try the connections that Patroni and etcd open after a failure, with the values that they are using.
+"""Test the connections that Patroni and etcd would open after a failure, with their current credentials and URLs.
 
 A connection that is open already proves nothing, because it survives a changed password or address.
 """
@@ -30,11 +30,14 @@ from pghalab.lab.types import Node
 from pghalab.text import join_words
 
 VALID_LOGIN_SECONDS: Final = 300.0
-"""Three members have up to 16 logins. A reload, a restart, a promotion and a changed role cause them before that."""
+"""How long a successful login is cached. This is long, because three members have up to 16 logins to test.
+
+A reload, a restart, a promotion or a changed database role invalidates the result earlier.
+"""
 _NO_FREE_SENDER: Final = "max_wal_senders"
 _CLIENT_PATH: Final = "/v3/cluster/member/list"
 _PEER_PATH: Final = "/raft/probing"
-"""Each exists on only one of etcd's two ports, and changes nothing."""
+"""Each of these URL paths exists on only one of etcd's two ports, and a request to it has no side effects."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,14 +50,14 @@ class _Route:
 
 
 def _select_worst(results: Iterable[Connectivity | None]) -> Connectivity:
-    """Return the first failure. A connection that was not tried yet is unknown."""
+    """Return the first failure, or else `UNKNOWN` if a result is unknown or missing (None), or else `OPEN`."""
     tried = [result or UNKNOWN for result in results]
     failure = next((result for result in tried if result.state == "closed"), None)
     return failure or (UNKNOWN if UNKNOWN in tried else OPEN)
 
 
 class PeerConnectivityProbe:
-    """Checks the logins of each Patroni, and the addresses of each member of etcd."""
+    """Tests the logins of each Patroni, and the advertised URLs of each etcd member, and caches the results."""
 
     def __init__(
         self,
@@ -74,9 +77,10 @@ class PeerConnectivityProbe:
         self._addresses = ConnectivityCheck(self._get_etcd_state, self._try_etcd)
 
     def get_logins(self, name: str) -> Connectivity | None:
-        """Return whether a Patroni can log in to its server, and to each that may lead.
+        """Return whether a node's Patroni can log in to its local PostgreSQL and to each possible leader.
 
-        None without a Patroni, and if its passwords are not known, unless another login has failed.
+        Return None if it is not a working member. Also return None if its passwords are unknown and no other login has
+        failed.
         """
         if not self._is_working(name):
             return None
@@ -89,12 +93,12 @@ class PeerConnectivityProbe:
         return None if worst == OPEN and self._configs.get(name).superuser is None else worst
 
     def get_rewind(self, name: str) -> Connectivity | None:
-        """Return whether pg_rewind on a node can log in to each successor; None if there is nothing to try."""
+        """Return whether a node's pg_rewind can log in to each failover candidate; None if there is nothing to test."""
         routes = self._list_rewinds(name)
         return _select_worst(map(self._logins.get, routes)) if routes else None
 
     def get_etcd(self, name: str) -> Connectivity | None:
-        """Return whether a member of etcd is at its advertised addresses; None if there is nothing to try."""
+        """Return whether an etcd member answers at its advertised URLs; None if there is nothing to test."""
         return None if self._get_etcd_state(name) is None else self._addresses.get(name) or UNKNOWN
 
     def is_due(self, name: str) -> bool:
@@ -109,7 +113,7 @@ class PeerConnectivityProbe:
         await asyncio.gather(*map(self._poll_in_turn, by_server), self._failsafe.poll(name), self._addresses.poll(name))
 
     async def _poll_in_turn(self, routes: Sequence[_Route]) -> None:
-        # A node has few sessions for probes, and a server may have few free connections.
+        # Sequentially, because a node has few SSH sessions for probes, and a server may have few free connections.
         for route in routes:
             await self._logins.poll(route)
 
@@ -122,7 +126,7 @@ class PeerConnectivityProbe:
         return list(filter(None, map(self._members.get_member, names)))
 
     def _is_enabled(self, name: str, setting: str) -> bool:
-        """Return a switch under `postgresql`. As in Patroni, the file overrides the dynamic configuration."""
+        """Return a boolean setting under `postgresql`. As in Patroni, the file overrides the dynamic configuration."""
         return self._configs.get(name).switches.get(setting, self._members.has_server_setting(setting))
 
     # Patroni to PostgreSQL
@@ -168,10 +172,10 @@ class PeerConnectivityProbe:
         answer = await log_in(self._nodes[route.client], route.server, target, self._roles)
         if answer.result == "admitted":
             return OPEN, VALID_LOGIN_SECONDS
-        # On a busy machine, one of so many logins can be late.
+        # On a busy machine, one of so many logins can time out.
         if answer.result == "unknown" or login.TIMED_OUT in answer.message:
             return UNKNOWN, 0.0
-        # The other members' probes may have taken the last one.
+        # The other members' probes may have taken the last free WAL sender.
         if _NO_FREE_SENDER in answer.message:
             return UNKNOWN, RETRY_SECONDS
         # Without the name of the server, the members that lack the same password share one alert.
@@ -183,7 +187,7 @@ class PeerConnectivityProbe:
     # Patroni to Patroni
 
     def _get_failsafe_state(self, name: str) -> object:
-        """Return the facts on which the leader's requests in failsafe mode depend; None for other nodes and modes."""
+        """Return the state on which the failsafe test depends; None unless the node is the leader in that mode."""
         dcs = self._members.dcs
         identity = self._configs.get(name).api_identity
         if dcs is None or not dcs.has_failsafe_mode or name != self._members.leader or identity is None:
@@ -192,7 +196,11 @@ class PeerConnectivityProbe:
         return identity, [(member.api_url, self._roles.get_login_state(member.name)) for member in others]
 
     async def _try_failsafe(self, name: str) -> Attempt:
-        """Return whether all members admit the leader. They check its rights first, and then miss the body."""
+        """Return whether all other members accept the leader's credentials for `POST /failsafe`.
+
+        The request has no body, so it has no effect. Patroni authenticates before it reads the body, so any HTTP status
+        except 401 and 403 means that the login worked.
+        """
         identity = self._configs.get(name).api_identity
         assert identity is not None
         for member in self._list_others(name):
@@ -211,7 +219,10 @@ class PeerConnectivityProbe:
         return self._etcd.get_working_member(name) if self._list_others(name) else None
 
     async def _try_etcd(self, name: str) -> Attempt:
-        """Return whether any other node finds a member at both addresses. One that alone fails is cut off itself."""
+        """Return whether any other node reaches an etcd member at its advertised client URL, and at its peer URL.
+
+        One success for each is enough: if only one node fails, that node is cut off itself.
+        """
         member = self._etcd.get_working_member(name)
         assert member is not None
         clients = [other.name for other in self._list_others(name)]
@@ -219,7 +230,7 @@ class PeerConnectivityProbe:
             is_there = await self._find_etcd(name, clients, [url + path for url in urls])
             if is_there:
                 continue
-            # Since its last answer, it may have stopped, or got another URL, which voids this result.
+            # Since its last answer, the member may have stopped or got another URL, which invalidates this result.
             self._etcd.expire_list()
             if is_there is None or not await self._etcd.poll(name):
                 return UNKNOWN, 0.0
@@ -227,7 +238,7 @@ class PeerConnectivityProbe:
         return OPEN, VALID_SECONDS
 
     async def _find_etcd(self, name: str, clients: Sequence[str], urls: Sequence[str]) -> bool | None:
-        """Return whether any of the URLs leads any client to this node's etcd; None if that is unknown."""
+        """Return whether any of the `clients` reaches this node's etcd at any of the `urls`; None if unknown."""
         responses = []
         for client in clients:
             for url in urls:

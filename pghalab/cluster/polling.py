@@ -18,18 +18,20 @@ from pghalab.lab.types import LabError, Node
 log = logging.getLogger(__name__)
 
 ROUND_TIMEOUT_SECONDS: Final = 0.4
-"""Seconds to wait for the slowest node before a round is published without it."""
+"""Seconds to wait for the slowest node before a round of polls is published without it."""
 FIRST_RETRY_SECONDS: Final = 1.0
 MAX_RETRY_SECONDS: Final = 6.0
-"""The longest pause between polls of a node that keeps failing, seconds."""
+"""The upper bound of the backoff between polls of a node that keeps failing."""
 
 
 class NodePoller:
     """Runs `poll(name)` for each node about every `every` seconds, and calls `done` after each round.
 
-    `poll` returns whether it succeeded. After the first failure it runs again after 1 s, then less and less often.
-    A poll that outlasts its round calls `done` again when it ends.
-    The interval after a success is `get_factor()` times as long, also if that changes during the interval.
+    `poll` returns whether it succeeded. After a failure it is retried in 1 s, and then with a growing backoff. A poll
+    that outlasts its round calls `done` again when it ends.
+
+    `get_factor` returns a multiplier for the interval after a success. A change of the multiplier also applies to an
+    interval that has already begun.
     """
 
     def __init__(
@@ -46,7 +48,7 @@ class NodePoller:
         self._every = every
         self._get_factor = get_factor
         self._due = dict.fromkeys(self._names, -math.inf)
-        """When each node is due with a factor of 1."""
+        """When each node's next poll is due, before the multiplier of `get_factor` is applied."""
         self._failures = dict.fromkeys(self._names, 0)
         self._pending: dict[str, asyncio.Task[None]] = {}
         self._late: set[str] = set()
@@ -145,11 +147,14 @@ SERVICES: Final[tuple[ServiceName, ...]] = get_args(ServiceName)
 STARTUP_SECONDS: Final = 10.0
 """Seconds for which a new process that refuses connections counts as starting."""
 FORGET_SECONDS: Final = 60.0
-"""Seconds for which a server beside the data nodes is shown as stopped. Lessons delete such servers at their end."""
+"""How long a service on a spare node (one not meant for a database) is shown as stopped, before it is forgotten.
+
+Lessons delete such servers at their end.
+"""
 
 
 class ServiceTracker:
-    """Keeps the state of each service on each node; a single timeout does not change it."""
+    """Tracks the state of each service on each node. Timeouts are debounced: a single one does not change the state."""
 
     def __init__(self, nodes: Mapping[str, Node], data_nodes: int = DATA_NODES) -> None:
         self._nodes = nodes
@@ -160,10 +165,11 @@ class ServiceTracker:
         self._answered_at: dict[tuple[ServiceName, str], float] = {}
         self._has_run: set[tuple[ServiceName, str]] = set()
         self._absent: set[tuple[ServiceName, str]] = set()
-        """The services that were not running when last observed. If they are silent, the node may only be slow."""
+        """The services that were not running when last observed. A timeout makes them `unknown`: the node may be slow.
+        """
 
     def mark_answered(self, service: ServiceName, node: str, state: Service = "running") -> None:
-        """Record an answer."""
+        """Record that a service has answered."""
         self._states[service, node] = state
         self._failures[service, node] = 0
         self._answered_at[service, node] = time.monotonic()
@@ -198,7 +204,7 @@ class ServiceTracker:
         return True
 
     def report_process(self, service: ServiceName, node: str, *, runs: bool, age: float = 0.0) -> bool:
-        """Record that its process exists and is `age` seconds old, or is missing; return whether the state changed."""
+        """Record whether a service's process exists, and its `age` in seconds; return whether the state changed."""
         before = self.state(service, node)
         key = (service, node)
         if runs:
@@ -220,7 +226,7 @@ class ServiceTracker:
         return self.state(service, node) != before
 
     def is_data_node(self, node: str) -> bool:
-        """Whether the node runs PostgreSQL: the course says so, or PostgreSQL or Patroni ran there."""
+        """Whether the node is a database server: the course defines it as one, or PostgreSQL or Patroni ran there."""
         return node in self._data_nodes or ("postgres", node) in self._has_run or ("patroni", node) in self._has_run
 
     def state(self, service: ServiceName, node: str) -> Service:
@@ -241,7 +247,8 @@ class ServiceTracker:
     def known_nodes(self, service: ServiceName, stopped: ContainerOf[str]) -> list[str]:
         """Return the nodes on which the service's state is certain.
 
-        It answered, it failed twice in a row over a working connection, or its node is in `stopped`.
+        That is so if the service answered, if it failed twice in a row over a working SSH connection, or if the node is
+        in `stopped`.
         """
         return [
             name

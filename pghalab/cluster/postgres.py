@@ -1,4 +1,4 @@
-"""Connect to PostgreSQL on the nodes: run queries, test logins, read a server's role."""
+"""Connect to PostgreSQL on the nodes through SSH tunnels: run queries, test logins, read the replication role."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ if TYPE_CHECKING:
 PORT: Final = 5432
 LOOPBACK_HOSTS: Final = ("localhost", "127.0.0.1", "::1")
 TIMEOUT_SECONDS: Final = 5.0
-"""Seconds for connecting, and again for the statement."""
+"""The timeout for connecting, and separately for the statement."""
 MIN_CONNECT_TIMEOUT_SECONDS: Final = 2.0
 CANCEL_TIMEOUT_SECONDS: Final = 1.0
 """Seconds to cancel a query that timed out; psycopg would wait up to 10 s."""
 LOCK_TIMEOUT_SECONDS: Final = 0.2
 """Seconds to wait for a shared connection, so that a blocked query does not delay the others for longer."""
 ROLE_TIMEOUT_SECONDS: Final = 1.5
-"""Seconds for the role query, which every server gets about once a second."""
+"""The timeout of the query in `fetch_role`, which every server gets about once a second."""
 _SERVICE: Final = "PostgreSQL"
 _PREFIX: Final = "PostgreSQL: "
 _GSS_REQUEST: Final = struct.pack("!ii", 8, 80877104)
@@ -39,12 +39,12 @@ _GSS_REQUEST: Final = struct.pack("!ii", 8, 80877104)
 The server logs nothing if the client then leaves. After a request for TLS, it would log a failed handshake.
 """
 _UNLOGGED: Final = "-c log_min_duration_statement=-1 -c log_statement=none"
-"""On a busy machine, each poll would otherwise be logged as a slow statement."""
+"""Session options that turn off statement logging. On a busy machine, each poll would be logged as slow."""
 _PREAMBLE: Final = re.compile(r"^(?:connection failed: )?(?:connection to server on .*? failed: )?", re.DOTALL)
 PROBE_TIMEOUT_SECONDS: Final = 2.0
 NOT_READY: Final = "the database system is"
 BY_RULES: Final = "pg_hba.conf"
-"""Parts of the refusals by a server that starts or stops, and by its rules."""
+"""Substrings of login errors: from a server that is starting or stopping, and from a rejection by pg_hba.conf."""
 _OUT_OF_CONNECTIONS: Final = ("too many clients already", "remaining connection slots are reserved")
 
 
@@ -61,7 +61,7 @@ class Listener:
 
     @property
     def local_host(self) -> str:
-        """The host at which its own node reaches it."""
+        """The host name or address for connecting to the server from the node on which it runs."""
         return "localhost" if self.address in ("*", "0.0.0.0", "::") else self.address
 
 
@@ -75,7 +75,7 @@ _connections: WeakKeyDictionary[Node, psycopg.AsyncConnection[tuple[Any, ...]]] 
 async def fetch_role(
     lab: Lab, node: str, *, timeout: float = ROLE_TIMEOUT_SECONDS, listener: Listener = DEFAULT_LISTENER
 ) -> ServerRole:
-    """Return a server's role; the connection stays open for the next call.
+    """Return a server's replication role and status. The connection stays open for the next call.
 
     Raises NodeUnreachable, ServiceNotRunning, NoAnswer or LoginRefused.
     """
@@ -87,7 +87,8 @@ async def fetch_role(
         try:
             async with http.limit_time(lab_node, _SERVICE, timeout):
                 answer = await _read_role(existing)
-            # A session keeps the default that it got at its login, also after that was reset.
+            # A session keeps the `default_transaction_read_only` of its login even after a reset, so confirm it with a
+            # new connection.
             if not answer.read_only_default:
                 return answer
         except LabError:
@@ -138,7 +139,7 @@ async def query(
 
 
 class SharedConnections:
-    """Runs queries over one connection to each database, as a login costs more than a query."""
+    """Runs queries over one cached connection for each node and database, as a login costs more than a query."""
 
     def __init__(self, lock_timeout: float = LOCK_TIMEOUT_SECONDS) -> None:
         self._lock_timeout = lock_timeout
@@ -153,7 +154,7 @@ class SharedConnections:
             await connection.close()
 
     async def query(self, lab: Lab, node: str, sql: str, *, database: str = "postgres") -> list[tuple[Any, ...]]:
-        """Do the same as `query`. If the connection does not become free in time, use another one."""
+        """Run a statement like the module's `query`. If the shared connection stays busy, open a temporary one."""
         lock = self._locks.setdefault((node, database), asyncio.Lock())
         try:
             async with asyncio.timeout(self._lock_timeout):
@@ -290,7 +291,7 @@ async def _open_connection(
 
 @cache
 def _connection_class() -> type[psycopg.AsyncConnection[tuple[Any, ...]]]:
-    """Return psycopg's connection, which waits less for a frozen server after a timeout."""
+    """Return a subclass of psycopg's connection with a shorter timeout for cancelling a query on a frozen server."""
     psycopg = _import_psycopg()
 
     class Connection(psycopg.AsyncConnection[tuple[Any, ...]]):  # type: ignore[misc, name-defined]

@@ -34,7 +34,7 @@ def describe_writers(names: Sequence[str]) -> str:
 
 
 def describe_read_only_defaults(rows: Sequence[NodeHealth]) -> str:
-    """Return `pgha1 is read-only by default`; empty if no primary of the lab's cluster is."""
+    """Return `pgha1 is read-only by default`; empty if no primary has `default_transaction_read_only`."""
     writing = find_writers(rows)
     names = [name for name in find_primaries(rows) if name not in writing]
     if not names:

@@ -1,4 +1,7 @@
-"""Track who copies from whom, as the servers report it."""
+"""Track the replication topology as the servers report it, and detect stalled replicas.
+
+A server's source is its upstream, from which it streams WAL. Its receivers are its downstream servers.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,10 @@ from pghalab.cluster.models import Receiver
 from pghalab.lab.types import Node
 
 STALLED_AFTER_SECONDS: Final = 2.0
-"""Seconds for which a server may rest behind its source, as it does when it follows a new leader."""
+"""How long a replica's LSN may stay unchanged behind its source before it counts as stalled.
+
+A short pause is normal when it switches to a new leader.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,22 +25,22 @@ class _Answer:
     receivers: tuple[Receiver, ...]
     position: int | None
     behind_since: float | None
-    """Since when it has rested at this position, although its source was further."""
+    """Since when its LSN has been unchanged, although its source was ahead."""
     stalled: bool
 
 
 class ReplicationTracker:
-    """Stores the connections of each server that answers, with the names of nodes instead of addresses."""
+    """Stores the replication connections of each server that answers, with node names instead of IP addresses."""
 
     def __init__(self, nodes: Mapping[str, Node]) -> None:
         self._names = {node.address: name for name, node in nodes.items()}
         self._answers: dict[str, _Answer] = {}
 
     def record(self, name: str, source: str, receivers: Iterable[Receiver], position: int | None, at: float) -> None:
-        """Store the answer of a server: the host that it streams from, its receivers, and the end of its WAL.
+        """Store a server's answer: the host that it streams from, its receivers, and its latest LSN (`position`).
 
-        A connection whose packets are dropped counts as streaming at both ends for a minute. It shows only in a
-        position that rests behind that of the source. `at` is `time.monotonic`.
+        A connection whose packets are dropped counts as streaming at both ends for a minute. The only sign is an LSN
+        that stops advancing while the source is ahead. `at` is `time.monotonic`.
         """
         source = self._names.get(source, source)
         before = self._answers.get(name)
@@ -65,11 +71,11 @@ class ReplicationTracker:
         return self._answers[name].source if name in self._answers else None
 
     def receivers(self, name: str) -> tuple[Receiver, ...]:
-        """Return the servers that copy from this one."""
+        """Return the servers that stream WAL or take a base backup from the server `name`."""
         return self._answers[name].receivers if name in self._answers else ()
 
     def find_behind(self) -> dict[str, int]:
-        """Return the position of each server that lacks WAL of its source, and does not count as stalled yet."""
+        """Return the LSN of each server that is behind its source, but does not count as stalled yet."""
         positions = {}
         for name, answer in self._answers.items():
             upstream = self._answers.get(answer.source)

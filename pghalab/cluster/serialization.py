@@ -1,7 +1,7 @@
 """Convert cluster states and events to the JSON of `pghalab status`.
 
-A reading is `{"value": …, "error": …, "at": seconds since 1970, "age": seconds}`. The value of etcd also has some
-derived fields (`majority`, `has_quorum`, …).
+A reading is the latest value from one monitored source, such as etcd. Its JSON is `{"value": …, "error": …, "at": Unix
+time, "age": seconds}`. The value of etcd also has some derived fields (`majority`, `has_quorum`, …).
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ def reading_to_json(reading: Reading[Any]) -> dict[str, Any]:
 
 
 def change_to_json(cluster: ClusterState, change: Change) -> dict[str, Any]:
-    """Convert what the monitor reports: `{"nodes": …}`, `{"event": …}`."""
+    """Convert one update: `{"event": …}` for an event, or the reading of the polled source, such as `{"nodes": …}`."""
     if isinstance(change, ClusterEvent):
         return {"event": to_json(change)}
     return {name: reading_to_json(reading) for name, reading in cluster.readings.items() if name == change}

@@ -1,4 +1,4 @@
-"""The role and condition of a PostgreSQL server: the query for them, and its result."""
+"""The SQL query for a PostgreSQL server's replication role (primary or replica) and status, and its parsed result."""
 
 from __future__ import annotations
 
@@ -14,13 +14,16 @@ from pghalab.lab.types import Lab, Node
 
 APPLICATION_ROLE: Final = "bubba"
 IS_CLIENT_ROLE: Final = f"rolname in (current_user, '{APPLICATION_ROLE}')"
-"""Selects the roles of `pg_roles` as which the lab's clients write."""
+"""An SQL condition on `pg_roles` that selects the database roles with which the lab's clients write."""
 READ_ONLY_SETTINGS: Final = """
     select setrole, setdatabase, split_part(setting, '=', 2)::boolean as is_on
       from pg_db_role_setting, unnest(setconfig) setting
      where starts_with(setting, 'default_transaction_read_only=')
        and setdatabase in (0, (select oid from pg_database where datname = current_database()))"""
-"""Returns the defaults of roles and of the database. Only new sessions get them, so `current_setting` is outdated."""
+"""A query for the `default_transaction_read_only` settings of database roles and of the current database.
+
+Only new sessions get them, so `current_setting` would be stale.
+"""
 ARCHIVING: Final = """
     current_setting('archive_mode') in ('always', case when pg_is_in_recovery() then 'always' else 'on' end),
     current_setting('archive_command') || current_setting('archive_library') <> '',
@@ -71,7 +74,7 @@ _SYNC_STANDBYS: Final = re.compile(r"\s*(?:(?:any|first)\s+)?(\d+)\s*\(", re.IGN
 
 @dataclass(frozen=True, slots=True)
 class ServerRole:
-    """The role and condition of a server, as reported by itself."""
+    """The replication role and status of a server, as it reports them."""
 
     writes: bool
     """The server accepts writes: it is not in recovery."""
@@ -82,7 +85,7 @@ class ServerRole:
     full: bool = False
     """All connections for clients are in use."""
     writer: bool = False
-    """The program `writer` is connected."""
+    """The sample workload program `writer` is connected."""
     archive_problem: str = ""
     """Why the server cannot archive its WAL; empty if it can, or if it does not have to."""
     read_only_default: bool = False
@@ -90,25 +93,25 @@ class ServerRole:
     source: str = ""
     """The host from which it streams the WAL; empty if there is none."""
     receivers: tuple[Receiver, ...] = ()
-    """The servers that copy from it, by their addresses."""
+    """The servers that stream WAL or take a base backup from it, identified by their IP addresses."""
     position: int | None = None
-    """The end of the WAL that it has written or received, in bytes."""
+    """The latest LSN that it has written or received, in bytes."""
     rules: tuple[hba.HbaRule, ...] = ()
     """The pg_hba.conf of a primary; empty if unknown."""
     has_application_role: bool = True
     access_version: str = ""
-    """Changes with each reload or restart, and with each change of a role."""
+    """A token that changes with each reload, restart or changed database role, to invalidate cached login tests."""
     replay_hold: str = ""
-    """Why a replica does not replay its WAL at once."""
+    """Why a replica's WAL replay is delayed or paused; empty if it is not."""
 
     def rejects_clients(self, lab: Lab, server: Node) -> bool:
-        """Return whether its rules admit no client from the other nodes."""
+        """Return whether its pg_hba.conf admits no client from the lab's other nodes."""
         clients = [node.address for node in lab.nodes.values() if node is not server]
         return bool(self.rules and clients) and not hba.admits_clients(self.rules, clients)
 
 
 def parse_role(row: Sequence[Any]) -> ServerRole:
-    """Return the role in the row of `ROLE_QUERY`."""
+    """Parse the row that `ROLE_QUERY` returns."""
     in_recovery, system_id, names, waits, file, streaming, full, writer, read_only, *rest = row
     source, receivers, position, archives, has_command, archived, failed, *rest = rest
     rules, access_version, application_role, replay_hold = rest

@@ -1,4 +1,7 @@
-"""Format states, sizes and tables as text with marks and tones, independent of any screen."""
+"""Format states, sizes and tables as styled text, independent of any screen.
+
+The unit is a `Cell`: a text with a tone (a semantic colour, such as `warn`) and a mark (a status symbol, such as `●`).
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,7 @@ def format_size(count: int) -> str:
 
 
 def format_lsn(position: int | None) -> str:
-    """Format a position in the write-ahead log as PostgreSQL does: `0/4000060`."""
+    """Format an LSN as PostgreSQL does: `0/4000060`."""
     return "" if position is None else f"{position >> 32:X}/{position & 0xFFFFFFFF:X}"
 
 
@@ -163,9 +166,10 @@ def measure_line(line: Line) -> int:
 
 
 def fit_line(line: Line, width: int) -> Line:
-    """Return as much of a line of `join_cells` as fits, in whole statements; at least one, even if it is too long.
+    """Drop whole cells from a line of `join_cells` until it fits. One cell always stays, even if it is too long.
 
-    Good news is left out first, then warnings, then problems. Bold statements are the last to go, from the end.
+    Good news is dropped first, then warnings, then problems, and bold cells last. Within each group, the rightmost cell
+    goes first.
     """
     parts = list_statements(line)
     for cell in sorted(reversed(parts), key=_rank_importance):

@@ -20,12 +20,12 @@ log = logging.getLogger(__name__)
 
 FIRST_PAUSE_SECONDS: Final = 1.0
 MAX_PAUSE_SECONDS: Final = 15.0
-"""Seconds before the next login after a refused one, as each writes a line into the server's log."""
+"""The bounds of the exponential backoff after a refused login, as each refusal adds a line to the server's log."""
 PROBE_EVERY: Final = 10.0
-"""Seconds between two new connections to a primary. An open one still works while the postmaster hangs."""
+"""Seconds between two test connections to a primary. An existing connection keeps working if the postmaster hangs."""
 WAL_POLL_SECONDS: Final = 0.25
 FRESH_SECONDS: Final = 10.0
-"""Seconds for which Patroni's answer about its server stays valid if pghalab cannot log in."""
+"""How long the role that Patroni reports for its PostgreSQL stays valid if pghalab cannot log in there itself."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,13 +34,13 @@ class RoleAnswer:
 
     writes: bool
     since: float
-    """When the first of the equal answers in a row arrived."""
+    """When the server first reported this value of `writes`, since the value last changed."""
     asked: float
     """When the newest request was sent."""
 
 
 class RoleAnswers:
-    """Stores the servers' answers and finds those that are too old to be compared with the others."""
+    """Stores whether each server accepts writes, and detects stale answers that would look like a split brain."""
 
     def __init__(self) -> None:
         self._answers: dict[str, RoleAnswer] = {}
@@ -58,7 +58,7 @@ class RoleAnswers:
         self._answers.pop(node, None)
 
     def is_fresh(self, node: str) -> bool:
-        """Whether a server's answer is only seconds old."""
+        """Whether a server's answer is less than `FRESH_SECONDS` old."""
         return node in self._answers and time.monotonic() - self._answers[node].asked < FRESH_SECONDS
 
     def find_outdated(self) -> list[str]:
@@ -82,10 +82,10 @@ class RoleAnswers:
 
 
 class WriteRoleTracker:
-    """Polls the servers' roles without filling their logs."""
+    """Polls whether each PostgreSQL server is a primary or a replica, without flooding the server's log."""
 
     def __init__(self, lab: Lab, services: ServiceTracker, listeners: Mapping[str, postgres.Listener]) -> None:
-        """`listeners` has the current address of each server, as far as it is known."""
+        """`listeners` has the address and port on which each server currently listens, as far as they are known."""
         self._listeners = listeners
         self._lab = lab
         self._services = services
@@ -101,7 +101,7 @@ class WriteRoleTracker:
         """Servers that refused the last login because all connections are in use."""
         self._next_probe: dict[str, float] = {}
         self._silences: dict[str, tuple[float, float]] = {}
-        """The start and the end of the latest timeouts in a row. They continue while Patroni keeps answering."""
+        """The start and end of each server's current run of timeouts. An answer from its Patroni does not end it."""
         self._patroni_answers: dict[str, float] = {}
         """When each node's Patroni last reported the role."""
 
@@ -162,7 +162,7 @@ class WriteRoleTracker:
         return self._roles.get(name)
 
     def find_unanswered(self) -> list[str]:
-        """Return the servers that have not answered themselves, but run according to Patroni, or may be slow."""
+        """Return the servers that have not answered a query, but may be slow or are running according to Patroni."""
         return [
             name
             for name in self._lab.nodes
@@ -181,7 +181,7 @@ class WriteRoleTracker:
         return answer is not None and answer.read_only_default and bool(self.answers.writes(name))
 
     def describe_refusal(self, name: str) -> str:
-        """Return a reason if this server keeps leaving new connections from its own node unanswered."""
+        """Return the text for an alert if new local connections to this server keep timing out; otherwise empty."""
         since, until = self._silences.get(name, (0.0, 0.0))
         return "new connections get no answer" if until - since >= postgres.TIMEOUT_SECONDS else ""
 
@@ -191,7 +191,10 @@ class WriteRoleTracker:
         return answer.archive_problem if answer is not None else ""
 
     def get_login_state(self, name: str) -> object:
-        """Return the facts on which a login depends; None unless the server answers and has a free connection."""
+        """Return a value whose change invalidates the cached login tests of a server.
+
+        Return None unless the server answers and has a free connection.
+        """
         writes = self.answers.writes(name)
         if writes is None or self.is_full(name):
             return None
@@ -204,7 +207,7 @@ class WriteRoleTracker:
         return name in self._full or (answer is not None and answer.full)
 
     def has_writer(self) -> bool:
-        """Whether the program `writer` is connected to a server."""
+        """Whether the sample workload program `writer` is connected to any server."""
         return any(role.writer for role in self._roles.values())
 
     def update_from_patroni(self, name: str, writes: bool, system_id: str, asked: float) -> None:

@@ -1,4 +1,7 @@
-"""Decide whether the cluster accepts writes, from what its servers and the shop report."""
+"""Decide whether the cluster accepts writes, from the reports of its servers and of the sample workload.
+
+A writer is a workload program that inserts numbered rows. The lessons call the default writer the shop.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ from pghalab.text import join_words
 OUTAGE_AFTER_SECONDS: Final = 2.0
 """Seconds without a confirmed row after which an outage is shown."""
 DEFAULT_WRITER: Final = "writer"
-"""The name of a writer that was started without one. The lessons call it the shop."""
+"""The default name of a writer. The lessons call this writer the shop."""
 _CELLS: Final = {
     "accepted": Cell("", "ok", "on"),
     "exempt": Cell("", "ok", "on"),
@@ -43,10 +46,10 @@ def name_writer(writer: WriterStatus) -> str:
 
 
 def judge_writes(cluster: ClusterState) -> WriteStatus | None:
-    """Return whether the shop can write, or would if it ran; None while there is no cluster to write to.
+    """Return whether the shop can write, or could if it were running; None while there is no cluster to write to.
 
-    The top line, the alerts and the exit status of `status` all take this. The roles do not count: a leader that hangs
-    accepts nothing.
+    The headline, the alerts and the exit status of `pghalab status` all use this result. Patroni's roles are ignored,
+    because a leader that hangs accepts no writes.
     """
     running = [writer for writer in cluster.writes.value or () if writer.runs and not cluster.writes.error]
     servers = _judge_servers(cluster)
@@ -95,7 +98,7 @@ def _reports_writes(row: NodeHealth) -> bool:
 
 
 def _may_be_ready(row: NodeHealth) -> bool:
-    """Whether nothing proves that a server refuses writes. If all services of a node are silent, it may be slow."""
+    """Whether a server may accept writes, as nothing proves otherwise. A node without any answer may only be slow."""
     if row.container not in ("running", "unknown"):
         return False
     is_node_silent = {row.etcd, row.patroni, row.postgres} <= {"no answer", "unknown"}

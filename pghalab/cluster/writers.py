@@ -1,4 +1,4 @@
-"""Follow the program `writer`, which writes numbered rows and saves its status in a file on its node."""
+"""Monitor the sample workload `writer`, which inserts numbered rows and saves its status in a file on its node."""
 
 from __future__ import annotations
 
@@ -26,16 +26,16 @@ MAX_RUNNING_AGE_SECONDS: Final = 3.0
 CHECK_AGAIN_AFTER_SECONDS: Final = 1.0
 """Seconds before the next check for a writer, since another program may have connected under that name."""
 TIMEOUT_SECONDS: Final = 3.0
-"""Seconds for a single check."""
+"""The timeout for reading the status files once."""
 MAX_TEXT_CHARACTERS: Final = 10_000
 """The longest text that is accepted from a status file."""
 _READ: Final = (
     "find ~postgres/writer /var/lib/shop -name '*.json' -mmin -1 -printf '%T@/%f/' -exec cat {} ';' -printf '\\n'"
     " 2>/dev/null"
 )
-"""Prints a line for each writer and for a night's shop: when its status was saved, the file's name, and the status.
+"""Prints a line for each recent status file: its mtime, its name and its content.
 
-It fails if one of the folders is missing.
+/var/lib/shop has the file of the writer in an on-call exercise. The command fails if a directory is missing.
 """
 _ONCE: Final = f'echo "$EPOCHREALTIME"; {_READ}'
 _FOLLOW: Final = f"""
@@ -43,7 +43,7 @@ while found=$({_READ}); [ -n "$found" ]; do
     printf '%s\\n%s\\n\\n' "$EPOCHREALTIME" "$found"
     sleep 1
 done"""
-"""Prints the same every second, with an empty line after each time, and ends a minute after the last writer."""
+"""Runs `_READ` every second, with an empty line after each result, and exits a minute after the last writer."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,7 +74,7 @@ def find_writer_node(nodes: Mapping[str, Node], data_nodes: int) -> Node | None:
 
 
 def parse_statuses(text: str) -> tuple[WriterStatus, ...]:
-    """Return the writers from the output of one check; a damaged status is left out."""
+    """Parse the node's time and the status files, as `_ONCE` prints them. An invalid status is left out."""
     now, *lines = text.strip().splitlines() or [""]
     writers = []
     for line in lines:
@@ -122,7 +122,7 @@ async def fetch_writers(nodes: Mapping[str, Node], data_nodes: int) -> Writes:
 
 
 class WriterWatch:
-    """Publishes the status of the writers every second while one runs, and does nothing until `check_now` otherwise."""
+    """Publishes the status of the writers every second while any is running. Otherwise, it sleeps until `check_now`."""
 
     def __init__(self, node: Node | None, publish: Callable[[Writes], None]) -> None:
         self._node = node

@@ -1,7 +1,10 @@
-"""The one definition of a healthy cluster: five questions, each with a module of its own.
+"""The single definition of a healthy cluster: five questions, each answered with yes, no or unknown.
 
-A question is answered with yes only if its signs were observed. To catch another fault, ask which sign it lacks,
-instead of adding a search for its cause. Causes belong to `course/diagnostics`.
+The questions are about writes, replicas, failover, etcd and nodes, and each has a module of that name. Start with
+`assess_cluster` here, and with `verdict.py`. The answers are computed from a `ClusterState`, without any I/O.
+
+An answer is yes only if there is positive evidence for it. To catch another fault, ask which evidence of health is
+missing, instead of adding a search for its cause. Causes belong in `course/diagnostics`.
 """
 
 from __future__ import annotations
@@ -28,7 +31,7 @@ Health = Literal["healthy", "degraded", "broken", "unknown", "empty"]
 
 @dataclass(frozen=True, slots=True)
 class Assessment:
-    """The five answers about a cluster."""
+    """The answers to the five health questions about a cluster."""
 
     writes: Verdict
     replicas: Verdict
@@ -48,7 +51,7 @@ class Assessment:
 
 
 def assess_cluster(cluster: ClusterState) -> Assessment:
-    """Return the five answers."""
+    """Return the answers to the five health questions."""
     return Assessment(
         writes=assess_writes(cluster),
         replicas=assess_replicas(cluster),
@@ -59,7 +62,7 @@ def assess_cluster(cluster: ClusterState) -> Assessment:
 
 
 def judge_health(cluster: ClusterState) -> Health:
-    """Return the five answers as one word."""
+    """Return the overall health of the cluster, which sums up the five answers."""
     running = [row for row in cluster.nodes.value or () if row.container == "running"]
     if cluster.nodes.error or are_all_silent(running):
         return "unknown"

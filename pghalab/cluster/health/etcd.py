@@ -56,7 +56,7 @@ def _find_alerts(view: EtcdView, rows: Sequence[NodeHealth]) -> list[ClusterAler
 
 
 def list_silent_members(view: EtcdView) -> list[str]:
-    """Return the nodes without a working member, unless their member belongs to another cluster."""
+    """Return the nodes whose etcd member does not answer or has no leader, except members of another cluster."""
     return [row.node for row in view.endpoints if not row.follows and not view.is_foreign(row)]
 
 
@@ -66,7 +66,7 @@ def _missing_member_alerts(view: EtcdView, rows: Sequence[NodeHealth]) -> list[C
     if not silent:
         is_explained = any(map(view.is_foreign, view.endpoints))
         return [] if is_explained else [ClusterAlert("etcd-member", "warning", f"etcd: {count}")]
-    # The alert of a machine stands for its member, so the other members are the news.
+    # An alert about a machine already covers its member, so name only the other members if there are any.
     machines = {name for alert in find_machine_alerts(rows) for name in alert.nodes}
     missing = [name for name in silent if name not in machines] or silent
     are_stopped = all(row.refused for row in view.endpoints if row.node in missing)
@@ -105,7 +105,7 @@ def _unstarted_alert(member: EtcdMember, view: EtcdView) -> ClusterAlert:
 
 
 def describe_wait(view: EtcdView) -> str:
-    """Return `is waiting for a majority, 1 of 3`, or that members with a majority have not elected a leader yet."""
+    """Return a text such as `is waiting for a majority, 1 of 3`, or one saying that a majority has no leader yet."""
     if not view.members:
         return "is waiting for a majority"
     if view.alive >= view.majority:
@@ -114,7 +114,7 @@ def describe_wait(view: EtcdView) -> str:
 
 
 def describe_lost_quorum(view: EtcdView) -> str:
-    """Return `etcd has no quorum: 2 of 5 members alive, 3 needed`, or that a majority has no leader yet."""
+    """Return a text such as `etcd has no quorum: 2 of 5 members alive, 3 needed`, or `etcd has no leader: …`."""
     if view.alive >= view.majority:
         return f"etcd has no leader: {view.alive} of {view.members} members alive"
     return f"etcd has no quorum: {describe_members(view)}"

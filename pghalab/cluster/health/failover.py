@@ -13,7 +13,7 @@ _UNKNOWN = Verdict(unknown=("whether a replica could take over",))
 
 
 def assess_failover(cluster: ClusterState) -> Verdict:
-    """Return whether a replica would become the leader, and do its work, if the leader failed now."""
+    """Return whether a replica would become the leader, and serve clients and replicas, if the leader failed now."""
     view = get_current_view(cluster)
     if view is None:
         return _UNKNOWN
@@ -77,7 +77,7 @@ def _assess_candidates(cluster: ClusterState, replicas: Sequence[PatroniMember],
     names = {member.name for member in candidates if answers[member] == "yes"}
     if not names:
         return _UNKNOWN
-    # Such a script may fence the leader, so it must not be tried.
+    # A pre_promote script may fence the leader, so it must not be run as a test.
     if all(row.has_pre_promote for row in cluster.nodes.value or () if row.name in names):
         return Verdict(unknown=["whether a replica could take over: its pre_promote script decides that"])
     return Verdict()
@@ -92,7 +92,7 @@ def _assess_api(row: NodeHealth) -> Verdict:
 
 
 def _assess_successor(row: NodeHealth) -> Verdict:
-    """Return whether a replica could do a leader's work after its promotion."""
+    """Return whether clients and other replicas could connect to a replica after its promotion."""
     clients = _assess_access(row, row.client_access, "login", "the application", "use")
     replicas = _assess_access(row, row.replication_access, "successor", "the other members", "stream from")
     return combine([clients, replicas])

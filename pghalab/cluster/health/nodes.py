@@ -15,7 +15,7 @@ _DOWN: Final = ("paused", "exited", "created", "absent", "foreign")
 
 
 def assess_nodes(cluster: ClusterState) -> Verdict:
-    """Return whether all machines are up, their servers are members, and these can archive their WAL."""
+    """Return whether all machines are up, and their database servers are Patroni members that can archive their WAL."""
     rows = cluster.nodes.value or ()
     view = get_current_view(cluster)
     machines = find_machine_alerts(rows)
@@ -25,7 +25,7 @@ def assess_nodes(cluster: ClusterState) -> Verdict:
 
 
 def are_all_silent(rows: Sequence[NodeHealth]) -> bool:
-    """Return whether containers are running, but none of them is connected."""
+    """Return whether containers are running, but pghalab has no SSH connection to any of them."""
     running = [row for row in rows if row.container == "running"]
     return bool(running) and all(row.ssh != "up" for row in running)
 
@@ -81,7 +81,7 @@ def _count_nodes(names: Sequence[str], rows: Sequence[NodeHealth]) -> str:
 
 
 def _silence_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
-    """Return an alert for running nodes without a connection. Their services may be working."""
+    """Return an alert for running nodes without an SSH connection. Their services may still be working."""
     silent = [row for row in rows if row.container not in _DOWN and not row.moved and row.ssh in ("down", "refused")]
     names = tuple(row.name for row in silent)
     if not names:
@@ -111,9 +111,9 @@ def describe_wrong_address(row: NodeHealth) -> str:
 
 
 def _member_alerts(cluster: ClusterState, view: PatroniView, named: Collection[str]) -> list[ClusterAlert]:
-    """Return an alert for the servers on which Patroni is missing, unless another alert names them.
+    """Return alerts for the servers on which Patroni is missing, except those in `named`, which have an alert already.
 
-    A stopped member's key in etcd expires. Then only its data shows that it belongs to the cluster.
+    A stopped member's key in etcd expires. After that, only its data directory shows that it belongs to the cluster.
     """
     rows = cluster.nodes.value or ()
     explained = set(named)
@@ -140,7 +140,7 @@ def _member_alerts(cluster: ClusterState, view: PatroniView, named: Collection[s
 
 
 def _describe_missing_patroni(row: NodeHealth, member: PatroniMember | None) -> tuple[str, str]:
-    """Return the text before and after the names of the nodes."""
+    """Return the parts of the alert's text that come before and after the names of the nodes."""
     if row.patroni == "stopped":
         return "Patroni is not running on ", ""
     if row.patroni == "running" and member is None:
@@ -149,9 +149,10 @@ def _describe_missing_patroni(row: NodeHealth, member: PatroniMember | None) -> 
 
 
 def _stray_alerts(cluster: ClusterState, named: Collection[str]) -> list[ClusterAlert]:
-    """Return an alert for each server of the lab's cluster that has become one of its own, unless one names it already.
+    """Return an alert for each of the cluster's database nodes that accepts writes in a separate cluster.
 
-    On the other nodes, lessons build clusters of their own.
+    The nodes in `named` have an alert already, and are skipped. So are the lab's spare nodes, on which lessons build
+    separate clusters on purpose.
     """
     rows = cluster.nodes.value or ()
     writing = {*find_primaries(rows), *named}

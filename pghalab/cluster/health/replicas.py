@@ -1,4 +1,4 @@
-"""Does each replica's chain of sources end at the leader, and does WAL arrive along it?"""
+"""Is each replica receiving WAL from the leader, either directly or through cascading replication?"""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def assess_replicas(cluster: ClusterState) -> Verdict:
 
 
 def list_replicas(view: PatroniView) -> list[PatroniMember]:
-    """Return the members that should follow the leader, without a second primary."""
+    """Return the members that should replicate from the leader: all others, except any that is also a primary."""
     return [member for member in view.members if member.name != view.leader and not member.writes]
 
 
@@ -41,7 +41,7 @@ def assess_replica(cluster: ClusterState, member: PatroniMember, leader: str) ->
 
 
 def follow_chain(cluster: ClusterState, replica: str, leader: str) -> tuple[Answer, str]:
-    """Return whether a server's sources end at the leader and each is receiving WAL, and the reason if not."""
+    """Return whether a replica's chain of upstream servers delivers WAL from the leader, and the reason if not."""
     chain: list[str] = []
     name = replica
     while name != leader:
@@ -56,7 +56,7 @@ def follow_chain(cluster: ClusterState, replica: str, leader: str) -> tuple[Answ
 
 
 def _describe_break(row: NodeHealth, chain: Sequence[str]) -> str:
-    """Return why a server passes no WAL of the leader on to those in `chain`; empty if it may."""
+    """Return why a server passes none of the leader's WAL to its downstream servers in `chain`; empty if it may."""
     if row.name in chain:
         ring = sorted(chain[chain.index(row.name) :])
         return f"{join_words(ring)} copy from each other" if len(ring) > 1 else f"{row.name} copies from itself"
@@ -68,7 +68,10 @@ def _describe_break(row: NodeHealth, chain: Sequence[str]) -> str:
 
 
 def _find_source(cluster: ClusterState, name: str, host: str) -> str:
-    """Return the node behind the host from which a server streams. Only the sender can reveal an alias."""
+    """Return the node that `host` stands for, which the server `name` reports as its upstream.
+
+    If `host` is an alias, only `pg_stat_replication` on the sending server reveals the node.
+    """
     if cluster.get_node(host) is not None:
         return host
     for row in cluster.nodes.value or ():
@@ -78,7 +81,7 @@ def _find_source(cluster: ClusterState, name: str, host: str) -> str:
 
 
 def _note_delays(cluster: ClusterState, replicas: Sequence[PatroniMember]) -> Verdict:
-    """Return a notice if no replica replays at once. A promotion still replays all that it has received."""
+    """Return a notice if replay is delayed or paused on all replicas. A promotion still replays all received WAL."""
     names = tuple(member.name for member in replicas)
     holds = {row.replay_hold for row in cluster.nodes.value or () if row.name in names}
     if not holds or "" in holds:

@@ -1,4 +1,4 @@
-"""The answer to one question about the cluster's health."""
+"""The answer to one question about the cluster's health (yes, no or unknown), and helpers for building it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pghalab.text import join_words
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """The observed problems, and the signs of health that could not be observed."""
+    """The answer to one health question: the observed problems, and the aspects that could not be observed."""
 
     alerts: Sequence[ClusterAlert] = ()
     unknown: Sequence[str] = ()
@@ -19,14 +19,14 @@ class Verdict:
 
     @property
     def answer(self) -> Answer:
-        """No after any problem that is more than a notice; yes only if no sign is missing."""
+        """`no` if an alert is more severe than a notice; otherwise `unknown` if an aspect is unknown, or else `yes`."""
         if any(alert.severity != "notice" for alert in self.alerts):
             return "no"
         return "unknown" if self.unknown else "yes"
 
 
 def combine(verdicts: Iterable[Verdict]) -> Verdict:
-    """Return the verdict that is yes only if all of these are."""
+    """Merge verdicts into one, whose answer is yes only if all of their answers are."""
     alerts: list[ClusterAlert] = []
     unknown: list[str] = []
     for verdict in verdicts:
@@ -36,14 +36,18 @@ def combine(verdicts: Iterable[Verdict]) -> Verdict:
 
 
 def warn(kind: str, text: str, *nodes: str) -> Verdict:
-    """Return a no that makes the cluster degraded."""
+    """Return a verdict with one warning about `nodes`. Its answer is no, which makes the cluster degraded."""
     return Verdict([ClusterAlert(kind, "warning", text, nodes)])
 
 
 def assess_connections(
     results: Mapping[str, Connectivity | None], kind: str, program: str, action: str, severity: Severity = "warning"
 ) -> Verdict:
-    """Return whether a program can do something on all nodes. Those that fail for one reason share an alert."""
+    """Turn the results of a connection test, by node, into a verdict.
+
+    `program` and `action` are the words of the message, as in `Patroni on pgha1 cannot log in again: REASON`. Nodes
+    that fail for the same reason share one alert of this `kind` and `severity`. A result of None is ignored.
+    """
     nodes_by_reason: dict[str, list[str]] = {}
     unknown = []
     for name, access in results.items():
@@ -59,7 +63,7 @@ def assess_connections(
 
 
 def get_current_view(cluster: ClusterState) -> PatroniView | None:
-    """Return Patroni's cluster; None before it was created, or if its keys may be outdated."""
+    """Return the state of the Patroni cluster; None before its bootstrap, or if its keys from etcd may be stale."""
     view = cluster.patroni.value
     if view is None or not view.system_id or cluster.patroni.error:
         return None

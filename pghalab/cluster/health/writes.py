@@ -12,7 +12,10 @@ from pghalab.text import join_words
 
 
 def assess_writes(cluster: ClusterState) -> Verdict:
-    """Return whether clients can write to the leader alone. A standby cluster must receive from its source instead."""
+    """Return whether clients can write to the leader, and to no other server.
+
+    In a standby cluster, return whether the standby leader is receiving WAL from its upstream instead.
+    """
     rows = cluster.nodes.value or ()
     view = get_current_view(cluster)
     alerts = _outage_alerts(cluster)
@@ -84,7 +87,10 @@ def _describe_expiry(view: PatroniView) -> str:
 
 
 def _writer_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
-    """Return an alert if a cluster has several primaries. A read-only default is no cure: a client can override it."""
+    """Return an alert if a cluster has several primaries.
+
+    A primary with `default_transaction_read_only` counts too, because a client can override that setting.
+    """
     primaries = find_primaries(rows)
     writing = find_writers(rows)
     if len(primaries) < 2:
@@ -102,7 +108,8 @@ def _refusal_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
     """Return the reasons why running servers refuse writes."""
     alerts = []
     for row in rows:
-        # Beside another primary, this default is a fence, which the alert about both names.
+        # If there is another primary, the read-only default serves as fencing, and the alert about several primaries
+        # mentions it.
         if row.read_only_default and find_primaries(rows) == [row.name]:
             text = f"{row.name} refuses writes: it is read-only by default"
             alerts.append(ClusterAlert("read-only", "critical", text, (row.name,)))

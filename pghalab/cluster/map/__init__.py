@@ -1,5 +1,6 @@
-"""The map: a drawing of the machines, the replication, the shop's writes, etcd and the leader key.
+"""The map: a text diagram of the machines, the replication, the sample workload's writes, etcd and the leader key.
 
-It is a function of the cluster's state and the size, and draws only what was observed. `machines` and `legend` decide
-what it shows, `drawing` and `strip` where.
+A map is a pure function of the `ClusterState`, the available size and an optional overlay, and shows only what was
+observed. `machines.py` and `legend.py` decide what it shows. `drawing.py` lays that out as boxes and arrows; start
+reading there. `strip.py` and `summary.py` are compact forms for small screens.
 """

@@ -1,4 +1,4 @@
-"""A grid of characters on which lines join where they meet."""
+"""A grid of styled characters for drawing boxes and connecting lines with box-drawing characters."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _HEAVY: Final = str.maketrans("╭╮╰╯─│╌╎", "┏┓┗┛━┃╍
 
 
 class Canvas:
-    """Characters with their tones. Those beyond the width are left out."""
+    """A grid of characters, each with a tone (a semantic colour). Characters beyond the width are clipped."""
 
     def __init__(self, width: int) -> None:
         self._width = width
@@ -46,16 +46,17 @@ class Canvas:
         self.write(x, y + height - 1, Cell(f"╰{across * (width - 2)}╯", tone))
 
     def thicken(self, columns: range, rows: range) -> None:
-        """Make the frame in an area heavy. A quiet one gets the colour of text, so that it stands out."""
+        """Redraw the frame in an area with heavy lines. A dimmed frame gets the normal text colour, to stand out."""
         for (x, y), cell in self._cells.items():
             if x in columns and y in rows and ord(cell.text) in _HEAVY:
                 tone = "" if cell.tone == "quiet" else cell.tone
                 self._cells[x, y] = Cell(cell.text.translate(_HEAVY), tone, bold=True)
 
     def connect(self, lane: int, ends: dict[int, int], tone: Tone, *, dashed: bool = False) -> None:
-        """Join ends with a horizontal line in the row `lane`. `ends` has the row of each by its column.
+        """Connect several end points through a horizontal line in the row `lane`.
 
-        The ends themselves are not drawn. Where two connections cross, the vertical line stays whole.
+        `ends` maps the column of each end point to its row. The end points themselves are not drawn. Where two
+        connections cross, the vertical line stays unbroken.
         """
         left = min(ends)
         right = max(ends)

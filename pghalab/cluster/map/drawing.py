@@ -1,4 +1,9 @@
-"""Draw the map with a box for each machine. The boxes keep their places; roles and arrows move."""
+"""Draw the cluster map: a box for each machine, with arrows for replication and for the sample workload's writes.
+
+The boxes keep their positions in a failover; only roles and arrows move. A writer is a workload program that inserts
+numbered rows, and the lessons call it the shop. An overlay marks the node that the user has selected and the failures
+that the user has injected.
+"""
 
 from __future__ import annotations
 
@@ -25,14 +30,14 @@ from pghalab.cluster.write_status import is_down
 from pghalab.text import one_line, truncate
 
 MIN_MAP_COLUMNS: Final = 38
-"""In fewer columns, only the strip can be read."""
+"""The minimum width of the map. In fewer columns, only the compact form of `strip.py` is readable."""
 _ARROWS: Final[Mapping[str, tuple[str, str, Tone]]] = {
     "streaming": ("▲", "▼", "ok"),
     "copying": ("▲", "▼", "warn"),
     "doubtful": ("△", "▽", "quiet"),
     "stalled": ("✗", "✗", "bad"),
 }
-"""The head of a link's arrow, upwards and downwards, and its tone."""
+"""For each state of a replication link: its upward arrowhead, its downward arrowhead and its colour."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,16 +61,16 @@ _SMALL: Final = _Size(18, 5, 1)
 _LARGE: Final = (_Size(32, 10, 4), _Size(26, 7, 2))
 """The largest sizes. A narrower screen gets narrower boxes."""
 _MIN_LARGE_BOX_COLUMNS: Final = 22
-"""The width of a box that has room for its source."""
+"""The minimum width of a large box, which must fit the name of the server's upstream."""
 
 
 @dataclass(frozen=True, slots=True)
 class MapLayout:
-    """A drawn map, with the places of its nodes if it has an overlay."""
+    """A rendered map. If it has an overlay, `areas` has the screen area of each node, for hit testing."""
 
     lines: tuple[Line, ...]
     width: int
-    """The columns of its boxes."""
+    """The width of a full row of boxes, in columns."""
     areas: Sequence[Area]
 
     def find_node(self, x: int, y: int) -> str | None:
@@ -95,7 +100,7 @@ def lay_out_map(cluster: ClusterState, width: int, height: int, overlay: Overlay
 
 
 def describe_missing(cluster: ClusterState) -> Cell | None:
-    """Return why there is nothing to draw; None once the nodes were read."""
+    """Return the placeholder (an error, or "reading…") to show instead of the map; None once the nodes were polled."""
     if cluster.nodes.value is not None:
         return None
     if cluster.nodes.error:
@@ -193,7 +198,7 @@ class _Drawing:
         ]
 
     def _draw_scopes(self, top: int, *, has_writers: bool) -> None:
-        """Name the other clusters to the left of their row, or else in the lower frames of their boxes."""
+        """Label the second row with the scopes of other Patroni clusters: on its left, or in the bottom borders."""
         scopes = {machine.name: one_line(machine.scope) for machine in self._rows[1] if machine.scope}
         room = min(self._left[name] for name in self._lower) - 1
         # A writer's arrow ends in the lower frame.
@@ -206,7 +211,11 @@ class _Drawing:
             self._canvas.write(self._left[name] + 1, top + self._size.height - 1, label)
 
     def _draw_writes(self, writers: Sequence[WriterStatus], y: int, frame: int, head: str) -> None:
-        """Draw an arrow into each server that confirms rows, and a cross before one that has stopped doing so."""
+        """Draw an arrow into each server that is confirming a writer's rows, and a cross if it has stopped doing so.
+
+        The arrow's shaft or the cross is in the row `y`. The arrowhead `head` is in the box's border, in the row
+        `frame`.
+        """
         running = {row.name for row in self._cluster.nodes.value or () if row.postgres == "running"}
         for writer in sorted(writers, key=is_down, reverse=True):
             if writer.runs and writer.server in self._left:
@@ -222,10 +231,10 @@ class _Drawing:
         return self._left[name] + self._size.width // 2
 
     def _find_port(self, name: str, *, sends: bool) -> int:
-        """Return the column in which a link meets a box.
+        """Return the column in which a server's outgoing (`sends`) or incoming replication link meets its box.
 
-        A server in a chain has a port for each direction. Its shortest link in its own row gets the nearer one, so
-        that the lines seldom cross.
+        A cascading replica has one column for each direction. Its shortest link within its row of boxes gets the nearer
+        column, so that the lines seldom cross.
         """
         middle = self._left[name] + self._size.width // 2
         partners = [(link.target, True) for link in self._links if link.source == name]
@@ -249,7 +258,7 @@ class _Drawing:
         return range(min(ports), max(ports) + 1)
 
     def _assign_lanes(self) -> dict[str, int]:
-        """Return the row of each source's horizontal line, counted from the first row of boxes."""
+        """Return the row (lane) of each upstream server's horizontal line, counted from below the upper boxes."""
         spans = {link.source: self._find_span(link.source) for link in self._links}
         lanes: dict[str, int] = {}
         crossing = {link.source for link in self._links if self._changes_row(link.source, link.target)}
@@ -274,7 +283,7 @@ class _Drawing:
 
 
 class _OverlaidDrawing(_Drawing):
-    """Draws a map with an overlay. Only the servers have boxes; the other nodes are named in the line of etcd."""
+    """Draws a map with an overlay. Only the database servers have boxes; the other nodes are named in the etcd line."""
 
     def __init__(self, cluster: ClusterState, overlay: Overlay, size: _Size, width: int) -> None:
         super().__init__(cluster, list_rows(cluster)[:1], size, width)
@@ -320,7 +329,7 @@ class _OverlaidDrawing(_Drawing):
         self._canvas.write(left + 1, top, Cell(self._fit_label(name), "bad", bold=True))
 
     def _fit_label(self, name: str) -> str:
-        """Return the text for a box's upper frame. It leaves room for the corners and the shop's arrow."""
+        """Return the failure label for a box's top border. It leaves room for the corners and the writer's arrow."""
         label = self._overlay.labels.get(name)
         return f" {truncate(label, self._size.width - 5)} " if label else ""
 
@@ -329,7 +338,7 @@ class _OverlaidDrawing(_Drawing):
 
     def _draw_members(self, y: int) -> None:
         names = [row.name for row in self._cluster.nodes.value or ()]
-        # The quorum was observed, so a label yields to it.
+        # If the line is too narrow, the failure labels are dropped first, because the quorum is an observed fact.
         for has_labels, brief in ((True, False), (False, False), (False, True)):
             members = {name: self._describe_member(name, has_label=has_labels) for name in names}
             state = (Cell(" "), legend.describe_etcd(self._cluster, brief=brief))

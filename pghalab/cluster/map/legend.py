@@ -1,4 +1,7 @@
-"""The lines around the machines: the shop's writes, etcd's members and the leader key."""
+"""Build the status lines around the boxes of the cluster map: the workload's writes, etcd and the leader key.
+
+A writer is a sample workload program that inserts numbered rows. The lessons call it the shop.
+"""
 
 from __future__ import annotations
 
@@ -15,12 +18,12 @@ from pghalab.cluster.writers import HISTORY_SECONDS
 from pghalab.text import format_count, one_line, truncate
 
 LABEL_COLUMNS: Final = 5
-"""The columns of `shop`, `etcd` and `key`, with the space after them."""
+"""The width of the labels `shop`, `etcd` and `key`, with the space after them."""
 ETCD_LABEL: Final = Cell("etcd ", bold=True)
 MAX_NAME_CHARACTERS: Final = 12
 MAX_BAR_COLUMNS: Final = 30
 DEFAULT_TTL: Final = 30
-"""Patroni's default."""
+"""Patroni's default for `ttl`, in seconds."""
 
 
 def list_writers(cluster: ClusterState) -> Sequence[WriterStatus]:
@@ -32,7 +35,11 @@ def list_writers(cluster: ClusterState) -> Sequence[WriterStatus]:
 def draw_shop(
     cluster: ClusterState, writers: Sequence[WriterStatus], width: int, *, names_server: bool = False
 ) -> list[Line]:
-    """Return a line for each writer, with a character for each second; without one, whether it could write."""
+    """Return a line for each writer: a sparkline with one character a second, and the writer's status.
+
+    With `names_server`, the status names the server to which it is writing. Without any writer, return one line on
+    whether the cluster accepts writes, or none if there is no cluster.
+    """
     if not writers:
         status = describe_writes(cluster)
         if status is None:
@@ -41,9 +48,9 @@ def draw_shop(
         return [(cell,)]
     names = [truncate(name_writer(writer), MAX_NAME_CHARACTERS) for writer in writers]
     label = max(LABEL_COLUMNS - 1, *map(len, names)) + 1
-    # With several arrows, only the name tells which is whose.
+    # With several writers, only the server's name shows which arrow belongs to which writer.
     facts = [_describe_writer(writer, names_server=names_server or len(writers) > 1) for writer in writers]
-    # The strip keeps its length when the shop goes down.
+    # Reserve room for the outage text, so that the sparkline keeps its length when the writes stop.
     facts_width = max(len(" down 100 s"), *map(measure_line, facts))
     length = max(1, min(width - label - facts_width, HISTORY_SECONDS))
     return [
@@ -64,7 +71,7 @@ def _describe_writer(writer: WriterStatus, *, names_server: bool) -> Line:
 
 
 def draw_etcd(cluster: ClusterState, *, brief: bool = False) -> Line:
-    """Return a mark for each member of etcd, and its quorum."""
+    """Return a line with a status symbol for each etcd member, and the state of the quorum."""
     view = cluster.etcd.value
     state = describe_etcd(cluster, brief=brief)
     if view is None or not view.exists or cluster.etcd.error:
@@ -85,7 +92,7 @@ def describe_etcd(cluster: ClusterState, *, brief: bool) -> Cell:
 
 
 def mark_node(cluster: ClusterState, node: str) -> Cell:
-    """Return the mark of a node's member of etcd."""
+    """Return the status symbol of a node's etcd member."""
     view = cluster.etcd.value
     if view is None or cluster.etcd.error:
         return Cell("?", "quiet")
@@ -161,7 +168,7 @@ def _draw_leader(label: str, scope: str, leader: str | None, width: int) -> Line
 
 
 def list_notes(cluster: ClusterState) -> list[Line]:
-    """Return the states that no box has room for."""
+    """Return a line for each warning that has no room in a box: a blocking firewall rule, and maintenance mode."""
     notes: list[Line] = []
     if names := [row.name for row in cluster.nodes.value or () if row.firewall]:
         # Several names would not fit. Their boxes are dashed.

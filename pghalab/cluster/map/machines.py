@@ -1,4 +1,4 @@
-"""The machines of the map, and the connections between them."""
+"""Derive the contents of the cluster map: the texts in each machine's box, and the replication links between them."""
 
 from __future__ import annotations
 
@@ -15,7 +15,8 @@ MAX_FIRST_ROW_MACHINES: Final = 3
 MAX_SECOND_ROW_MACHINES: Final = 2
 """The most machines in the second row. Further ones are only in the tables."""
 MIN_SHOWN_LAG_BYTES: Final = 100_000
-"""Bytes from which a lag is shown. The servers are asked at different moments, which looks like a small lag."""
+"""The smallest replication lag that is shown. The servers are polled at different times, which looks like a small lag.
+"""
 NOTHING: Final = Cell("")
 NO_MACHINE: Final = Cell("no machine", "quiet")
 NO_DATABASE: Final = Cell("no database", "quiet")
@@ -32,7 +33,7 @@ SHORT_TEXTS: Final = {
     "no database": "no DB",
     "✗ power off": "✗ off",
 }
-"""The texts that are too long for a small box."""
+"""Abbreviations for the texts that are too long for a small box."""
 _ROLES: Final = {
     "Leader": Cell("leader", "accent", bold=True),
     "Standby Leader": Cell("standby leader", "accent", bold=True),
@@ -49,17 +50,17 @@ class MapNode:
     role: Cell
     """Its role in Patroni, or why it has none."""
     database: Cell = NOTHING
-    """What its PostgreSQL does."""
+    """The state of its PostgreSQL, such as `read-write` or `streaming`."""
     star: Cell = NOTHING
-    """The star of the leader key's holder."""
+    """A star if the node holds the leader key; otherwise empty."""
     scope: str = ""
-    """Its Patroni cluster, if that is not the lab's own."""
+    """The scope of its Patroni cluster, if that is not the lab's main cluster."""
     timeline: int | None = None
     is_cut_off: bool = False
 
     @property
     def tone(self) -> Tone:
-        """The tone of its frame."""
+        """The semantic colour of its box's border."""
         if self.is_cut_off or "bad" in (self.role.tone, self.database.tone):
             return "bad"
         return "accent" if self.star.tone == "accent" else "quiet"
@@ -67,7 +68,7 @@ class MapNode:
 
 @dataclass(frozen=True, slots=True)
 class Link:
-    """A connection over which one server copies from another."""
+    """A replication connection from the server `source` to the server `target`."""
 
     source: str
     target: str
@@ -76,7 +77,11 @@ class Link:
 
 
 def list_rows(cluster: ClusterState) -> list[list[MapNode]]:
-    """Return the rows of machines: the servers, and the other nodes while they have a database or no server has one."""
+    """Return the machines to draw, in up to two rows.
+
+    The first row has the cluster's database servers. The second has the other nodes, but only while one of them runs a
+    database or none of the servers has one.
+    """
     rows = cluster.nodes.value or ()
     servers = rows[: min(cluster.data_nodes, MAX_FIRST_ROW_MACHINES)]
     others = rows[len(servers) :]
@@ -90,7 +95,7 @@ def list_rows(cluster: ClusterState) -> list[list[MapNode]]:
 
 
 def list_links(cluster: ClusterState) -> list[Link]:
-    """Return the connections that PostgreSQL reports, at most one to each server."""
+    """Return the replication links that PostgreSQL reports, at most one to each server."""
     rows = {row.name: row for row in cluster.nodes.value or ()}
     links = {link.target: link for link in _list_sent(rows)}
     for row in rows.values():
@@ -101,7 +106,7 @@ def list_links(cluster: ClusterState) -> list[Link]:
 
 
 def _build_link(row: NodeHealth, source: str, cluster: ClusterState) -> Link:
-    """Return the connection that a server reports to its source."""
+    """Return the link that a replica reports to its upstream server `source`."""
     if row.stalled:
         return Link(source, row.name, "stalled")
     answers = any(other.name == source and other.source is not None for other in cluster.nodes.value or ())
@@ -109,7 +114,7 @@ def _build_link(row: NodeHealth, source: str, cluster: ClusterState) -> Link:
 
 
 def _list_sent(rows: dict[str, NodeHealth]) -> Iterator[Link]:
-    """Yield the connections that only their source reports, because the other end cannot answer."""
+    """Yield the links that only the sending server reports, because the receiving server cannot answer."""
     for row in rows.values():
         for receiver in row.receivers:
             target = rows.get(receiver.node)
@@ -119,7 +124,7 @@ def _list_sent(rows: dict[str, NodeHealth]) -> Iterator[Link]:
 
 
 def _find_member(name: str, cluster: ClusterState) -> tuple[str, PatroniMember | None]:
-    """Return a node's member of Patroni, and its scope if that is not the lab's own."""
+    """Return the scope of a node's Patroni cluster (empty for the lab's main cluster), and its member there."""
     view = cluster.patroni.value
     if view is None:
         return "", None
@@ -161,7 +166,10 @@ def _draw_star(name: str, other: PatroniMember | None, cluster: ClusterState) ->
 
 
 def _describe_node(row: NodeHealth, cluster: ClusterState) -> tuple[Cell, Cell] | None:
-    """Return the two lines of a machine on which neither Patroni nor PostgreSQL can have a role; otherwise None."""
+    """Return the two texts for the box of a machine that is down, unreachable or without a running database.
+
+    Return None for any other machine: its box shows the roles of Patroni and PostgreSQL.
+    """
     if row.container in ("absent", "foreign"):
         return NO_MACHINE, NOTHING
     if row.container == "paused":

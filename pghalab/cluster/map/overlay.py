@@ -1,4 +1,4 @@
-"""The user's part of a map: the selected machine, and the failures that the user has caused."""
+"""Annotations on the cluster map: the machine that the user has selected, and the failures that the user injected."""
 
 from __future__ import annotations
 
@@ -8,18 +8,21 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True, slots=True)
 class Overlay:
-    """Marks on a map. Such a map shows every node, and its height does not depend on the cluster's state."""
+    """Annotations on a map. A map with an overlay shows every node, and has the same height in every cluster state."""
 
     selected: str | None = None
     labels: Mapping[str, str] = field(default_factory=dict)
-    """The failure of each node. The frame of a small box has room for 13 characters."""
+    """The name of the injected failure, by node. The border of a small box has room for 13 characters."""
     powered_off: frozenset[str] = frozenset()
-    """The lab imitates a power cut with a firewall, behind which a dead PostgreSQL would seem to hang."""
+    """The nodes to draw as powered off, whatever was observed.
+
+    The lab simulates a power cut with firewall rules, behind which a dead PostgreSQL would seem to hang.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class Area:
-    """A part of the map that stands for a node."""
+    """The screen rectangle in which a node is drawn, for hit testing."""
 
     node: str
     columns: range

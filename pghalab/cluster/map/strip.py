@@ -1,4 +1,4 @@
-"""Draw the map as a strip of up to three lines, for a small terminal."""
+"""Draw the strip: a compact form of the cluster map, of up to three lines, for a small terminal."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ MAX_NAME_CHARACTERS = 8
 
 
 def draw_strip(cluster: ClusterState, width: int, *, has_line_per_writer: bool = False) -> tuple[Line, ...]:
-    """Return the shop's line, a column for each machine, and etcd with the leader key.
+    """Return the strip: the status of the writes, a column for each machine, and etcd with the leader key.
 
-    Several writers share the first line, unless `has_line_per_writer`.
+    Writers are the sample workload programs. Several of them share the first line, unless `has_line_per_writer` is set.
     """
     if (missing := describe_missing(cluster)) is not None:
         return ((missing,),)
@@ -55,7 +55,7 @@ def draw_strip(cluster: ClusterState, width: int, *, has_line_per_writer: bool =
 
 
 def _describe_machine(machine: MapNode, link: Link | None, width: int) -> Line:
-    """Return `pgha1 ★ leader` or `pgha2 ← pgha1 replica`. A problem of the database comes before the role."""
+    """Return `pgha1 ★ leader` or `pgha2 ← pgha1 replica`. If space is short, a database problem replaces the role."""
     words = [Cell(shorten_name(machine.name, MAX_NAME_CHARACTERS), bold=True), machine.star]
     if link is not None:
         arrow = Cell("←", "ok") if link.state in ("streaming", "copying") else Cell("⇠", "warn")

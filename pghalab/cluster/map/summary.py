@@ -1,4 +1,4 @@
-"""Draw the cluster for a screen without room for the map: one line, and more while it is changing."""
+"""Summarize the cluster for a screen without room for the map: one line, and more during writes or problems."""
 
 from __future__ import annotations
 
@@ -29,7 +29,10 @@ def draw_summary(cluster: ClusterState, width: int) -> Line:
 
 
 def draw_changes(cluster: ClusterState, width: int) -> list[Line]:
-    """Return the shop's writes, the leader key unless it is renewed, and the troubles; none for a cluster at rest."""
+    """Return lines for the sample workload's writes, an expiring or missing leader key, and current problems.
+
+    A healthy cluster without a workload has none of these lines.
+    """
     if cluster.nodes.value is None:
         return []
     lines: list[Line] = []
@@ -78,7 +81,7 @@ def _mark_etcd(cluster: ClusterState, row: NodeHealth) -> Cell:
 
 
 def _list_troubles(cluster: ClusterState) -> list[Cell]:
-    """Return the words for the marks of the summary that are not normal."""
+    """Return a short text for each abnormal state that the summary line shows only as a symbol, or not at all."""
     troubles = [cell for note in legend.list_notes(cluster) for cell in note]
     view = cluster.etcd.value
     quorum = legend.describe_etcd(cluster, brief=False)

@@ -36,9 +36,9 @@ ETCD_COLUMNS: Final = (
 
 
 def build_etcd_table(cluster: ClusterState, width: int = 0) -> TableView:
-    """Return the `endpoint status` of every member and the quorum, for a pane of `width` if it is set.
+    """Return a table like `etcdctl endpoint status`, below a line about the quorum.
 
-    Without a member, return why there is none.
+    `width` is the width of the pane, or 0 for no limit. Without any member, the table has only a line with the reason.
     """
     reading = cluster.etcd
     view = cluster.etcd.value
@@ -112,5 +112,8 @@ def _errors_cell(member: EtcdEndpoint) -> Cell:
 
 
 def waiting_cell(view: EtcdView) -> Cell:
-    """Return the state of a member that answers other members but no clients: with a majority, it waits for nothing."""
+    """Return the state of a member that answers its peers but no clients.
+
+    That is `waiting` while etcd has no quorum. With a quorum, there is nothing to wait for, so it is `no answer`.
+    """
     return state_cell("no answer" if view.has_quorum else "waiting")

@@ -48,7 +48,10 @@ _CELLS_BY_ALERT: Final = {
     "archive": Cell("{nodes} cannot archive", "warn", "warn"),
     "delayed": Cell("all replicas are delayed", "warn", "warn"),
 }
-"""The alerts in the top line, without their causes. The cells of the nodes, etcd and the leader show the others."""
+"""The short text for each kind of alert in the headline, without its cause.
+
+The other kinds are covered by the cells for the nodes, etcd and the leader.
+"""
 
 
 def build_headline(
@@ -56,8 +59,9 @@ def build_headline(
 ) -> Line:
     """Return `lab pgha · ● the shop is writing to pgha1 · ● 5 of 5 nodes up · etcd 5 of 5 · ★ leader pgha1, …`.
 
-    The statements that matter most are bold. An empty `lab` leaves its name out. `lab_error` is why the lab
-    cannot be used, `empty_text` the text until the first reading.
+    The shop is the sample workload. The most important parts are bold. An empty `lab` leaves the lab's name out.
+    `lab_error` is why the lab cannot be used, `paused` whether the display is paused, and `empty_text` the placeholder
+    until the nodes were first polled.
     """
     parts = [Cell(f"lab {lab}")] if lab else []
     if paused:
@@ -74,7 +78,7 @@ def build_headline(
         return join_cells([*parts, Cell("no nodes", "quiet")])
     primaries = describe_primaries(rows)
     writes = describe_writes(cluster)
-    # Two servers that accept writes are no good news.
+    # In a split brain, do not present the accepted writes as good news.
     is_split = len(find_writers(rows)) > 1
     if writes is not None and not (is_split and writes.tone == "ok"):
         parts.append(writes)
@@ -101,7 +105,7 @@ def build_headline(
 
 
 def list_warnings(cluster: ClusterState) -> list[Cell]:
-    """Return the statements of `build_headline` that the map does not put into words."""
+    """Return the headline's warnings that the cluster map does not show as text, for display next to the map."""
     if cluster.nodes.error:
         return [Cell(cluster.nodes.error.splitlines()[0], "bad", "bad")]
     rows = cluster.nodes.value or ()
@@ -110,7 +114,7 @@ def list_warnings(cluster: ClusterState) -> list[Cell]:
 
 
 def _alert_cells(alerts: Sequence[ClusterAlert], rows: Sequence[NodeHealth]) -> list[Cell]:
-    # A server that is still copying or starting is no news.
+    # A server that is still taking its base backup or starting needs no warning.
     idle = {row.name for row in rows if row.writes is None}
     shown = [alert for alert in alerts if alert.kind != "replica" or idle.isdisjoint(alert.nodes)]
     # While the leader changes, its replicas have nothing to receive.

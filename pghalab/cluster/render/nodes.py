@@ -35,13 +35,16 @@ NODE_COLUMNS: Final = (
     Column("PostgreSQL", 1),
 )
 MIN_DETAIL_COLUMNS: Final = 44
-"""The width below which the nodes have only their services."""
+"""In a narrower pane, the table shows only the nodes' services."""
 MIN_ROLE_COLUMNS: Final = 56
-"""The width from which on the role of a member of another cluster fits beside the cluster's name."""
+"""The minimum width for showing both the scope and the role of a member of another Patroni cluster."""
 
 
 def build_node_table(cluster: ClusterState, width: int = 0) -> TableView:
-    """Return the container, address, SSH connection and services of every node, for a pane of `width` if it is set."""
+    """Return a table with the container, address, SSH connection and services of every node.
+
+    `width` is the width of the pane, or 0 for no limit.
+    """
     reading = cluster.nodes
     rows = cluster.nodes.value or ()
     if all(node.container == "absent" for node in rows):
@@ -68,7 +71,10 @@ def _node_row(node: NodeHealth, cluster: ClusterState, writing: int, brief: bool
 
 
 def _narrow_node_row(node: NodeHealth, cluster: ClusterState, writing: int) -> tuple[Cell, ...]:
-    """Return only the services: etcd as a mark, as its own pane has the words, and PostgreSQL without one."""
+    """Return a row with only the services, for a narrow pane.
+
+    etcd has only its status symbol, because the etcd pane has the text. PostgreSQL has only its text.
+    """
     etcd = _etcd_cell(node, cluster.etcd)
     return (
         Cell(node.name, bold=True),
@@ -107,7 +113,8 @@ def _etcd_cell(node: NodeHealth, etcd: Etcd) -> Cell:
 def _patroni_cell(node: NodeHealth, patroni: Patroni, brief: bool) -> Cell:
     """Return the role of a node's Patroni, or its state if it has none.
 
-    In another cluster, the role follows the cluster's name. If the text must be `brief`, only the mark shows the role.
+    For a member of another cluster, the text is that cluster's scope and then the role. With `brief`, only the status
+    symbol shows that role.
     """
     view = patroni.value
     if node.patroni != "running" or view is None:

@@ -18,12 +18,15 @@ from pghalab.cluster.tables import (
 from pghalab.text import join_words
 
 DOWN_STATES = ("absent", "created", "exited", "foreign")
-"""States of a container in which nothing of the lab runs."""
+"""The container states in which none of the lab's services can be running."""
 NODES_STOPPED: Final = "The nodes are stopped."
 
 
 def explain_no_etcd(nodes: Nodes, *, taught: bool = True) -> str:
-    """Return why the etcd pane is empty, and how to start etcd: in the course, if that is `taught` there."""
+    """Return why the etcd pane is empty, and how to start etcd.
+
+    Set `taught` if the course's lessons set up etcd, so that the text may refer to the course.
+    """
     rows = nodes.value or ()
     if _have_exited(rows):
         return NODES_STOPPED
@@ -41,7 +44,10 @@ def explain_no_etcd(nodes: Nodes, *, taught: bool = True) -> str:
 
 
 def explain_no_cluster(nodes: Nodes, *, taught: bool = True) -> str:
-    """Return why the Patroni pane is empty, and how to start Patroni: in the course, if that is `taught` there."""
+    """Return why the Patroni pane is empty, and how to start Patroni.
+
+    Set `taught` if the course's lessons set up Patroni, so that the text may refer to the course.
+    """
     if _have_exited(nodes.value or ()):
         return NODES_STOPPED
     rows = [row for row in nodes.value or () if row.patroni != "none"]
@@ -74,7 +80,10 @@ def _all_stopped(nodes: Nodes, services: Sequence[tuple[NodeHealth, str]]) -> bo
 
 
 def add_reading_error(reading: Reading[Any], *lines: Line) -> tuple[Line, ...]:
-    """Return the lines above a table, and last the error if the data is out of date."""
+    """Return the `lines` to show above a table, followed by the error if the last poll of its data failed.
+
+    `reading` has the table's data and that error. If it has an error and no data, only the error is returned.
+    """
     if reading.error is None:
         return lines
     if reading.value is None:

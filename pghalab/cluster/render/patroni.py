@@ -40,9 +40,9 @@ PATRONI_COLUMNS: Final = (
 
 
 def build_patroni_table(cluster: ClusterState, width: int = 0) -> TableView:
-    """Return `patronictl list` with each node's own status, for a pane of `width` if it is set.
+    """Return a table like `patronictl list`, updated with the status that each node reports.
 
-    Without a cluster, return why there is none.
+    `width` is the width of the pane, or 0 for no limit. Without a cluster, the table has only a line with the reason.
     """
     reading = cluster.patroni
     view = cluster.patroni.value
@@ -71,7 +71,7 @@ def build_patroni_table(cluster: ClusterState, width: int = 0) -> TableView:
 
 
 def list_other_clusters(cluster: ClusterState) -> list[OtherCluster]:
-    """Return the clusters beside the lab's own, with the stopped servers that only their disks reveal."""
+    """Return the Patroni clusters with another scope, including stopped servers known only from their data."""
     view = cluster.patroni.value
     others = {other.scope: other for other in (view.others if view is not None else ())}
     answering = {member.host for other in others.values() for member in other.members}
@@ -115,7 +115,11 @@ def _member_row(member: PatroniMember, holds_key: bool, is_current: bool) -> tup
 
 
 def role_cell(member: PatroniMember, holds_key: bool, is_current: bool) -> Cell:
-    """Return the member's role; a read-only server is no leader, even if it holds the leader key."""
+    """Return the member's role. A read-only server is shown as a replica, even if it holds the leader key.
+
+    A standby leader is the exception. `is_current` is False if the leader key cannot be read, so that `holds_key` may
+    be stale.
+    """
     if not member.role:
         return Cell("–", "quiet")
     if member.writes and not holds_key:

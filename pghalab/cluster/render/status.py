@@ -18,7 +18,10 @@ from pghalab.cluster.tables import (
 
 
 def build_tables(cluster: ClusterState) -> list[tuple[str, Reading[Any], TableView]]:
-    """Return each source's title, reading and table; the writers only if there are any."""
+    """Return a title, the reading (polled value, age and error) and a table for the nodes, etcd and Patroni.
+
+    A fourth entry shows the sample workload's writers, if there are any.
+    """
     tables: list[tuple[str, Reading[Any], TableView]] = [
         ("Nodes", cluster.nodes, build_node_table(cluster)),
         ("etcd", cluster.etcd, build_etcd_table(cluster)),

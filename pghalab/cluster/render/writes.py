@@ -1,4 +1,7 @@
-"""Render the writers, each with a strip of its last seconds."""
+"""Render the status of the writers, each with a sparkline (a "strip") of its throughput in the last seconds.
+
+A writer is the sample workload: a program that inserts numbered rows at a fixed rate.
+"""
 
 from __future__ import annotations
 
@@ -24,9 +27,9 @@ from pghalab.cluster.writers import HISTORY_SECONDS
 from pghalab.text import format_count
 
 MIN_RATE_SHARE: Final = 0.75
-"""The part of its rate from which on a writer counts as on time: the figures of single seconds vary."""
+"""The fraction of its target rate at which a writer still counts as keeping up, as the rows per second vary."""
 MIN_STRIP_SECONDS: Final = 20
-"""The least number of seconds that are shown beside other facts."""
+"""The minimum length of a sparkline. Facts beside it are dropped to make room."""
 
 
 def build_writes(reading: Writes, width: int = 0) -> TableView:
@@ -61,7 +64,7 @@ def _writer_lines(writers: Sequence[WriterStatus], width: int) -> list[Line]:
 
 
 def draw_seconds(writer: WriterStatus, length: int, before: str = " ") -> Line:
-    """Return a character for each of the last seconds, aligned to the right; `before` fills the rest."""
+    """Return a sparkline of the last `length` seconds, aligned to the right and padded with the character `before`."""
     seconds = [_mark_second(rows, writer.rate) for rows in writer.per_second[-length:]]
     cells = [Cell(mark * len(list(group)), tone) for (mark, tone), group in groupby(seconds)]
     return Cell(before * (length - len(seconds)), "quiet"), *cells

@@ -1,4 +1,7 @@
-"""The meaning of Patroni's messages. Source: ha.py and postgresql/rewind.py of Patroni 4.1."""
+"""Translate Patroni's log messages into plain sentences about its decisions.
+
+The sentences make up the story, the narrated log of a failure. Source: ha.py and postgresql/rewind.py of Patroni 4.1.
+"""
 
 from __future__ import annotations
 
@@ -9,12 +12,13 @@ from typing import Final
 
 @dataclass(frozen=True, slots=True)
 class Decision:
-    """What a node has decided."""
+    """A decision of a node's Patroni, such as to promote or to step down."""
 
     id: str
     """Stored in journals and recordings, so it must not change."""
     text: str
-    """Continues the node's name. It is in the past tense, which also fits two names."""
+    """The rest of a sentence that begins with the node's name. It is in the past tense, which also fits several names.
+    """
     good: bool = True
     inferred: bool = False
 
@@ -180,7 +184,7 @@ _DETAILS: Final = (
     r"Trying to archive",
     r"std(?:out|err)=",
 )
-"""Messages that are no decisions, and would bury them."""
+"""Patterns of routine messages. They are hidden, because they would bury the decisions."""
 _ECHOES: Final = (
     r"failed to update leader lock$",
     r"Error communicating with DCS$",
@@ -189,11 +193,14 @@ _ECHOES: Final = (
     r"watchprefix failed",
     r"get_postgresql_status$",
 )
-"""The errors of a lost connection to etcd or PostgreSQL. If the loss lasts, the next decision reports it."""
+"""Patterns of errors after a lost connection to etcd or PostgreSQL.
+
+They are hidden, because the next decision reports the loss if it lasts.
+"""
 
 
 def find_decision(message: str) -> Decision | None:
-    """Return the meaning of a message; None if it is unknown, or only a detail."""
+    """Return the decision that a log message reports; None if the message is unknown or routine."""
     for pattern, decision in _DECISIONS_BY_PATTERN.items():
         if match := re.match(pattern, message):
             return replace(decision, text=decision.text.format(*match.groups()))
@@ -201,6 +208,6 @@ def find_decision(message: str) -> Decision | None:
 
 
 def is_detail(message: str, *, is_error: bool) -> bool:
-    """Return whether a message is known, but not worth a line of the story."""
+    """Return whether a log message is known noise, which the story omits. Errors have separate patterns."""
     patterns = _ECHOES if is_error else _DETAILS
     return any(re.match(pattern, message) for pattern in patterns)

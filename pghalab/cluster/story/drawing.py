@@ -1,4 +1,8 @@
-"""Draw the story as lines of text, independent of any screen."""
+"""Lay out the story as lines of styled text, independent of any screen.
+
+The story is the narrated log of Patroni's decisions during a failure. Each entry has a time, a node and a sentence, and
+below them the quoted log message as its evidence.
+"""
 
 from __future__ import annotations
 
@@ -17,12 +21,12 @@ Block = tuple[Line, ...]
 """The lines of one entry, which are shown together."""
 INFERRED: Final = "(inferred)"
 MIN_SENTENCE_COLUMNS: Final = 70
-"""With less room beside the time, the following lines of an entry use the whole width."""
+"""If fewer columns are left beside the time, an entry's continuation lines use almost the whole width."""
 MAX_EVIDENCE_ROWS: Final = 2
 _NARROW_INDENT: Final = 2
 _MORE: Final = "↑ more"
 _WITH_LONG_ERROR: Final = frozenset({"no-answer", "etcd-retry", "failsafe-failed"})
-"""Their messages end with a Python exception, which is not worth another row."""
+"""The decisions whose quote is cut to one row, because their log messages end with a long Python exception."""
 _POLLED: Final = frozenset({"quorum"})
 """The kinds of events that come neither from a log nor from the watch on Patroni's keys."""
 
@@ -37,11 +41,14 @@ _MINOR: Final = (
     "waiting",
     "outrun",
 )
-"""The decisions that give up their rows to the reasons of a failover, in this order. An error does not."""
+"""The less important decisions, in the order in which they are dropped if space is short. Errors are never dropped."""
 
 
 def draw_story(entries: Sequence[StoryEntry], now: Situation | None, since: float | None, width: int) -> list[Block]:
-    """Return a block for each entry, and one for the present. Without `since`, entries have the time of day."""
+    """Return a block of lines for each entry, and a last one for `now`, the explanation of the present state.
+
+    Times are shown as seconds after `since`, or as the time of day if it is None.
+    """
     times = [_format_time(entry.event, since) for entry in entries]
     time_width = max(map(len, times), default=0)
     node_width = max((len(entry.event.node) for entry in entries), default=0)
@@ -58,7 +65,10 @@ def draw_story(entries: Sequence[StoryEntry], now: Situation | None, since: floa
 
 
 def omit_minor_blocks(entries: Sequence[StoryEntry], blocks: Sequence[Block], height: int) -> list[Block]:
-    """Return the blocks of `draw_story` without the minor ones that do not fit. The newest entry always stays."""
+    """Return the blocks of `draw_story`, after dropping less important entries until they fit into `height` rows.
+
+    The newest entry and all important ones stay, so the result can still be too high.
+    """
     kept = dict(enumerate(blocks))
     rows = sum(map(len, blocks))
     for decision in _MINOR:
@@ -69,7 +79,7 @@ def omit_minor_blocks(entries: Sequence[StoryEntry], blocks: Sequence[Block], he
 
 
 def mark_omission(lines: Sequence[Line], width: int) -> list[Line]:
-    """Return the lines with a sign that the story has more, at the right end of the first one with room for it."""
+    """Return the lines with the marker `↑ more` at the right end of the first line that has room for it."""
     marked = list(lines)
     for index, line in enumerate(lines):
         room = width - measure_line(line)
@@ -92,8 +102,8 @@ def fit_blocks(blocks: Sequence[Block], height: int) -> list[Line]:
 def _format_time(event: ClusterEvent, since: float | None) -> str:
     """Return when an event happened; empty if only a poll has noticed it.
 
-    A poll can be seconds late, or find a member's port closed before its process has ended. Its time would
-    contradict the figures that a lesson measures on the nodes.
+    A poll can be seconds late, or find a member's port closed before its process has ended. Its time would contradict
+    the durations that a lesson measures on the nodes.
     """
     if event.kind in _POLLED:
         return ""

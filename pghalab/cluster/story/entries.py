@@ -1,4 +1,7 @@
-"""Select the events that make the story, and merge those that several nodes share."""
+"""Select the events of the story, and merge identical decisions of several nodes into one entry.
+
+The story is the narrated log of Patroni's decisions during a failure.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +15,9 @@ from pghalab.cluster.primaries import find_writers
 from pghalab.cluster.story.situation import is_failing
 
 MAX_MERGE_SECONDS: Final = 12.0
-"""Two nodes come to the same decision within one of Patroni's cycles."""
+"""The longest time between identical decisions that are merged. Nodes reach them within one of Patroni's HA loops."""
 MAX_PAUSE_SECONDS: Final = 45.0
-"""After a longer time without an event, another story begins. The wait for a leader key is shorter."""
+"""After a longer gap between events, a new story begins. It is longer than the wait for a leader key to expire."""
 _SHARED: Final = frozenset(
     {
         "waiting",
@@ -31,7 +34,7 @@ _SHARED: Final = frozenset(
         "following",
     }
 )
-"""The decisions whose sentence also fits several nodes."""
+"""The decisions that can be merged, because their sentence also fits several nodes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +49,11 @@ class StoryEntry:
 def list_entries(
     cluster: ClusterState, since: float | None = None, own: Sequence[ClusterEvent] = ()
 ) -> list[StoryEntry]:
-    """Return the story, oldest first: from `since`, or else from its last long pause. All of `own` are in it."""
+    """Return the entries of the story, oldest first.
+
+    It begins at the time `since`, or else after the last gap of more than `MAX_PAUSE_SECONDS` between events. `own` has
+    additional events from the caller, such as the user's actions, which are included whatever their time.
+    """
     events = sorted(filter(_is_in_story, cluster.events), key=lambda event: event.at)
     if since is None and is_failing(cluster) and _has_single_leader(cluster) and not has_recent_entry(cluster):
         # The failure is too new for any decision, and those of an earlier one would seem to explain it.
@@ -57,7 +64,10 @@ def list_entries(
 
 
 def has_recent_entry(cluster: ClusterState, seconds: float = MAX_PAUSE_SECONDS) -> bool:
-    """Return whether the story has an entry of at most this age; by default, whether it may still continue."""
+    """Return whether the story has an entry that is at most `seconds` old.
+
+    With the default, that means that the next event would still belong to the same story.
+    """
     now = max(reading.at for reading in cluster.readings.values())
     return any(now - event.at <= seconds and _is_in_story(event) for event in reversed(cluster.events))
 
@@ -68,7 +78,8 @@ def _has_single_leader(cluster: ClusterState) -> bool:
 
 
 def _is_in_story(event: ClusterEvent) -> bool:
-    # No log has the end of the key or of the quorum. Other changes are polled, and can be noticed far too late.
+    # No log records the loss of the leader key or of the quorum. Other changes are polled, and can be noticed far too
+    # late.
     return event.kind == "decision" or (event.kind in ("leader", "quorum") and not event.good)
 
 

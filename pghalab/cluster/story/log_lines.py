@@ -1,4 +1,4 @@
-"""Parse Patroni's log while it arrives in pieces."""
+"""Parse a stream of Patroni's log incrementally, and convert its timestamps to the host's clock."""
 
 from __future__ import annotations
 
@@ -9,9 +9,12 @@ from datetime import UTC, datetime
 from typing import Final
 
 MAX_LINE_CHARACTERS: Final = 4000
-"""A longer message is left out. Cutting it could leave a part of a secret, which would not be recognised."""
+"""A longer message is left out. Truncating it could leave part of a secret, which the redaction would not recognise."""
 MAX_DISORDER_SECONDS: Final = 2.0
-"""Patroni's threads can write their lines slightly out of order. A line that is older than this was read before."""
+"""How far Patroni's threads may write their lines out of order.
+
+A line that precedes the newest one by more than this counts as a duplicate from an earlier connection.
+"""
 MAX_REMEMBERED_LINES: Final = 200
 MIN_CLOCK_OFFSET_SECONDS: Final = 2.0
 """A smaller difference between the clocks is ignored: most nodes share the host's clock."""
@@ -38,9 +41,9 @@ class LogLine:
 
 
 class LogParser:
-    """Returns each message of one node once, also if a new connection repeats the end of the file.
+    """Parses one node's log, and drops the duplicates that arise when a reconnect reads the end of the file again.
 
-    Lines without a time, such as those of a traceback, are left out.
+    Lines without a timestamp, such as those of a traceback, are left out.
     """
 
     def __init__(self, node: str, since: float) -> None:
@@ -50,7 +53,10 @@ class LogParser:
         self._unfinished = ""
         self._clock_offset: float | None = None
         self._min_clock_offset = 0.0
-        """The offset is between these two, because the time at which the node read its clock is not known exactly."""
+        """The lower bound of the offset between the clocks; `_clock_offset` is the upper bound.
+
+        The exact offset is unknown, because the node read its clock at some time between request and answer.
+        """
         self._asked_at = since
         self._newest_at = since
         self._recent: deque[str] = deque(maxlen=MAX_REMEMBERED_LINES)
@@ -62,7 +68,7 @@ class LogParser:
         self._clock_offset = None
 
     def feed(self, text: str, now: float) -> list[LogLine]:
-        """Return the new messages that this piece completes. It has arrived at `now`."""
+        """Parse the next chunk of the stream, which arrived at `now`, and return the new messages that it completes."""
         *rows, unfinished = (self._unfinished + text).split("\n")
         self._unfinished = unfinished[: MAX_LINE_CHARACTERS + 1]
         lines = [self._parse(row[: MAX_LINE_CHARACTERS + 1], now) for row in rows]
@@ -80,7 +86,7 @@ class LogParser:
         if is_too_long and match[2] not in _ERROR_LEVELS:
             return None
         if self._min_clock_offset <= now - written < self._clock_offset:
-            # This line has arrived faster than that of the clock.
+            # This line arrived with less delay than the clock line, so it gives a tighter bound for the offset.
             self._newest_at -= self._clock_offset - (now - written)
             self._clock_offset = now - written
         at = min(now, written + self._clock_offset)
@@ -92,7 +98,7 @@ class LogParser:
         return LogLine(self._node, at, match[2], _TOO_LONG if is_too_long else match[3])
 
     def _read_clock(self, written: float, now: float) -> None:
-        """Compare the clocks. If the node's time lies between the request and its answer, they agree."""
+        """Estimate the clock offset. It is 0 if the node's time `written` lies between the request and its answer."""
         if self._asked_at - MIN_CLOCK_OFFSET_SECONDS < written < now + MIN_CLOCK_OFFSET_SECONDS:
             self._min_clock_offset = 0.0
             self._clock_offset = 0.0

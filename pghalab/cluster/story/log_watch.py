@@ -16,14 +16,17 @@ log = logging.getLogger(__name__)
 
 LOG_PATH: Final = "/var/log/patroni/patroni.log"
 MAX_BACKLOG_LINES: Final = 2000
-"""The end of the file that each connection reads, for what was logged without one. Tracebacks make it long."""
+"""The lines that each connection reads from the end of the file, to catch up on those logged while disconnected.
+
+The number is large because of tracebacks.
+"""
 RETRY_SECONDS: Final = 3.0
 # The interval applies only where inotify is not available.
 _FOLLOW: Final = f"{CLOCK_COMMAND}; exec tail -F -s 0.2 -n {MAX_BACKLOG_LINES} {LOG_PATH}"
 
 
 class LogWatch:
-    """Passes on each message that Patroni logs from now on. It does nothing until `follow` is called."""
+    """Calls `receive` with each message that Patroni logs from now on. It does nothing until `follow` is called."""
 
     def __init__(self, node: Node, receive: Callable[[LogLine], None]) -> None:
         self._node = node

@@ -1,4 +1,8 @@
-"""Turn one node's log into events: each decision once, with the reasons that the cluster's state adds."""
+"""Turn one node's Patroni log into events: one for each decision, without repetitions.
+
+Reasons that Patroni does not log are inferred from the cluster's state. An ordinary cycle is a run of Patroni's HA loop
+that ends with `no action`.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +20,16 @@ from pghalab.text import one_line, truncate
 
 MAX_EVIDENCE_CHARACTERS: Final = 200
 MAX_REPEAT_SECONDS: Final = 90.0
-"""A message that returns within this time is a repetition. Without etcd, one of Patroni's cycles can take a minute."""
+"""A message that recurs within this time is suppressed. Without etcd, one of Patroni's cycles can take a minute."""
 MAX_UNKNOWN_MESSAGES: Final = 3
-"""The different unknown messages of one level that are quoted in that time. Errors have no limit."""
+"""How many distinct unknown messages of one log level are quoted within `MAX_REPEAT_SECONDS`. Errors have no limit."""
 _LEADS: Final = re.compile(r"no action\. I am \(\S+\), the (?:standby )?leader with the lock")
 _FOLLOWS: Final = re.compile(r"no action\. I am \(\S+\), a secondary, and following a (?:standby )?leader \((\S+)\)")
 _NUMBER: Final = re.compile(r"0x[0-9a-f]+|\b[0-9A-F]+/[0-9A-F]+\b|\b[0-9A-F]{24}\b|\b\d+")
-"""Addresses, positions and files of the WAL, and counts. The digit in a node's name makes another message."""
+"""Matches the variable parts that are ignored when messages are compared: addresses, LSNs, WAL files and counts.
+
+The digit in a node's name is not matched, so messages about different nodes stay distinct.
+"""
 _PROMOTED: Final = Decision("promoted", "became the leader, on a new timeline.")
 _UNKNOWN: Final = Decision("unknown", "logged:")
 _ERROR: Final = Decision("unknown", "logged an error:", good=False)
@@ -58,7 +65,7 @@ _EXPLAINED_BY: Final = {
     },
     "no-etcd": {"demoted-no-etcd"},
 }
-"""A decision adds nothing after one of these."""
+"""For each decision, the earlier decisions that already explain it. After one of those, it is not published."""
 
 
 class Narrator:
@@ -74,11 +81,11 @@ class Narrator:
         self._decided_at: dict[Decision, float] = {}
         """When each decision was last logged, since the node's last ordinary cycle."""
         self._noise_at: dict[tuple[str, str], float] = {}
-        """The same for messages that also repeat between ordinary cycles, by level and message."""
+        """When each message that also repeats between ordinary cycles was last logged, by level and message."""
         self._promotion: LogLine | None = None
         """The start of a promotion that is not confirmed yet."""
         self._followed = ""
-        """The leader of the node's last ordinary cycle."""
+        """The leader that the node named in its last ordinary cycle."""
 
     @property
     def has_lost_etcd(self) -> bool:
@@ -100,7 +107,7 @@ class Narrator:
             self._report_noise(line, _ERROR if line.is_error else _UNKNOWN, _NUMBER.sub("", message))
 
     def confirm_promotion(self, at: float) -> None:
-        """Note that the node was a primary at this time, which completes a promotion that had begun."""
+        """Record that the node was a primary at the time `at`. If a promotion had begun, publish `promoted`."""
         line = self._promotion
         if line is not None and at >= line.at:
             self._promotion = None

@@ -1,4 +1,4 @@
-"""Find the reasons that Patroni does not log, in the leader key and the synchronous state."""
+"""Infer the reasons for Patroni's decisions that it does not log, from the leader key and the replication state."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pghalab.cluster.story.decisions import Decision
 
 
 def is_patroni_down(name: str, cluster: ClusterState) -> bool:
-    """Return whether a node's Patroni is known to be stopped or silent."""
+    """Return whether a node's Patroni is known to be stopped or not answering."""
     row = cluster.get_node(name)
     if row is None:
         return False
@@ -19,20 +19,20 @@ def is_patroni_down(name: str, cluster: ClusterState) -> bool:
 
 
 def list_decisions(cluster: ClusterState, name: str) -> list[ClusterEvent]:
-    """Return a node's decisions, the newest first."""
+    """Return the decisions in a node's Patroni log, newest first, without unknown messages and etcd retries."""
     events = reversed(cluster.events)
     return [event for event in events if event.node == name and event.decision not in ("unknown", "etcd-retry")]
 
 
 def _has_made_failsafe_call(name: str, cluster: ClusterState) -> bool:
-    """Return whether a node has called the other members since it lost etcd."""
+    """Return whether a node has sent `POST /failsafe` to the other members since it lost etcd."""
     decisions = (event.decision for event in list_decisions(cluster, name))
     last = next((decision for decision in decisions if decision not in ("demoted-no-etcd", "no-etcd")), "")
     return last in ("failsafe", "failsafe-failed")
 
 
 def explain_waiting(leader: str, cluster: ClusterState) -> Decision | None:
-    """Return why a replica takes no action although its leader has failed; None if it has not."""
+    """Return why a replica takes no action although its `leader` has failed; None if that leader has not failed."""
     view = get_current_view(cluster)
     if view is None or view.paused:
         return None
@@ -63,7 +63,7 @@ def add_reason(decision: Decision, node: str, cluster: ClusterState) -> Decision
 
 
 def _find_winner(loser: str, view: PatroniView, cluster: ClusterState) -> str:
-    """Return the holder of the key; empty if there is none, or if the view may still show the failed leader."""
+    """Return the node that won the leader race; empty if none has, or if `view` may still show the failed leader."""
     if view.leader is None or view.leader == loser or view.lease_left is not None:
         return ""
     return "" if is_patroni_down(view.leader, cluster) else view.leader

@@ -1,4 +1,7 @@
-"""Explain the present state of the cluster in a sentence: the last line of the story."""
+"""Explain the present state of the cluster in one sentence, such as why no replica takes over.
+
+The console shows the sentence below its narrated log of Patroni's decisions.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +42,7 @@ class Situation:
 
 @dataclass(frozen=True, slots=True)
 class _Reason:
-    """Why members stay out of the election, as the text after one name and after several."""
+    """Why members stay out of the election, worded to follow one member's name, and to follow several names."""
 
     singular: str
     plural: str
@@ -114,7 +117,7 @@ def _explain_free_key(cluster: ClusterState, view: PatroniView, writers: Sequenc
 
 
 def _find_obstacle(cluster: ClusterState, view: PatroniView, member: PatroniMember) -> _Reason | None:
-    """Return why a member stays out of the election; None if no lasting reason is known."""
+    """Return why a member stays out of the election; None if no persistent reason is known."""
     if member.nofailover:
         return _Reason("has the tag nofailover", "have the tag nofailover")
     decisions = list_decisions(cluster, member.name)
