@@ -1,4 +1,4 @@
-"""Why it happened. All candidates are weighed against the same lines, and the earliest of the deepest is the cause."""
+"""Find the root cause of an outage: of the candidates that the logs prove, the deepest wins, and then the earliest."""
 
 import bisect
 from typing import Callable, Dict, Iterator, List, NamedTuple, Sequence
@@ -12,11 +12,15 @@ BEFORE = 120
 AFTER = 120
 """The seconds after an outage in which its effects are searched."""
 SYMPTOM, FAULT, ROOT = range(3)
-"""How much a finding explains. A full disk explains a crash, so it replaces that finding."""
+"""The depth of a cause, from shallow to deep. A full disk explains a crash, so it is deeper and replaces that cause."""
 
 
 class RootCause(NamedTuple):
-    """A cause, the lines that show it, and the next step. Without `is_proven`, the lines only suggest it."""
+    """A candidate cause of an outage, the log lines that show it, and the advice for the user.
+
+    `depth` is `SYMPTOM`, `FAULT` or `ROOT`: a deeper cause explains the shallower ones. If `is_proven` is False, the
+    lines only suggest the cause.
+    """
 
     depth: int
     cause: str
@@ -26,10 +30,14 @@ class RootCause(NamedTuple):
 
 
 class Evidence:
-    """The lines about one outage. Those from before the leader's last healthy line prove nothing."""
+    """The log events of all nodes around one outage.
+
+    Events from before the old leader's last heartbeat line ("the leader with the lock") prove nothing, and are left
+    out.
+    """
 
     def __init__(self, outage: Outage, events: List[Event], times: List[float], logs: List[Log], until: float) -> None:
-        """`times` are those of the events, and `until` is the start of the next outage."""
+        """`times` has the timestamp of each of the sorted `events`, and `until` is the start of the next outage."""
         self.outage = outage
         self.logs = logs
         self.old = outage.old or "the old leader"
@@ -41,32 +49,38 @@ class Evidence:
             beats = events[bisect.bisect(times, healthy.when - 45) : bisect.bisect(times, healthy.when)]
         beat_times = {event.when for event in beats if event.kind == "leads" and event.node == outage.old}
         self.is_steady = len(beat_times) >= 3
-        """Whether the leader logged each cycle. In an extract, or with deduplicate_heartbeat_logs, a gap is normal."""
+        """Whether the leader logged each HA loop. In an excerpt, or with deduplicate_heartbeat_logs, a gap is normal.
+        """
         begin = max(outage.after, min(outage.first.when, self.start) - BEFORE)
         if healthy:
             begin = healthy.when if self.is_steady else max(begin, healthy.when)
         reason_at = reason.when if reason else 0
         ended_at = outage.ended if outage.end else 0
         self.decided = min(outage.ended, max(self.start, reason_at) + MAX_STALE_SECONDS)
+        """When the outage ended, but at most `MAX_STALE_SECONDS` after its start or the old leader's stated reason."""
         last_effect = max(self.decided, ended_at, reason_at) + AFTER
         next_outage = max(until, self.decided + 1)
         end = min(last_effect, next_outage)
         self.events = events[bisect.bisect(times, begin) : bisect.bisect_left(times, end)]
         self.pulse = [event for event in self.events if event.node == outage.old and event.program == PATRONI]
+        """Patroni's lines on the old leader."""
         nearby = (event for event in self.events if abs(event.when - self.start) <= MAX_STALE_SECONDS)
         self.elsewhere = [event for event in nearby if event.node != outage.old and event.program == PATRONI]
         """Patroni's lines on the other nodes, from the time of the failure."""
 
     def find(self, *kinds: str, late: float = 3) -> List[Event]:
-        """Return the events of all nodes, until `late` seconds after the outage was decided."""
+        """Return the events of these kinds from all nodes, until `late` seconds after the time `decided`."""
         return [event for event in self.events if event.kind in kinds and event.when <= self.decided + late]
 
     def find_own(self, *kinds: str, late: float = 3) -> List[Event]:
-        """Return the events of the old leader."""
+        """Return the events of these kinds from the old leader, until `late` seconds after the time `decided`."""
         return [event for event in self.find(*kinds, late=late) if event.node == self.outage.old]
 
     def find_trouble(self, *kinds: str) -> List[Event]:
-        """Return the old leader's events until it gave its reason, which can be after another node took over."""
+        """Return the old leader's events of these kinds, until it logged why it stepped down.
+
+        That can be after another node took over.
+        """
         reason = self.outage.reason
         delay = max(0, reason.when - self.decided) if reason else 0
         return self.find_own(*kinds, late=3 + delay)
@@ -77,7 +91,7 @@ class Evidence:
 
     @property
     def was_restarted(self) -> bool:
-        """Whether the old leader's first lines after its last healthy one are those of a new process."""
+        """Whether Patroni on the old leader was restarted: its first lines after the last heartbeat are a startup's."""
         first = next((event for event in self.pulse if event.kind not in ("other", *ALARMS)), None)
         if first is None or first.kind != "started":
             return False
@@ -99,7 +113,10 @@ class Evidence:
         return demotion is not None and not any(event.when < self.outage.reasons[0].when for event in starts)
 
     def ask_for(self, *programs: str) -> str:
-        """Return the advice to add the first of the old leader's logs that is missing, or else to read the last."""
+        """Return advice about the old leader's logs of these `programs`.
+
+        It asks for the first log that is missing. If none is, it advises reading the log of the last program.
+        """
         given = {program for log in self.logs if self.outage.old in log.nodes for program in log.programs}
         missing = [program for program in programs if program not in given]
         if missing:
@@ -122,6 +139,7 @@ _STATED = {
 
 
 def _weigh_stated(evidence: Evidence) -> Iterator[RootCause]:
+    """Yield the cause that Patroni's own message states, such as a requested switchover."""
     reason = evidence.outage.reason
     assert reason is not None
     kind = {"graceful": "requested", "demote-cluster": "standby"}.get(reason.detail, reason.kind)
@@ -133,7 +151,10 @@ def _weigh_stated(evidence: Evidence) -> Iterator[RootCause]:
 
 
 def _weigh_system(evidence: Evidence) -> Iterator[RootCause]:
-    """These count whatever Patroni's reason is, but a stop after that reason is only a repair or an effect."""
+    """Yield the causes at the level of the operating system: the OOM killer, a signal, systemd or a full disk.
+
+    They apply whatever reason Patroni logged. A stop after that reason is ignored, as it is a repair or an effect.
+    """
     old = evidence.old
     reasons = evidence.outage.reasons
     memory = evidence.find_own("memory")
@@ -155,6 +176,7 @@ def _weigh_system(evidence: Evidence) -> Iterator[RootCause]:
 
 
 def _weigh_postgres(evidence: Evidence) -> Iterator[RootCause]:
+    """Yield the causes for which the old leader's PostgreSQL had stopped, or could not start."""
     old = evidence.old
     reason = evidence.outage.reason
     assert reason is not None
@@ -186,7 +208,7 @@ def _weigh_postgres(evidence: Evidence) -> Iterator[RootCause]:
 
 
 def _weigh_key(evidence: Evidence) -> Iterator[RootCause]:
-    """The leader could not keep its key: because of the store, the network, or because Patroni did not run."""
+    """Yield the causes for which the leader key was not renewed: the DCS, the network, or Patroni not running."""
     trouble = evidence.find_trouble(*STORE_TROUBLE, "offline", "conflict")
     yield from _weigh_stall(evidence)
     if evidence.was_restarted or (not trouble and not evidence.find_trouble("unrenewed")):
@@ -204,7 +226,10 @@ def _weigh_key(evidence: Evidence) -> Iterator[RootCause]:
 
 
 def _weigh_stall(evidence: Evidence) -> Iterator[RootCause]:
-    """Patroni queries PostgreSQL before it renews the key, so a query that hangs lets the key expire."""
+    """Yield a hanging PostgreSQL as the cause, if the logs show one.
+
+    Patroni queries PostgreSQL before it renews the leader key, so a query that hangs lets the key expire.
+    """
     old = evidence.old
     began = evidence.outage.healthy if evidence.is_steady else None
     for event in evidence.pulse:
@@ -220,6 +245,7 @@ def _weigh_stall(evidence: Evidence) -> Iterator[RootCause]:
 
 
 def _weigh_store(evidence: Evidence) -> Iterator[RootCause]:
+    """Yield the causes in the DCS (the store), or in the network between the old leader and the DCS."""
     old = evidence.old
     outage = evidence.outage
     elsewhere = evidence.elsewhere
@@ -276,6 +302,7 @@ def _weigh_store(evidence: Evidence) -> Iterator[RootCause]:
 
 
 def _weigh_freeze(evidence: Evidence) -> Iterator[RootCause]:
+    """Yield a frozen or overloaded machine as the cause, if the old leader's Patroni log has a long gap."""
     healthy = evidence.outage.healthy
     old = evidence.old
     reason = evidence.outage.reason
@@ -303,7 +330,7 @@ def _weigh_freeze(evidence: Evidence) -> Iterator[RootCause]:
 
 
 def _weigh_absence(evidence: Evidence) -> Iterator[RootCause]:
-    """The leader gave no reason in time, so only its system and the other nodes can show one."""
+    """Yield the causes for a leader that logged no reason in time, from its system log and the other nodes' logs."""
     old = evidence.old
     outage = evidence.outage
     journal = _JOURNAL.format(old=old)
@@ -364,7 +391,7 @@ _WEIGHERS: Dict[str, Callable[[Evidence], Iterator[RootCause]]] = {
 
 
 def explain(evidence: Evidence) -> List[RootCause]:
-    """Return the proven cause, and then the deeper ones that are only possible. The list is never empty."""
+    """Return the proven cause of an outage, and then any deeper causes that are only possible. Never empty."""
     reason = evidence.outage.reason
     if reason is None:
         kind = ""

@@ -1,4 +1,4 @@
-"""Put all lines on one clock. The zone of a log that does not name it is found from events that logs share."""
+"""Convert all log times to one clock. A missing time zone is inferred from events that appear in several logs."""
 
 import bisect
 import time
@@ -14,13 +14,14 @@ TOLERANCE_SECONDS = 20
 """The seconds by which two logs may differ about the same event."""
 ZONE_STEP = 30 * MINUTE
 Landmarks = Dict[str, List[float]]
+"""The times of events that appear in several logs, such as a promotion, by a name for the event."""
 
 
 class Clocks:
-    """The offset of each node's local time. Only for `nodes_with_zone` is it more than an assumption."""
+    """The UTC offset of each node's local time. It is known for `nodes_with_zone`, and only assumed for the others."""
 
     def __init__(self, events: List[Event], logs: List[Log], zones: Dict[str, int]) -> None:
-        """`zones` are those of the command line; raises ValueError if one fits no log."""
+        """`zones` has the offsets from `--tz`, by node or log name; raises ValueError if a name matches no log."""
         dated = [log.blocks[-1].last.wall for log in logs if log.programs and log.blocks]
         dated += [event.when for event in events]
         self.near = max(filter(has_year, dated), default=time.time() - 180 * 24 * HOUR)
@@ -77,7 +78,7 @@ class Clocks:
                 placed[name] = sorted(placed[name] + [when - offset for when in times])
 
     def place(self, stamp: Stamp, node: str) -> float:
-        """Return a time on the common clock."""
+        """Convert a timestamp from a node's log to the common clock."""
         if not has_time(stamp.wall):
             return stamp.wall
         offset = self.offsets.get(node, 0) if stamp.offset is None else stamp.offset
@@ -104,7 +105,7 @@ class Clocks:
         return merged
 
     def get_display(self, event: Event) -> Tuple[int, str]:
-        """Return the seconds to add for printing the times around an event, and the name of that zone."""
+        """Return the zone for printing the times around an event: its offset from the common clock, and its name."""
         if event.offset is not None or event.node in self.nodes_with_zone:
             return 0, "UTC"
         is_shared = not self.nodes_with_zone and len(set(self.offsets.values())) == 1
@@ -131,7 +132,10 @@ def _resolve_zones(zones: Dict[str, int], logs: List[Log]) -> Dict[str, int]:
 
 
 def _find_landmarks(groups: Iterable[List[Event]]) -> Landmarks:
-    """Return the times of the events that another log shows, too. Each group has the events of one node."""
+    """Return the times of the landmarks: events such as a promotion, which also appear in other logs.
+
+    Each of the `groups` has the events of one node.
+    """
     landmarks: Landmarks = defaultdict(list)
     for group in groups:
         events = sorted((event for event in group if has_time(event.when)), key=lambda event: event.when)
@@ -170,7 +174,10 @@ def _find_landmarks(groups: Iterable[List[Event]]) -> Landmarks:
 
 
 def _find_offset(own: Landmarks, placed: Landmarks, expected: int) -> Optional[int]:
-    """Return the offset with which most landmarks agree; None if there is no clear one."""
+    """Return the zone offset that best matches a node's landmarks (`own`) with those already aligned (`placed`).
+
+    The `expected` offset wins if it has at least half as many matches as the best. Return None if no offset is clear.
+    """
     votes: Counter[int] = Counter()
     comparable = 0
     for name, times in own.items():

@@ -1,4 +1,4 @@
-"""The command line."""
+"""The command line of failover-report: parse the arguments, run the analysis and print the report."""
 
 import argparse
 import bisect
@@ -55,7 +55,7 @@ def _parse_arguments() -> argparse.Namespace:
 
 
 def _is_since(event: Event, since: Optional[Stamp], clocks: Clocks) -> bool:
-    """A time without a zone is compared with the times that the report prints."""
+    """Return whether an event is not before `--since`, whose default zone is the one that the report prints."""
     if since is None or not has_time(event.when):
         return True
     offset = since.offset
@@ -65,7 +65,7 @@ def _is_since(event: Event, since: Optional[Stamp], clocks: Clocks) -> bool:
 
 
 def _select_times(outages: List[Outage], clocks: Clocks) -> Callable[[Log, Stamp, Stamp], bool]:
-    """Return a test of whether a part of a log is near one of the outages."""
+    """Return a predicate for whether the part of a log between two timestamps is near one of the outages."""
     moments = sorted(
         event.when
         for outage in outages

@@ -1,4 +1,4 @@
-"""Files, folders and archives, as blocks of UTF-8 lines. Archives are read, never extracted."""
+"""Read log files, directories and archives as blocks of UTF-8 lines. Archives are streamed, never extracted."""
 
 import codecs
 import importlib
@@ -30,7 +30,7 @@ _JOURNAL_FIELD = re.compile(rb" *(__REALTIME_TIMESTAMP|_HOSTNAME|SYSLOG_IDENTIFI
 
 
 class Input(NamedTuple):
-    """A file on the disk or a pipe, with the node that the command line names for it."""
+    """A file or a pipe to read, with the node from its `NODE=FILE` argument. `spool` is a pipe's temporary copy."""
 
     node: str
     name: str
@@ -38,7 +38,7 @@ class Input(NamedTuple):
 
 
 class Member(NamedTuple):
-    """One log: a file, or a part of an archive. Without a stream, `problem` has the reason."""
+    """One log: a plain file, or a member of an archive. If `stream` is None, `problem` has the reason."""
 
     name: str
     stream: Optional["io.BufferedReader"]
@@ -80,7 +80,7 @@ def _list_folder(folder: str) -> List[Path]:
 
 
 def _spool(pipe: IO[bytes]) -> IO[bytes]:
-    """Return a nameless copy of a pipe, because each log is read more than once."""
+    """Copy a pipe into an anonymous temporary file and return that, because each log is read more than once."""
     copy = tempfile.TemporaryFile()  # noqa: SIM115
     shutil.copyfileobj(pipe, copy)
     copy.flush()
@@ -165,7 +165,10 @@ def _read_block(stream: IO[bytes]) -> bytes:
 
 
 def _convert(stream: "io.BufferedReader") -> Optional[Iterator[bytes]]:
-    """Return the blocks of a log that is not UTF-8 with a line for each message; None if it is."""
+    """Convert a log in UTF-16, multi-line JSON or a journal export format to blocks of UTF-8, one message a line.
+
+    Return None if the log needs no conversion.
+    """
     head = stream.peek(512)[:512]
     # In UTF-16, every other byte of ASCII text is zero.
     has_odd_zeros = head[1:8:2] == bytes(4)

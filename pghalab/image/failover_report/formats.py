@@ -1,4 +1,4 @@
-"""Line formats: remove what collectors, terminals and tickets put around a message."""
+"""Parse a log line: strip the prefixes, JSON wrappers and markup that log collectors, terminals and tickets add."""
 
 import csv
 import json
@@ -39,12 +39,15 @@ class Line(NamedTuple):
 
 
 def join_wrapped(data: bytes) -> bytes:
-    """Return a block with each failed request in one line. A terminal wraps it before the word that has the cause."""
+    """Return a block of log lines in which each wrapped `Request failed to …` message is joined into one line.
+
+    A terminal wraps that message before the word that names the cause.
+    """
     return _WRAPPED.sub(lambda request: b"".join(request[0].splitlines()), data)
 
 
 def parse_line(row: bytes) -> Line:
-    """Return the parts of a line, whose wrappers may be nested."""
+    """Return the timestamp, host and message of a log line, after removing its possibly nested wrappers."""
     text = _clean(row.decode(errors="replace"))
     stamp: Optional[Stamp] = None
     host = ""

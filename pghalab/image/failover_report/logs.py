@@ -1,4 +1,4 @@
-"""Read logs in little time and memory: index all blocks, and parse only those that matter."""
+"""Read large logs in little time and memory: index them in blocks, and parse only the blocks near an outage."""
 
 import itertools
 import re
@@ -26,7 +26,7 @@ from .times import DAY, Stamp, has_year
 CYCLE = 10
 """By default, Patroni writes a line every 10 seconds."""
 SILENCE = 25
-"""Seconds without a line that put the leader key at risk. By default, it lasts for 30."""
+"""A gap in Patroni's log, in seconds, that puts the leader key at risk. The default `ttl` is 30."""
 MAX_QUOTE_CHARACTERS = 200
 EDGE_LINES = 6
 """How many lines are kept at each end of a run of repeating lines."""
@@ -38,7 +38,7 @@ _OWNERS = [
 
 
 class Block(NamedTuple):
-    """The place of some lines in a log, and the times of the first and the last one."""
+    """A block of consecutive log lines: its byte offset in the log, and the timestamps of its first and last line."""
 
     offset: int
     first: Stamp
@@ -46,7 +46,7 @@ class Block(NamedTuple):
 
 
 class Log:
-    """A log, and what is known about it."""
+    """One log file, with its index of blocks, its parsed events, and the nodes and programs that wrote it."""
 
     def __init__(self, source: Input, number: int, member: Member) -> None:
         self.source = source
@@ -60,12 +60,13 @@ class Log:
         self.nodes: List[str] = []
         self.healthy_spans: List[Tuple[Stamp, Stamp]] = []
         self.cycle = 0.0
-        """The usual seconds between the leader's healthy lines; 0 if Patroni does not log each cycle."""
+        """The usual seconds between the leader's heartbeat lines; 0 if Patroni does not log each HA loop."""
         self.is_foreign = False
+        """Whether PostgreSQL's messages are in another language than English."""
 
 
 class Event(NamedTuple):
-    """A line that matters. `when` is its time as written, until the clocks are aligned."""
+    """A recognized log line. `when` is its timestamp as written, until `Clocks` converts it to the common clock."""
 
     when: float
     offset: Optional[int]
@@ -131,7 +132,10 @@ def _scan(log: Log, member: Member, since: Optional[float]) -> None:
 
 
 def _index_heartbeats(log: Log, data: bytes) -> None:
-    """Note when the leader was healthy. To save time, a run of lines is parsed only if it lasts too long."""
+    """Record the time spans in which the leader logged its heartbeat line ("the leader with the lock").
+
+    For speed, only the first and last line of each batch are parsed, unless they are so far apart that it has a gap.
+    """
     rows = list(filter(_HEARTBEAT.search, data.splitlines()))
     # With deduplicate_heartbeat_logs, Patroni writes a healthy line only after one that names the owner.
     if len(rows) > data.count(b"Lock owner") + 2:
@@ -179,7 +183,7 @@ def _find_last_stamp(data: bytes) -> Optional[Stamp]:
 
 
 def _show_progress(member: Member, blocks: Iterator[Tuple[int, bytes]]) -> Iterator[Tuple[int, bytes]]:
-    """Pass the blocks on. In a terminal, show how much of a compressed file has been read."""
+    """Yield the blocks unchanged. In a terminal, show how much of a compressed file has been read."""
     is_shown = member.is_packed and sys.stderr.isatty()
     shown_at = 0.0
     try:
@@ -195,7 +199,10 @@ def _show_progress(member: Member, blocks: Iterator[Tuple[int, bytes]]) -> Itera
 
 
 def read_around(logs: List[Log], is_near: Callable[[Log, Stamp, Stamp], bool]) -> None:
-    """Add the events of the times that `is_near` accepts, from all logs."""
+    """Parse the blocks that are near an outage, and add their events to the logs.
+
+    `is_near` takes a log and the first and last timestamp of a block, and returns whether to parse that block.
+    """
     for source, group in itertools.groupby(logs, lambda log: log.source):
         pending = {}
         for log in group:
@@ -253,7 +260,7 @@ def _parse_block(
 
 
 def _get_owner(event: Event) -> str:
-    """Return the owner of the key according to a line: "None" if the key is free, empty if the line names none."""
+    """Return the leader key's holder according to a line: "None" if the key is free, empty if the line names none."""
     if event.kind in VACANT_KINDS:
         return "None"
     if event.kind == "leads":
@@ -264,7 +271,7 @@ def _get_owner(event: Event) -> str:
 
 
 def _thin(events: List[Event], is_near: Optional[Callable[[Log, Stamp, Stamp], bool]]) -> List[Event]:
-    """Return the events without the middle of each run that only repeats itself, unless it is near an outage."""
+    """Return the events with only both ends of each run of repeated messages. Events near an outage are all kept."""
     keep: Set[int] = set()
     runs: Dict[Tuple[str, str], List[int]] = {}
     owners: Dict[str, str] = {}

@@ -1,4 +1,4 @@
-"""The messages that matter, of Patroni 2.1 to 4.1, PostgreSQL, etcd and the system."""
+"""Classify the relevant log messages of Patroni 2.1 to 4.1, PostgreSQL, etcd and the operating system."""
 
 import re
 from functools import lru_cache
@@ -11,7 +11,10 @@ SYSTEM = "system"
 
 
 class Sign(NamedTuple):
-    """A kind of message. The pattern is in lower case, and its group is the `{detail}` of the meaning."""
+    """A regular expression for one kind of log message, and the text that the report prints for it.
+
+    `pattern` is matched against the message in lower case. Its first group fills `{detail}` in `meaning`.
+    """
 
     kind: str
     pattern: str
@@ -164,7 +167,7 @@ REPEATING_KINDS = ROUTINE_KINDS.union(
     (*VACANT_KINDS, "down", "tried", "overdue", "position", "refused", "hanging", "silent", "no_status"),
     ("slow", "lonely", "promoting", "unclean", "no_space", "stalled", "error"),
 )
-"""These can fill a log for days."""
+"""The kinds of messages that can repeat for days, and so fill a log."""
 OTHER = Sign("other", "")
 """Any other line of Patroni. It shows that Patroni was running."""
 UNKNOWN_ERROR = Sign("error", "")
@@ -174,7 +177,7 @@ TRIGGERS = (
     b"DCS", b"No more ", b"is not running", b"crash", b"after failure", b"start has", b"startup timeout",
     b"standby cluster", b"pid=", b"leader node", b"Stopping ", b"[Errno 28]",
 )  # fmt: skip
-"""Each outage leaves one of these in Patroni's log, or changes the owner of the key. They are fast to search for."""
+"""Substrings for a fast prefilter. Each outage leaves one of them in Patroni's log, or changes the leader."""
 
 _PROGRAMS = (
     (PATRONI, re.compile(r"^INFO:  std(?:out|err)=")),
@@ -197,7 +200,10 @@ FOREIGN_LEVEL = re.compile(r"\b(?:FEHLER|PANIK|TIPP|ERREUR|PANIQUE|ERRORE|СОО
 
 
 class Message(NamedTuple):
-    """What a line means. `own_name` is the node that Patroni calls itself in it."""
+    """The classification of a log line.
+
+    `own_name` is the member name that Patroni gives for itself in the line, and `store` the DCS that the line mentions.
+    """
 
     program: str
     sign: Optional[Sign]

@@ -1,4 +1,4 @@
-"""Find the node of each line: Patroni's own name for it, which the other nodes use, too."""
+"""Find the node that wrote each log line. Nodes get their Patroni member names, which the other logs use, too."""
 
 import itertools
 import re
@@ -15,7 +15,7 @@ _GENERIC = re.compile(
 
 
 def assign_nodes(logs: List[Log]) -> List[Event]:
-    """Return the events of all logs with their nodes, and note the nodes of each log."""
+    """Return the events of all logs, each with its node, and set `nodes` on each log."""
     streams: Dict[Tuple[Log, str], List[Event]] = defaultdict(list)
     for log in logs:
         for offset in sorted(log.events):
@@ -59,7 +59,10 @@ def assign_nodes(logs: List[Log]) -> List[Event]:
 
 
 def _follow_names(events: List[Event], node: str) -> Iterator[Event]:
-    """Yield the events with the name that Patroni used last. Where the time jumps back, another extract begins."""
+    """Yield the events, each with the member name that Patroni last gave for itself, or else with `node`.
+
+    A backward jump in time marks the start of another pasted excerpt, which may be from another node.
+    """
     starts = [0]
     for number in range(1, len(events)):
         jump = events[number - 1].when - events[number].when
@@ -75,7 +78,7 @@ def _follow_names(events: List[Event], node: str) -> Iterator[Event]:
 
 
 def _find_in_path(path: str, names: Set[str]) -> str:
-    """Return the name that is a word of a path; the last one, if there are several."""
+    """Return the one of `names` that occurs as a whole word in a path; the last if several do, empty if none does."""
     places = [
         (word.end(), len(name), name)
         for name in names
@@ -85,7 +88,11 @@ def _find_in_path(path: str, names: Set[str]) -> str:
 
 
 def _guess_from_path(log: Log, own_names: Dict[Log, Set[str]], members: Set[str]) -> str:
-    """Return the node that the path names, or whose Patroni log is in the same folder, or a label from the path."""
+    """Guess the node of a log from its path.
+
+    The result is a member that the path names, or else the node whose Patroni log is in the same directory, or else the
+    most specific part of the path.
+    """
     path = PurePath(log.name)
     stem = path.name.split(".")[0]
     for part, folder in zip(reversed(path.parts), path.parents):

@@ -1,4 +1,4 @@
-"""What happened: the times in which the cluster had no working leader, and Patroni's own reason for each."""
+"""Find the outages in the log events: the periods without a working leader, and the reason that Patroni logged."""
 
 from typing import Dict, Iterator, List, Optional, Set, Tuple
 
@@ -9,11 +9,11 @@ from .messages import PATRONI, REASON_KINDS, VACANT_KINDS
 MAX_STALE_SECONDS = 30
 """For so many seconds after a change, a node can still report the state before it."""
 START_TIMEOUT_SECONDS = 300
-"""The seconds for which Patroni tries to start PostgreSQL by default, before it gives up the lead."""
+"""The default of `primary_start_timeout`: how long Patroni tries to start PostgreSQL before it releases the key."""
 STORE_TROUBLE = ("tried", "unreachable", "electing", "store_error", "denied")
 STOPS = ("ordered", "killed", "memory")
 ALARMS = ("error", "stalled", "no_space", "shutdown", "booted")
-"""A working leader can log these, so they suggest an outage only if no healthy line follows."""
+"""Kinds of events that a working leader can log, too. They suggest an outage only if no heartbeat line follows."""
 FAILED_REQUESTS = ("refused", "hanging", "silent", "no_status")
 
 
@@ -26,9 +26,9 @@ class Outage:
         self.first = first
         """The first sign of the outage."""
         self.healthy = healthy
-        """The old leader's last healthy line."""
+        """The old leader's last heartbeat line ("the leader with the lock")."""
         self.after = after
-        """The end of the outage before."""
+        """When the previous outage ended."""
         self.end: Optional[Event] = None
         self.reasons: List[Event] = []
         self.vacancy: Optional[Event] = None
@@ -39,7 +39,7 @@ class Outage:
 
     @property
     def reason(self) -> Optional[Event]:
-        """The line in which the old leader says best why it stopped leading."""
+        """The log line that gives the most specific reason why the old leader stepped down."""
         vagueness = {"restart": 1, "restarting": 1, "crash": 2, "full": 2, "down": 2, "demoted": 3}
         early = [
             event
@@ -65,7 +65,7 @@ class Outage:
 
     @property
     def ended(self) -> float:
-        """The time of its end; infinite if it has none."""
+        """When the outage ended; infinity if the logs show no end."""
         return self.end.when if self.end else float("inf")
 
     @property
@@ -76,7 +76,7 @@ class Outage:
 
 
 class _Tracker:
-    """Follows the leader key through the events of all nodes."""
+    """A state machine that follows the leader key through the events of all nodes, and collects the outages."""
 
     def __init__(self, logged: Set[str]) -> None:
         self.logged = logged
@@ -85,14 +85,14 @@ class _Tracker:
         self.current: Optional[Outage] = None
         self.healthy: Dict[str, Event] = {}
         self.deposed: Dict[str, Outage] = {}
-        """The outage of each node that has not led since. It may notice much later."""
+        """For each former leader, the outage in which it lost the key. It may notice and log that much later."""
         self.ended_at = float("-inf")
         self.early_stop: Optional[Event] = None
-        """A stopped PostgreSQL at the start of an extract, before a line names the leader."""
+        """A line about a stopped PostgreSQL at the start of a log excerpt, before any line names the leader."""
         self.alarms: Dict[str, Event] = {}
-        """The first stop or alarm of each node since its last healthy line."""
+        """Each node's first event of a kind in `STOPS` or `ALARMS` since its last heartbeat line."""
         self.unreachable_at = float("-inf")
-        """When a replica last failed to reach the store, if the leader's log is missing."""
+        """When a replica last failed to reach the DCS, if the leader's log is missing."""
         self.owners_by_node: Dict[str, str] = {}
         """The owner of the key that each node has named last; empty if it found none."""
 
@@ -121,7 +121,7 @@ class _Tracker:
             return False
         if event.node in self.owners_by_node:
             return self.owners_by_node[event.node] == owner
-        # An extract can begin with stale lines. If that owner really leads, its own log shows it.
+        # An excerpt can begin with stale lines. If that owner really is the leader, its own log shows it.
         return owner in self.logged
 
     def _apply(self, event: Event) -> None:
@@ -282,7 +282,7 @@ def find_outages(events: List[Event]) -> List[Outage]:
 
 
 def find_gaps(logs: List[Log], events: List[Event], clocks: Clocks) -> Iterator[Tuple[Event, Event]]:
-    """Yield the start and the end of each time in which the leader missed three healthy lines."""
+    """Yield the start and the end of each gap in which the leader's log lacks three or more heartbeat lines."""
     leader = next((event.node for event in reversed(events) if event.kind == "leads"), "")
     cycle = max((log.cycle for log in logs), default=0)
     if not leader or not cycle:

@@ -1,4 +1,4 @@
-"""The report, as plain text."""
+"""Format the report about the outages as plain text."""
 
 import itertools
 import textwrap
@@ -15,7 +15,7 @@ from .times import format_time, format_zone, has_time, has_year
 WIDTH = 80
 POSTGRES_WARNINGS = ("down", "crash", "full", "fatal", "stalled", "timeline", "promoting", "unclean")
 WARNINGS = (*POSTGRES_WARNINGS, *STORE_TROUBLE, "no_space", "killed", "memory")
-"""These get a note in logs that show no outage."""
+"""The kinds of events that the report mentions in a note if the logs show no outage."""
 _NO_REASON = "did not take the key, and logged no reason. In synchronous mode, only a synchronous standby may take it"
 
 
@@ -25,7 +25,7 @@ def make_printable(text: str) -> str:
 
 
 def wrap(label: str, *paragraphs: str) -> Iterator[str]:
-    """Yield paragraphs with one label."""
+    """Yield the wrapped and indented lines of the paragraphs, with the label in the margin of the first line."""
     wrapper = textwrap.TextWrapper(WIDTH - 8, break_on_hyphens=False, break_long_words=False)
     for paragraph in paragraphs:
         for row in wrapper.wrap(paragraph):
@@ -140,7 +140,7 @@ class Printer:
         return ["These logs do not show whether a replica could take over."]
 
     def _list_events(self, evidence: Evidence, proof: Sequence[Event], shift: int) -> Iterator[str]:
-        """Yield the events in their order. What a node repeats is shown once."""
+        """Yield the timeline of an outage, with `>` before the events in `proof`. Repeated events appear once."""
         healthy = evidence.outage.healthy
         events = [event for event in evidence.events if event.meaning and event.kind != "leads"]
         counts = Counter((event.node, self._format_meaning(event)) for event in events)
@@ -161,7 +161,7 @@ class Printer:
                 yield f" {'>' if key in proven else ' '}  {clock}  {event.node:<{width}}  {key[1]}{times}"
 
     def describe_calm(self, events: List[Event], gaps: List[Tuple[Event, Event]]) -> Iterator[str]:
-        """Yield what can be said of logs that show no outage."""
+        """Yield the report for logs that show no outage, including whether they are complete enough to rule one out."""
         # A node can own the key while its PostgreSQL is down, so only a healthy cycle counts.
         kinds = {event.kind for event in events}
         if not kinds & {"leads", "follows"}:

@@ -1,4 +1,4 @@
-"""Timestamps and time zones, as logs write them."""
+"""Parse and format the timestamps and time zones of log lines."""
 
 import calendar
 import re
@@ -32,7 +32,7 @@ _STAMPS = [
 
 
 class Stamp(NamedTuple):
-    """A time as it is written, in seconds since 1970, and the seconds by which its zone is ahead of UTC."""
+    """A log timestamp: its wall-clock time read as Unix time, and its UTC offset in seconds (None if not stated)."""
 
     wall: float
     offset: Optional[int]
@@ -79,7 +79,10 @@ def split_stamp(text: str) -> Tuple[Optional[Stamp], str]:
 
 
 def merge_stamps(outer: Optional[Stamp], inner: Stamp) -> Stamp:
-    """Return the time of a line with two timestamps. The program's own is exact, and the collector's has the zone."""
+    """Combine a log collector's timestamp (`outer`) with the program's (`inner`) in the same line.
+
+    The program's timestamp is exact, and the collector's supplies the time zone.
+    """
     if outer is None or outer.offset is None or inner.offset is not None:
         return inner
     ahead = inner.wall - (outer.wall - outer.offset)
@@ -88,7 +91,7 @@ def merge_stamps(outer: Optional[Stamp], inner: Stamp) -> Stamp:
 
 
 def has_time(wall: float) -> bool:
-    """Return whether a time is real. Lines without any timestamp are numbered from zero, to keep their order."""
+    """Return whether a value is a real time. Lines without a timestamp are numbered from 0, to keep their order."""
     return wall > 2 * DAY
 
 
@@ -98,7 +101,7 @@ def has_year(wall: float) -> bool:
 
 
 def add_year(wall: float, near: float) -> float:
-    """Return a time without a year in the year that puts it closest to `near`. Other times stay as they are."""
+    """Give a timestamp without a year the year that puts it closest to `near`. Other values are returned unchanged."""
     if has_year(wall) or not has_time(wall):
         return wall
     rest = time.gmtime(wall)[1:6]

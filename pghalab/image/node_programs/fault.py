@@ -1,7 +1,8 @@
-"""Breaks the cluster in one of seven ways, for an exercise, and repairs it.
+"""Breaks the cluster in one of seven ways, for a troubleshooting exercise, and repairs it.
 
-`fault start NUMBER` prints only the complaint of the users. `fault repair NUMBER` shows the commands that repair the
-fault, and restores the files and settings of before. Both work after any other repair, and can be repeated.
+`fault start NUMBER` prints only the symptom, as users would report it. `fault repair NUMBER` shows the commands that
+repair the fault, and restores the original files and settings. Both are idempotent, and also work after the learner has
+repaired the fault in another way.
 """
 
 from __future__ import annotations
@@ -25,9 +26,9 @@ from .paths import PGDATA
 from .servers import Connection, list_servers, read_nodes
 
 FOLDER = Path("/var/lib/postgresql/fault")
-"""One file for each active fault, with the files and settings of before."""
+"""Has one file for each active fault, with the original files and settings."""
 ROWS = 1000
-"""The rows of the table that shows whether a repair has lost any."""
+"""The number of rows in each fault's test table, which shows whether a repair has lost data."""
 ETCD_YAML = "/pgha/config/etcd.yaml"
 PATRONI_YAML = "/pgha/config/patroni.yaml"
 CTL = f"patronictl -c {PATRONI_YAML}"
@@ -93,7 +94,7 @@ def query(sql: str) -> Any:
 
 
 def add_rows(number: int, first: int, last: int) -> None:
-    """Add rows to the table of a fault. The first ones create it."""
+    """Insert the IDs `first` to `last` into the test table of fault `number`. If `first` is 1, recreate the table."""
     with connect() as connection:
         if first == 1:
             connection.execute(f"drop table if exists fault{number}")
@@ -167,7 +168,7 @@ def repair_rules(before: dict[str, Any]) -> None:
 
 LONELY = list(NODES)[-1]
 HELPER = list(NODES)[-2]
-"""The member that is asked, and that later gets the small limit."""
+"""The etcd member that runs the `etcdctl` commands. In fault 4, it gets the small quota."""
 
 
 def is_member(node: str) -> bool:
@@ -257,7 +258,7 @@ def repair_password(before: dict[str, Any]) -> None:
     wait_for(f"replication to {node}", lambda: is_streaming(node))
 
 
-# 4: one etcd member has a small limit, and its database is full.
+# 4: one etcd member has a small quota, and its database is full.
 
 
 def read_limit() -> dict[str, Any]:
@@ -380,7 +381,7 @@ def repair_override(before: dict[str, Any]) -> None:
 
 
 FREEZE_SECONDS = 40
-"""Seconds for which the leader's machine is frozen: longer than its lease."""
+"""Seconds for which the leader's machine is frozen: longer than the TTL of the leader key."""
 
 
 def wait_for_end_of_loop(node: str) -> None:
@@ -391,7 +392,10 @@ def wait_for_end_of_loop(node: str) -> None:
 
 
 def pass_night() -> None:
-    """Freeze the leader's Patroni and PostgreSQL until another server leads, and wait until all of them are fine."""
+    """Cause an unexplained failover, as if it had happened overnight, and wait until the old leader is streaming.
+
+    The leader's Patroni and PostgreSQL are frozen with SIGSTOP for long enough that another server takes over.
+    """
     old = read_leader()["node"]
     # Frozen during a request, Patroni could later blame etcd, and its log would point to the wrong cause.
     wait_for_end_of_loop(old)
@@ -408,7 +412,7 @@ def pass_night() -> None:
 
 @dataclass(frozen=True)
 class Fault:
-    """A way to break the cluster. `read` returns the files and settings of before, for the other two functions."""
+    """A way to break the cluster. `read` returns the original files and settings for `start` and `repair`."""
 
     complaint: str
     read: Callable[[], dict[str, Any]]
@@ -432,7 +436,7 @@ def state_file(number: int) -> Path:
 
 
 def repair(number: int) -> bool:
-    """Repair a fault and restore what was there before; return False if it is not active."""
+    """Repair a fault and restore the original files and settings; return False if the fault is not active."""
     if not state_file(number).exists():
         return False
     FAULTS[number].repair(json.loads(state_file(number).read_text()))

@@ -1,4 +1,8 @@
-"""The rows that servers have confirmed to a writer, and the outages and losses that follow from them."""
+"""Read a writer's record of acknowledged inserts, and compute the outages and the lost rows from it.
+
+A writer is the sample workload, which inserts numbered rows. In an on-call exercise, it is called the shop and runs as
+root, and its rows are called orders. Figures are the measured numbers of a report: the outage and the lost rows.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +18,13 @@ from .servers import Connection
 
 FOLDER = Path("/var/lib/postgresql/writer")
 SHOP = Path("/var/lib/shop")
-"""The folder of the shop. It is not in the home of postgres, who could replace it there."""
+"""The shop's directory. It is outside the home directory of postgres, so that this user cannot replace it."""
 FIGURES = Path.home() / ".figures.json"
-"""pghalab reads the figures of the last report there."""
+"""The file from which pghalab reads the measured numbers of the last report."""
 LONG_GAP_SECONDS = 2
 """Seconds without a confirmed row that the report always lists."""
 FINGERPRINT = "md5(extract(epoch from at)::text)"
-"""Identifies an order of the shop, so that an invented row with its number does not count."""
+"""SQL for a hash of an order's timestamp, so that a forged row with the same number does not pass for a lost order."""
 
 Figures = dict[str, Any]
 
@@ -32,12 +36,12 @@ class Row(NamedTuple):
     at: float
     server: str
     fingerprint: str = ""
-    """Only an order of the shop has one."""
+    """The value of `FINGERPRINT`; empty unless the writer is the shop."""
 
 
 @dataclass
 class Gap:
-    """A time in which no row was confirmed."""
+    """The interval between two consecutive confirmed rows."""
 
     seconds: float = 0.0
     begin: float = 0.0
@@ -54,7 +58,7 @@ class Gap:
 
 
 def is_shop(name: str) -> bool:
-    """Return whether this writer is an open shop."""
+    """Return whether the writer of this name is the shop of a running on-call exercise."""
     return name == "shop" and (SHOP / "alert").exists()
 
 
@@ -64,7 +68,7 @@ def find_file(name: str, suffix: str) -> Path:
 
 
 def read_rows(name: str, since: float = 0.0) -> list[Row]:
-    """Return the confirmed rows."""
+    """Return the rows that were confirmed to the writer `name` at or after the time `since`."""
     try:
         lines = find_file(name, "rows").read_text().splitlines()
     except FileNotFoundError:
@@ -80,7 +84,10 @@ def read_resumes(name: str) -> list[float]:
 
 
 def find_gaps(rows: Sequence[Row], resumes: Sequence[float] = ()) -> list[Gap]:
-    """Return the time from each row to the next. All programs measure an outage with this."""
+    """Return the interval from each row to the next. All programs measure outages with this function.
+
+    `resumes` has the times of snapshot restores. An interval that contains one is marked as not measured.
+    """
     gaps = []
     for old, new in pairwise(rows):
         has_restore = any(old.at < at <= new.at for at in resumes)
@@ -100,7 +107,7 @@ def find_lost(connection: Connection, name: str, rows: Sequence[Row]) -> list[in
 
 
 def save_figures(figures: Mapping[str, Figures]) -> None:
-    """Save the figures of each printed line, so that pghalab need not parse it."""
+    """Save the measured numbers of a report, keyed by the printed line, so that pghalab need not parse the output."""
     try:
         FIGURES.write_text(json.dumps(figures))
     except OSError as error:

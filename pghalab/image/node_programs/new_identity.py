@@ -1,4 +1,4 @@
-"""Gives a copied database cluster that is not running a system identifier of its own; pg_resetwal has to follow.
+"""Gives a stopped copy of a database cluster a new system identifier. Run pg_resetwal afterwards.
 
 pg_createsubscriber of PostgreSQL 17 does the same. The control file begins with the identifier, and its contents end
 with their CRC-32C.

@@ -1,4 +1,4 @@
-"""Runs the learner's client ~/orders.py, and judges it by the orders that it stores after a power cut."""
+"""Tests whether the learner's client ~/orders.py keeps inserting rows ("orders") after the leader loses power."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ COPIES = r"^\S*python\S* .*orders\.py"
 """Matches the command line of the client, but not that of an editor."""
 STARTS_WITHIN_SECONDS = 30
 RECOVERS_WITHIN_SECONDS = 20
-"""Seconds that the client has once a new leader accepts writes."""
+"""The timeout for the client to insert a row again, once a new leader accepts writes."""
 TABLE = "create table web_orders (id bigint generated always as identity, at timestamptz default now())"
 TIMES = "select array_agg(extract(epoch from at)::float8 order by at) from web_orders"
 
@@ -46,7 +46,7 @@ def query(statement: str) -> Any:
 
 
 def find_clients() -> list[int]:
-    """Return the sessions in which a copy of the client runs."""
+    """Return the Unix session ID of each running instance of the client."""
     pids = subprocess.run(["pgrep", "-d,", "-f", COPIES], capture_output=True, text=True).stdout.strip()
     if not pids:
         return []
@@ -55,7 +55,7 @@ def find_clients() -> list[int]:
 
 
 def wait_for_order(client: int, seconds: float) -> bool:
-    """Return whether the client stores one more order in time."""
+    """Return whether the client with this session ID inserts another order within `seconds`."""
     before = query("select count(*) from web_orders")
     deadline = time.monotonic() + seconds
     while query("select count(*) from web_orders") == before:
@@ -79,7 +79,7 @@ def stop() -> None:
 
 
 def start() -> int:
-    """Start the client with an empty table, and return its session once it stores orders."""
+    """Start the client with an empty table, and return its Unix session ID once it is inserting orders."""
     if not CLIENT.exists():
         raise NoVerdict(f"{CLIENT} is missing. Write it on this node, as in the first step of the lesson.")
     stop()
@@ -88,7 +88,7 @@ def start() -> int:
     query(f"drop table if exists web_orders; {TABLE}")
     # With the leader first, a client must also get past the dead server when it connects again.
     environment = {**os.environ, "PGHOST": ",".join(dict.fromkeys([*leaders, *servers]))}
-    # The end of an interrupted lesson step ends all processes that have this variable.
+    # When a lesson step is interrupted, pghalab kills all processes that have this variable.
     environment.pop("PGHALAB_RUN", None)
     with LOG.open("w") as log:
         client = subprocess.Popen(
@@ -108,7 +108,7 @@ def start() -> int:
 
 
 def cut(client: int) -> bool:
-    """Cut the power of the leader, and return whether this run of the client stores orders on the next one."""
+    """Cut the leader's power, and return whether the client inserts orders on the new leader without a restart."""
     if subprocess.run(["power-off", "--keep-ssh"]).returncode:
         raise NoVerdict("the failover did not work. Run `heal`, and try again.")
     print(f"The cluster is back. orders.py has {RECOVERS_WITHIN_SECONDS} seconds to follow.", flush=True)
@@ -131,7 +131,7 @@ def heal() -> None:
 
 
 def test() -> bool:
-    """Take a new run of the client through a power cut, save the verdict, and leave a healthy cluster."""
+    """Start the client, cut the leader's power, save and return whether the client recovered, and heal the cluster."""
     VERDICT.unlink(missing_ok=True)
     heal()
     client = start()

@@ -1,6 +1,8 @@
-"""Cuts the power of database servers, and prints the failover while it happens.
+"""Simulates a power cut on database servers, and prints the failover while it happens.
 
-A dead node has no process of postgres, and sends no packet except those of ssh to the host.
+On a dead node, all processes of the user postgres are killed, and the firewall drops all outgoing packets except those
+of ssh to the host. The shop is the sample workload of an on-call exercise, which inserts rows ("orders"). If it is
+running, its orders determine when the outage begins and ends.
 """
 
 from __future__ import annotations
@@ -36,11 +38,11 @@ NOT_OFF = 2
 LEADER_KEY = "/pgha/pgha_patroni_cluster/leader"
 CERTS = Path("/pgha/certs")
 ANSWERS_WITHIN_SECONDS = 15
-"""Seconds for each answer of a node that is to lose its power."""
+"""The timeout for each answer of a node that is being powered off."""
 RACE_SECONDS = 10
-"""Seconds within which a Patroni that has seen the key missing takes it, if it may."""
+"""Seconds within which an eligible Patroni takes the leader key, once it has seen that the key is free."""
 STALLED_AFTER_SECONDS = 40
-"""Seconds without any change after which no server is going to take over."""
+"""If the leader key does not change for this long, the program concludes that no server will take over."""
 
 # The node waits for a line before each part, so that all nodes die together, and so that its last answer arrives.
 CUT = """
@@ -73,11 +75,11 @@ class StillOn(Exception):
 
 @dataclass
 class PowerCut:
-    """One run, as `shop count` reads it."""
+    """The record of one power cut, from which `shop count` computes the result of an on-call exercise."""
 
     began: float
     ended: float
-    """The end of the time that a failover needs."""
+    """When the failover ended. The outage until then is not counted against the player."""
     problem: str = "power-off was interrupted"
     stopped: float = 0.0
     """When the nodes died; if that has stopped the shop, the time of its last order."""
@@ -88,7 +90,10 @@ class PowerCut:
                 notes.write(json.dumps(asdict(self)) + "\n")
 
     def print_event(self, text: str, at: float) -> None:
-        """Print an event. Its seconds are rounded from the stop, so that the outage is as long as in the count."""
+        """Print an event with its seconds since the start.
+
+        They are rounded relative to `stopped`, so that the printed outage is as long as the one in `shop count`.
+        """
         stopped_after = max(0, round(self.stopped - self.began))
         seconds = stopped_after + round(at - self.stopped)
         print(f"{seconds:3} s  {text}", flush=True)
@@ -130,7 +135,10 @@ def answers(node: str, port: int) -> bool:
 
 
 def expect(sessions: dict[str, subprocess.Popen[bytes]], word: str, problem: str) -> None:
-    """Wait until each node has printed a word, and let all continue."""
+    """Act as a barrier: wait until each node's script has printed `word`, and then let all of them continue.
+
+    Raises StillOn with the message `problem` if a node times out or prints something else.
+    """
     for node, ssh in sessions.items():
         assert ssh.stdout is not None
         readable, _, _ = select.select([ssh.stdout], [], [], ANSWERS_WITHIN_SECONDS)
@@ -142,7 +150,11 @@ def expect(sessions: dict[str, subprocess.Popen[bytes]], word: str, problem: str
 
 
 def cut_power(victims: Sequence[str], *, at_once: bool, keep_ssh: bool) -> None:
-    """Disconnect the nodes, kill their programs, and check both; raises StillOn."""
+    """Firewall the nodes, kill their processes, and verify both; raises StillOn.
+
+    Unless `at_once` is set, the clients are cut off a second earlier, so that the replicas get the last commit. With
+    `keep_ssh`, the other nodes can still log in over ssh.
+    """
     servers = list_servers()
     hold = DEAF if at_once else HOLD.format(servers=",".join(servers), after=len(servers) + 1)
     script = CUT.format(hold=hold)
@@ -176,7 +188,7 @@ def cut_power(victims: Sequence[str], *, at_once: bool, keep_ssh: bool) -> None:
 
 
 def read_leader_key(etcd_nodes: Sequence[str]) -> str | None:
-    """Return the owner of the key; empty if it has none, None if etcd does not answer."""
+    """Return the holder of the leader key; empty if it has none, None if etcd does not answer."""
     command = ["etcdctl", "--command-timeout=2s", "--endpoints", ",".join(f"{node}:2379" for node in etcd_nodes)]
     if (CERTS / "ca.crt").exists():
         command += [f"--cacert={CERTS}/ca.crt", f"--cert={CERTS}/node.crt", f"--key={CERTS}/node.key"]
@@ -185,7 +197,7 @@ def read_leader_key(etcd_nodes: Sequence[str]) -> str | None:
 
 
 def has_missed_vacancy(server: str) -> bool:
-    """Return whether Patroni runs on a server, and has not yet seen that the key is gone."""
+    """Return whether Patroni is running on a server, and has not yet noticed that the leader key is free."""
     scheme = "https" if (CERTS / "ca.crt").exists() else "http"
     status = subprocess.run(["curl", "-skm", "2", f"{scheme}://{server}:8008/patroni"], capture_output=True, text=True)
     is_refused = status.returncode == 7
@@ -193,7 +205,10 @@ def has_missed_vacancy(server: str) -> bool:
 
 
 def find_successor(survivors: Sequence[str], since: float) -> tuple[str, float] | None:
-    """Return the server that accepts writes, and since when. With a shop, it must have stored an order."""
+    """Return the server that accepts writes, and since when; None if none does.
+
+    If the shop is running, the server must have confirmed an order after `since`.
+    """
     if is_shop("shop"):
         rows = read_rows("shop", since)
         return (rows[0].server, rows[0].at) if rows else None
@@ -202,7 +217,11 @@ def find_successor(survivors: Sequence[str], since: float) -> tuple[str, float] 
 
 
 def announce(cut: PowerCut, victims: Sequence[str]) -> None:
-    """Print the death of the nodes. For the shop, they die with its last order, seconds before that is verified."""
+    """Print that the nodes have lost power.
+
+    If that has stopped the shop, the event gets the time of the last order, which is seconds before the power cut is
+    verified.
+    """
     last = read_rows("shop")[-1] if is_shop("shop") else None
     stops_shop = last is not None and last.server in victims and last.at > cut.began - LONG_GAP_SECONDS
     cut.stopped = last.at if last and stops_shop else cut.ended

@@ -30,7 +30,7 @@ def list_servers() -> list[str]:
 
 
 def conninfo(hosts: str = "", port: int = 5432) -> str:
-    """Return the connection string for the server that accepts writes, by default among all."""
+    """Return a libpq connection string that selects the writable server among `hosts`, by default among all servers."""
     # root has neither a role nor a password of its own.
     login = "" if os.geteuid() else f" user=postgres passfile={PASSFILE}"
     return (

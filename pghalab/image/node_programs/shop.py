@@ -1,6 +1,10 @@
-"""The shop of a night: a writer that only root controls, and the count of what the night has cost.
+"""Runs the sample workload of a night (an on-call exercise), and computes the lost rows and the downtime.
 
-Its folder has the writer's files, the time of the alert, the recorded tables, and a line for each `power-off`.
+The shop is a `writer` process that only root controls. It inserts numbered rows, called orders. The alert is the moment
+at which the player is paged, and from which the downtime counts. A copy is the data on one server.
+
+The shop's directory has the writer's files, the time of the alert, the row hashes of the tables from `shop record`, and
+the records of `power-off`.
 """
 
 from __future__ import annotations
@@ -39,11 +43,11 @@ from .servers import Connection, conninfo, list_servers
 
 WRITER = "/usr/local/bin/writer"
 OPENS_WITHIN_SECONDS = 120
-"""Seconds that the opening waits for a server, which is enough for a failover."""
+"""How long `shop open` retries until a server accepts writes. This is enough for a failover."""
 SELLS_WITHIN_SECONDS = 8
-"""Seconds that the count waits for an order. A new connection needs two for each dead server."""
+"""How long `shop count` waits for a new order. A new connection takes two seconds for each dead server."""
 SETTINGS = "-c statement_timeout=20s -c timezone=UTC -c datestyle=ISO"
-"""The text of a row must not depend on a server's settings."""
+"""Session settings. Rows are hashed as text, which must not depend on a server's settings."""
 COPIES = "The copies when the alert came:"
 
 Span = tuple[float, float]
@@ -51,11 +55,11 @@ Span = tuple[float, float]
 
 @dataclass
 class Copy:
-    """The rows that a server lacks."""
+    """The number of rows that one server's copy of the data lacks."""
 
     orders: int
     tables: dict[str, int]
-    """The missing rows of each recorded table that has no orders."""
+    """The number of missing rows in each recorded table whose rows do not count as orders."""
 
 
 class Table(TypedDict):
@@ -63,7 +67,7 @@ class Table(TypedDict):
 
     columns: list[str]
     rows: list[str]
-    """The fingerprint of each row."""
+    """The MD5 hash of each row."""
     has_orders: bool
 
 
@@ -110,7 +114,10 @@ def read_tables() -> dict[str, Table]:
 
 
 def record_table(table: str, *, has_orders: bool) -> str:
-    """Save the fingerprints of a table's rows, as the leader has them now."""
+    """Save the hashes of a table's current rows on the leader, so that missing rows can be counted later.
+
+    With `has_orders`, its missing rows count as lost orders.
+    """
     try:
         with connect(",".join(list_servers()), "read-write") as connection:
             query = sql.SQL("select * from {} limit 0").format(sql.Identifier(*table.split(".")))
@@ -125,7 +132,7 @@ def record_table(table: str, *, has_orders: bool) -> str:
 
 
 def compare(server: str, orders: Sequence[Row], tables: dict[str, Table]) -> Copy | None:
-    """Return the rows that a server lacks, or None if it cannot be asked."""
+    """Count the orders and recorded rows that a server lacks; None if it cannot be queried."""
     gone = (psycopg.errors.UndefinedTable, psycopg.errors.UndefinedColumn)
     copy = Copy(len(orders), {})
     try:
@@ -167,10 +174,10 @@ def describe_copies(copies: dict[str, Copy | None]) -> list[str]:
 
 
 def raise_alert() -> str:
-    """Save the state of the copies. The seconds without the shop are the player's from now on."""
+    """Record how many orders each server lacks, and the time of the alert. Later downtime counts against the player."""
     copies = compare_all(read_rows("shop"))
     (SHOP / "copies").write_text("\n".join(describe_copies(copies)))
-    # They would show the cause.
+    # Only root may read the file, because it would reveal the cause to the player.
     (SHOP / "copies").chmod(0o600)
     (SHOP / "alert").write_text(f"{time.time()}\n")
     return "The phone rings."
@@ -186,7 +193,7 @@ def wait_for_order(seconds: float) -> str:
 
 
 def read_power_cuts() -> list[dict[str, Any]]:
-    """Return the last note of each `power-off`."""
+    """Return the final record of each run of `power-off`."""
     path = SHOP / "power-off"
     if not path.exists():
         return []
@@ -195,7 +202,7 @@ def read_power_cuts() -> list[dict[str, Any]]:
 
 
 def find_outages(orders: Sequence[Row], now: float) -> list[Gap]:
-    """Return the outages of the shop. One that still lasts has no new server."""
+    """Return the outages of the shop. An ongoing outage has an empty `new_server`."""
     *ended, current = find_gaps([*orders, orders[-1]._replace(at=now)], read_resumes("shop"))
     outages = [gap for gap in ended if gap.is_outage]
     if current.is_outage:
@@ -204,7 +211,11 @@ def find_outages(orders: Sequence[Row], now: float) -> list[Gap]:
 
 
 def split_outage(outage: Gap, alert: float, failovers: Sequence[Span]) -> Figures:
-    """Return the figures of an outage. Its seconds are rounded only here, so that timeline and result agree."""
+    """Return an outage's seconds before the alert, after it, and within the time spans of the `failovers`.
+
+    The result also has its start and end relative to the alert, and the server that ended it. The seconds are rounded
+    only here, so that the exercise's timeline and its result agree.
+    """
 
     def overlap(start: float, stop: float) -> int:
         return round(max(0.0, min(outage.end, stop) - max(outage.begin, start)))
@@ -227,7 +238,10 @@ def describe_seconds(before: int, failover: int) -> list[str]:
 
 
 def count(*, with_copies: bool) -> str:
-    """Return the result of the night. Only a night that is won begins with `0 orders lost`."""
+    """Return the exercise's result as text. It begins with `0 orders lost` only if the player has succeeded.
+
+    With `with_copies`, it also lists the orders that each server lacked at the time of the alert.
+    """
     cuts = read_power_cuts()
     if problem := next((cut["problem"] for cut in cuts if cut["problem"]), ""):
         raise SystemExit(f"No result, because the power failure did not test the cluster: {problem}.")

@@ -1,8 +1,10 @@
-"""Prints the writes of this server while it leads, for `pghalab drill`. Run it as root, which survives a power cut.
+"""Prints this server's commits while it is the primary, for the failover test `pghalab drill`.
 
-    beat TIME TIMELINE LSN              the server has confirmed a commit of this program; five are tried each second
+Run it as root, because the simulated power cut kills all processes of the user postgres. It prints these lines:
+
+    beat TIME TIMELINE LSN              a heartbeat commit of this program has succeeded; five are tried each second
     commit TIME TIMELINE LSN CHANGE...  the WAL has a commit that changed rows in the database with the given OID
-    fork TIME TIMELINE LSN              this server's history ends an earlier timeline here
+    fork TIME TIMELINE LSN              this server's timeline history leaves the earlier TIMELINE at this LSN
 
 TIME is in seconds since 1970, and LSN is a whole number. CHANGE is the relfilenode of a table and an operation, such
 as `16390:insert`.
@@ -32,7 +34,7 @@ READ_EVERY = 0.5
 READ_AFTER_DEMOTION_SECONDS = 2.0
 """Seconds for which the WAL is still read after the server has become a replica."""
 FIRST_USER_OID = 16384
-"""Lower numbers are catalogs, to which autovacuum commits, too."""
+"""Lower OIDs belong to system catalogs, which are ignored because autovacuum also commits changes to them."""
 POSITION = "select substr(pg_walfile_name(lsn), 1, 8), lsn::text from pg_current_wal_lsn() lsn"
 # A commit waits for a synchronous replica only if it has written WAL.
 BEAT = "select pg_logical_emit_message(true, 'beat', '')::text"
@@ -65,7 +67,7 @@ class WalReader:
         self.timeline = timeline
         self.start = start
         self.last = -1
-        """Where the last record that was read begins."""
+        """The LSN of the last record that was read."""
         self.relation = re.compile(rf" rel \d+/{database}/(\d+) ")
         self.writing: dict[str, set[str]] = {}
         """The changes of each open transaction. A commit record does not name its database."""
@@ -83,7 +85,7 @@ class WalReader:
                 print_event("commit", at, self.timeline, lsn, *changes)
 
     def find_commits(self, lines: Iterable[str]) -> Iterator[tuple[float, int, list[str]]]:
-        """Yield the time, position and changes of each commit in the output of pg_waldump."""
+        """Yield the time, LSN and changes of each commit in the output of pg_waldump."""
         for record in filter(None, map(RECORD.match, lines)):
             manager, transaction, position, action, details = record.groups()
             lsn = parse_lsn(position)
@@ -107,7 +109,7 @@ class WalReader:
 
 
 class Watcher:
-    """Writes beats, and reads the WAL in a second thread, because a frozen server never answers a beat."""
+    """Commits heartbeats, and reads the WAL in a second thread, because a heartbeat blocks on a frozen server."""
 
     def __init__(self, database: int) -> None:
         self.database = database
@@ -125,7 +127,7 @@ class Watcher:
             time.sleep(READ_EVERY)
 
     def beat(self, connection: Connection) -> None:
-        """Commit once if the server leads."""
+        """Commit one heartbeat and print it, if the server is a primary."""
         is_new = not self.was_seen
         self.was_seen = True
         if fetch_row(connection, "select pg_is_in_recovery()")[0]:
@@ -142,7 +144,7 @@ class Watcher:
         print_event("beat", time.time(), timeline, parse_lsn(position))
 
     def print_forks(self, timeline: str) -> int:
-        """Print where each earlier timeline has ended, and return where this one begins."""
+        """Print the LSN at which each earlier timeline ended, and return the start LSN of `timeline` (in hex)."""
         forks = re.findall(r"^(\d+)\s+(\w+/\w+)", (WAL / f"{timeline}.history").read_text(), re.MULTILINE)
         for earlier, position in forks:
             print_event("fork", time.time(), int(earlier), parse_lsn(position))

@@ -1,7 +1,10 @@
 """Writes numbered rows to the cluster, and measures how long no server accepts them and which rows are lost.
 
-The writer notes each row after the server has confirmed it. `writer report` compares these notes with the table.
-The shop of a night is a writer of root, which `shop` starts. Other users can only read its notes.
+The writer appends each row to a local file after the server has confirmed the commit. `writer report` compares that
+file with the table.
+
+In an on-call exercise, the program `shop` starts a writer as root. That writer is called the shop, and its rows are
+called orders. Other users can only read its files.
 """
 
 from __future__ import annotations
@@ -40,17 +43,21 @@ from .ledger import (
 from .servers import Connection, conninfo, fetch_row, read_nodes
 
 STRIP_SECONDS = 60
-"""Seconds that the status covers."""
+"""The seconds of history in `Status.strip`."""
 MAX_RUN_SECONDS = 3600
 """Seconds after which a forgotten writer ends."""
 MAX_PAUSE_SECONDS = 0.2
-"""Seconds. After a failed attempt, the writer rests as long as that took, so that a busy machine can recover."""
+"""The longest retry delay. After a failure, the writer waits as long as the attempt took, so a busy machine recovers.
+"""
 STOP_SIGNALS = {signal.SIGTERM: 3, signal.SIGKILL: 15}
-"""The seconds to wait after each. A writer whose server does not answer cannot finish its row, so it is killed."""
+"""The signals that stop a writer, in order, with the seconds to wait after each.
+
+A writer whose server does not answer cannot finish its row, so it needs SIGKILL.
+"""
 RECOUNT_SECONDS = 2
-"""Seconds between two counts while the shop misses orders, which a user may be copying back."""
+"""Seconds between recounts of the shop's lost orders while there are any, as the user may be restoring them."""
 RESUMES = "WRITER_RESUMES" in os.environ
-"""Set by the restore of a snapshot: the writer keeps its confirmed rows, so that those lost before still count."""
+"""Whether a snapshot restore has started this writer. It then keeps its record, so earlier lost rows still count."""
 TABLE = """
 create table if not exists writes (
     writer text, id bigint, at timestamptz default clock_timestamp(), server inet default inet_server_addr(),
@@ -60,7 +67,7 @@ create table if not exists writes (
 
 @dataclass
 class Status:
-    """What the console shows; written to a file twice a second."""
+    """The writer's live status, which is saved to a file twice a second for pghalab's console."""
 
     started: float
     rate: int
@@ -101,7 +108,7 @@ class Writer:
     def __init__(self, name: str, target: str, rate: int, deadline: int = 0) -> None:
         self.name = name
         self.deadline = deadline
-        """Seconds after which a query is given up; 0 to wait forever."""
+        """The timeout of a query in seconds; 0 to wait forever."""
         self.target = target
         self.status = Status(time.time(), rate)
         self.ended = False
@@ -208,7 +215,7 @@ def parse_positive(text: str) -> int:
 
 
 def read_pid(name: str) -> int:
-    """Return the process of a running writer, or 0."""
+    """Return the PID of a running writer, or 0."""
     result = subprocess.run(["pgrep", "-f", f"writer run --name {name} "], capture_output=True, text=True, check=False)
     return int(result.stdout.split()[0]) if result.stdout else 0
 
@@ -308,7 +315,7 @@ def wait_for_rows(name: str) -> None:
 
 
 def wait_for_outage(name: str) -> str:
-    """Wait until no server accepts rows, and return for how long one did."""
+    """Wait until no server accepts rows, and return a text with the seconds for which rows were still accepted."""
     began = time.time()
     # A writer that only changes its server gets an error, too, but has its next row at once.
     status = wait_for_status(name, lambda status: status["error"] and time.time() - status["last"] > 1)
@@ -330,7 +337,10 @@ def describe_gap(gap: Gap, *, is_longest: bool) -> str:
 
 
 def describe_gaps(rows: Sequence[Row], resumes: Sequence[float] = ()) -> list[tuple[str, Figures]]:
-    """Return a line with its figures for the longest gap, each other outage and each restore."""
+    """Return a report line for the longest gap, for each other outage and for each snapshot restore in `resumes`.
+
+    Each line comes with the measured numbers that pghalab reads from it; only the longest gap has any.
+    """
     gaps = find_gaps(rows, resumes)
     longest = find_longest(gaps)
     lines: list[tuple[str, Figures]] = []
@@ -365,7 +375,7 @@ def report(arguments: argparse.Namespace) -> str:
 
 
 def find_interruptions(rows: Sequence[Row], now: float) -> list[Gap]:
-    """Return the outages, and the shorter gaps in which a row has failed. One that still lasts has no new server."""
+    """Return the outages, and the shorter gaps in which an insert failed. An ongoing gap has an empty `new_server`."""
     interruptions = []
     for (old, new), gap in zip(pairwise(rows), find_gaps(rows), strict=True):
         if gap.is_outage or new.number != old.number + 1:
@@ -377,7 +387,10 @@ def find_interruptions(rows: Sequence[Row], now: float) -> list[Gap]:
 
 
 def measure(name: str, since: float, host: str) -> Figures:
-    """Return the interruptions since a time, and how many of the later rows a server lacks; None without one."""
+    """Return the interruptions after the time `since`, and how many rows confirmed since then the server `host` lacks.
+
+    If `host` is empty, the number of lost rows is None.
+    """
     if not read_pid(name):
         raise SystemExit("writer: not running; run: writer start")
     now = time.time()
