@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.health import Assessment, assess_cluster, judge_health
 from pghalab.cluster.health.etcd import has_stopped, list_silent_members
 from pghalab.cluster.models import ClusterAlert, ClusterState, PatroniView, Severity
@@ -13,19 +14,52 @@ from pghalab.cluster.models import ClusterAlert, ClusterState, PatroniView, Seve
 RANK: Final[dict[Severity, int]] = {"critical": 0, "warning": 1, "notice": 2}
 """Sort order: the most severe first."""
 
-_OF_MACHINE: Final = ("node", "address", "firewall")
-OF_LEADER: Final = ("leader", "leader-silent", "leader-read-only")
-_WITHOUT_KEYS: Final = ("quorum", "etcd-waits", "etcd-unheard", "etcd-alarm")
+_OF_MACHINE: Final = (AlertKind.NODE_DOWN, AlertKind.WRONG_ADDRESS, AlertKind.FIREWALL)
+OF_LEADER: Final = (AlertKind.NO_LEADER, AlertKind.LEADER_SILENT, AlertKind.LEADER_READ_ONLY)
+_WITHOUT_KEYS: Final = (
+    AlertKind.NO_QUORUM,
+    AlertKind.ETCD_FORMING,
+    AlertKind.ETCD_QUORUM_UNKNOWN,
+    AlertKind.ETCD_ALARM,
+)
 """Kinds of alerts that explain why Patroni cannot use its keys in etcd, and has no leader."""
-_CAUSES_BY_KIND: Final[dict[str, tuple[str, ...]]] = {
-    **dict.fromkeys((*OF_LEADER, "member", "nofailover", "paused"), _WITHOUT_KEYS),
-    "no-writer": ("quorum", "etcd-alarm", *OF_LEADER, "read-only", "refusal", "sync-wait", "connections"),
-    "replica": (*_WITHOUT_KEYS, *OF_LEADER, "refusal"),
-    "no-candidate": (*_WITHOUT_KEYS, *OF_LEADER),
-    "no-replica": (*_WITHOUT_KEYS, *OF_LEADER, *_OF_MACHINE, "member", "replica", "writers"),
-    **dict.fromkeys(("rest-api", "etcd-address", "rewind"), ("address", "firewall")),
-    "login": ("address", "firewall", "refusal", "read-only"),
-    "successor": ("address", "firewall", "refusal", "replica"),
+_CAUSES_BY_KIND: Final[dict[AlertKind, tuple[AlertKind, ...]]] = {
+    **dict.fromkeys((*OF_LEADER, AlertKind.MEMBER_DOWN, AlertKind.NOFAILOVER, AlertKind.PAUSED), _WITHOUT_KEYS),
+    AlertKind.NO_WRITABLE_SERVER: (
+        AlertKind.NO_QUORUM,
+        AlertKind.ETCD_ALARM,
+        *OF_LEADER,
+        AlertKind.READ_ONLY_DEFAULT,
+        AlertKind.CLIENTS_REFUSED,
+        AlertKind.SYNC_WAIT,
+        AlertKind.CONNECTIONS_EXHAUSTED,
+    ),
+    AlertKind.REPLICA_NOT_STREAMING: (*_WITHOUT_KEYS, *OF_LEADER, AlertKind.CLIENTS_REFUSED),
+    AlertKind.NO_CANDIDATE: (*_WITHOUT_KEYS, *OF_LEADER),
+    AlertKind.NO_REPLICA: (
+        *_WITHOUT_KEYS,
+        *OF_LEADER,
+        *_OF_MACHINE,
+        AlertKind.MEMBER_DOWN,
+        AlertKind.REPLICA_NOT_STREAMING,
+        AlertKind.SPLIT_BRAIN,
+    ),
+    **dict.fromkeys(
+        (AlertKind.REST_API_UNREACHABLE, AlertKind.ETCD_UNREACHABLE, AlertKind.REWIND_LOGIN),
+        (AlertKind.WRONG_ADDRESS, AlertKind.FIREWALL),
+    ),
+    AlertKind.APPLICATION_LOGIN: (
+        AlertKind.WRONG_ADDRESS,
+        AlertKind.FIREWALL,
+        AlertKind.CLIENTS_REFUSED,
+        AlertKind.READ_ONLY_DEFAULT,
+    ),
+    AlertKind.FAILOVER_LOGIN: (
+        AlertKind.WRONG_ADDRESS,
+        AlertKind.FIREWALL,
+        AlertKind.CLIENTS_REFUSED,
+        AlertKind.REPLICA_NOT_STREAMING,
+    ),
 }
 """For a kind of alert, the kinds from which it follows, on whichever node."""
 
@@ -42,7 +76,7 @@ def find_alerts(cluster: ClusterState) -> tuple[ClusterAlert, ...]:
     alerts = _merge_causes(alerts, cluster)
     alerts += _unseen_alerts(cluster, assessment)
     # Only several writers can cost data that was confirmed.
-    return tuple(sorted(alerts, key=lambda alert: (RANK[alert.severity], alert.kind != "writers")))
+    return tuple(sorted(alerts, key=lambda alert: (RANK[alert.severity], alert.kind != AlertKind.SPLIT_BRAIN)))
 
 
 def _is_effect(alert: ClusterAlert, problems: Sequence[ClusterAlert], cluster: ClusterState) -> bool:
@@ -52,9 +86,13 @@ def _is_effect(alert: ClusterAlert, problems: Sequence[ClusterAlert], cluster: C
         return True
     machines = {name for other in problems if other.kind in _OF_MACHINE for name in other.nodes}
     view = cluster.patroni.value
-    if alert.kind == "replica" and view is not None and view.leader in machines:
+    if alert.kind == AlertKind.REPLICA_NOT_STREAMING and view is not None and view.leader in machines:
         return True
-    return alert.kind in ("replica", "etcd-member") and bool(alert.nodes) and machines.issuperset(alert.nodes)
+    return (
+        alert.kind in (AlertKind.REPLICA_NOT_STREAMING, AlertKind.ETCD_MEMBER_DOWN)
+        and bool(alert.nodes)
+        and machines.issuperset(alert.nodes)
+    )
 
 
 def _merge_causes(alerts: Sequence[ClusterAlert], cluster: ClusterState) -> list[ClusterAlert]:
@@ -63,7 +101,7 @@ def _merge_causes(alerts: Sequence[ClusterAlert], cluster: ClusterState) -> list
     for alert in alerts:
         involved = _find_involved_nodes(alert, cluster)
         of_nodes = [other for other in merged if other.kind in _OF_MACHINE]
-        of_nodes += [other for other in merged if other.kind == "member"]
+        of_nodes += [other for other in merged if other.kind == AlertKind.MEMBER_DOWN]
         causes = [other for other in of_nodes if involved.issuperset(other.nodes)]
         if causes:
             text = "; ".join(part.text for part in (alert, *causes))
@@ -77,11 +115,15 @@ def _find_involved_nodes(alert: ClusterAlert, cluster: ClusterState) -> set[str]
     rows = cluster.nodes.value or ()
     etcd = cluster.etcd.value
     patroni = cluster.patroni.value
-    if alert.kind in ("quorum", "etcd-unheard") and etcd is not None and not has_stopped(rows, etcd):
+    if (
+        alert.kind in (AlertKind.NO_QUORUM, AlertKind.ETCD_QUORUM_UNKNOWN)
+        and etcd is not None
+        and not has_stopped(rows, etcd)
+    ):
         return set(list_silent_members(etcd))
-    if alert.kind == "leader" and patroni is not None:
+    if alert.kind == AlertKind.NO_LEADER and patroni is not None:
         return {row.name for row in rows if row.postgres != "none" and row.system_id in ("", patroni.system_id)}
-    return set(alert.nodes) if alert.kind == "leader-silent" else set()
+    return set(alert.nodes) if alert.kind == AlertKind.LEADER_SILENT else set()
 
 
 def _unseen_alerts(cluster: ClusterState, assessment: Assessment) -> list[ClusterAlert]:
@@ -97,7 +139,7 @@ def _unseen_alerts(cluster: ClusterState, assessment: Assessment) -> list[Cluste
             return [_describe_missing_cluster(cluster, view)]
         signs = [verdict.unknown[0] for verdict in assessment.verdicts if verdict.unknown]
         texts = [f"it is unknown {sign}" for sign in signs]
-    return [ClusterAlert("unseen", "notice", text) for text in texts]
+    return [ClusterAlert(AlertKind.UNKNOWN, "notice", text) for text in texts]
 
 
 def _describe_missing_cluster(cluster: ClusterState, view: PatroniView) -> ClusterAlert:
@@ -107,4 +149,4 @@ def _describe_missing_cluster(cluster: ClusterState, view: PatroniView) -> Clust
     silent |= {row.name for row in cluster.nodes.value or () if row.patroni in ("unknown", "no answer")}
     is_running = any(member.answers for member in view.members)
     nodes = () if is_running else tuple(sorted(silent))
-    return ClusterAlert("unseen", "notice", "etcd has no cluster of Patroni yet", nodes)
+    return ClusterAlert(AlertKind.UNKNOWN, "notice", "etcd has no cluster of Patroni yet", nodes)

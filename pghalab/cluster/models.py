@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any, Final, Generic, Literal, TypeVar, get_args
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.lab.settings import DATA_NODES
 from pghalab.lab.types import ContainerState, LinkState
 
@@ -410,8 +411,7 @@ class ClusterEvent:
 class ClusterAlert:
     """A current problem of the cluster."""
 
-    kind: str
-    """A stable identifier: `writers`, `quorum`, `leader`, `no-writer`, …"""
+    kind: AlertKind
     severity: Severity
     text: str
     nodes: tuple[str, ...] = ()

@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.alerts import find_alerts
 from pghalab.course.models import Step
 from pghalab.course.running.in_place_repair import asks_for_pause
@@ -46,7 +47,7 @@ def list_warnings(presentation: Presentation, following: Step | None) -> tuple[s
     is_building = opening is not None and opening.state == "preparing"
     alerts = () if is_building else find_alerts(hide_bootstrap_alarms(state.cluster))
     # Lessons cause lesser problems on purpose; a node that is down is always worth a warning.
-    warnings += [alert.text for alert in alerts if alert.severity == "critical" or alert.kind == "node"]
+    warnings += [alert.text for alert in alerts if alert.severity == "critical" or alert.kind == AlertKind.NODE_DOWN]
     if reason := presentation.board.untracked_reason:
         warnings.append(f"Cannot follow commands: {reason}. Only the checks show their results.")
     patroni = state.cluster.patroni.value

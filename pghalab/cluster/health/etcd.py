@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.health.nodes import find_machine_alerts
 from pghalab.cluster.health.verdict import Verdict, assess_connections, combine
 from pghalab.cluster.models import ClusterAlert, ClusterState, EtcdMember, EtcdView, NodeHealth
@@ -16,10 +17,12 @@ def assess_etcd(cluster: ClusterState) -> Verdict:
     view = cluster.etcd.value
     if has_stopped(rows, view):
         services = "etcd and Patroni are" if _knows_patroni(cluster) else "etcd is"
-        return Verdict([ClusterAlert("quorum", "critical", f"{services} not running")])
+        return Verdict([ClusterAlert(AlertKind.NO_QUORUM, "critical", f"{services} not running")])
     if view is None or cluster.etcd.error is not None:
         return Verdict(unknown=["whether etcd has its quorum"])
-    addresses = assess_connections({row.name: row.etcd_access for row in rows}, "etcd-address", "etcd", "be reached")
+    addresses = assess_connections(
+        {row.name: row.etcd_access for row in rows}, AlertKind.ETCD_UNREACHABLE, "etcd", "be reached"
+    )
     return combine([Verdict(_find_alerts(view, rows), _list_unknown(view)), addresses])
 
 
@@ -37,21 +40,21 @@ def _find_alerts(view: EtcdView, rows: Sequence[NodeHealth]) -> list[ClusterAler
     foreign = tuple(row.node for row in view.endpoints if view.is_foreign(row))
     if foreign:
         text = f"etcd on {', '.join(foreign)} belongs to another cluster"
-        alerts.append(ClusterAlert("etcd-stranger", "critical", text, foreign))
+        alerts.append(ClusterAlert(AlertKind.ETCD_FOREIGN_MEMBER, "critical", text, foreign))
     alerts += map(_alarm_alert, view.alarms)
     alerts += [_unstarted_alert(member, view) for member in view.unstarted]
     if view.waits:
-        alerts.append(ClusterAlert("etcd-waits", "warning", f"etcd {describe_wait(view)}"))
+        alerts.append(ClusterAlert(AlertKind.ETCD_FORMING, "warning", f"etcd {describe_wait(view)}"))
     elif view.unsure:
         text = f"etcd quorum unknown: {view.alive} of {view.members} members answer"
-        alerts.append(ClusterAlert("etcd-unheard", "warning", text))
+        alerts.append(ClusterAlert(AlertKind.ETCD_QUORUM_UNKNOWN, "warning", text))
     elif view.members and not view.has_quorum:
-        alerts.append(ClusterAlert("quorum", "critical", describe_lost_quorum(view)))
+        alerts.append(ClusterAlert(AlertKind.NO_QUORUM, "critical", describe_lost_quorum(view)))
     elif view.alive + len(view.unstarted) < view.members:
         alerts += _missing_member_alerts(view, rows)
     elif view.removed and not view.unstarted:
         text = f"etcd has no member on {join_words(view.removed)}, which Patroni is configured to use"
-        alerts.append(ClusterAlert("etcd-member", "warning", text, view.removed))
+        alerts.append(ClusterAlert(AlertKind.ETCD_MEMBER_DOWN, "warning", text, view.removed))
     return alerts
 
 
@@ -65,14 +68,14 @@ def _missing_member_alerts(view: EtcdView, rows: Sequence[NodeHealth]) -> list[C
     count = f"{view.alive} of {view.members} members alive"
     if not silent:
         is_explained = any(map(view.is_foreign, view.endpoints))
-        return [] if is_explained else [ClusterAlert("etcd-member", "warning", f"etcd: {count}")]
+        return [] if is_explained else [ClusterAlert(AlertKind.ETCD_MEMBER_DOWN, "warning", f"etcd: {count}")]
     # An alert about a machine already covers its member, so name only the other members if there are any.
     machines = {name for alert in find_machine_alerts(rows) for name in alert.nodes}
     missing = [name for name in silent if name not in machines] or silent
     are_stopped = all(row.refused for row in view.endpoints if row.node in missing)
     names = join_words(missing)
     problem = f"etcd is not running on {names}" if are_stopped else f"etcd on {names} does not answer"
-    return [ClusterAlert("etcd-member", "warning", f"{problem}: {count}", tuple(missing))]
+    return [ClusterAlert(AlertKind.ETCD_MEMBER_DOWN, "warning", f"{problem}: {count}", tuple(missing))]
 
 
 def has_stopped(rows: Sequence[NodeHealth], view: EtcdView | None) -> bool:
@@ -92,16 +95,16 @@ def _alarm_alert(alarm: str) -> ClusterAlert:
     if alarm == "NOSPACE":
         fix = "Run `etcdctl compact REVISION`, `etcdctl defrag --cluster` and `etcdctl alarm disarm`"
         return ClusterAlert(
-            "etcd-alarm", "critical", f"etcd rejects writes: its database is full (alarm NOSPACE). {fix}"
+            AlertKind.ETCD_ALARM, "critical", f"etcd rejects writes: its database is full (alarm NOSPACE). {fix}"
         )
     text = "etcd rejects writes: the data of its members differs (alarm CORRUPT)"
-    return ClusterAlert("etcd-alarm", "critical", f"{text}. `etcdctl alarm list` shows the member to replace")
+    return ClusterAlert(AlertKind.ETCD_ALARM, "critical", f"{text}. `etcdctl alarm list` shows the member to replace")
 
 
 def _unstarted_alert(member: EtcdMember, view: EtcdView) -> ClusterAlert:
     fix = f"remove it with `etcdctl member remove {member.member_id}`" if view.has_quorum else "start it"
     text = f"etcd member {member.member_id} ({', '.join(member.peer_urls)}) was added but never started"
-    return ClusterAlert("etcd-unstarted", "warning", f"{text}: {fix}")
+    return ClusterAlert(AlertKind.ETCD_MEMBER_UNSTARTED, "warning", f"{text}: {fix}")
 
 
 def describe_wait(view: EtcdView) -> str:

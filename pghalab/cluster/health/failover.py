@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.health.replicas import assess_replica, list_replicas
 from pghalab.cluster.health.verdict import Verdict, assess_connections, combine, get_current_view, warn
 from pghalab.cluster.models import ClusterAlert, ClusterState, Connectivity, NodeHealth, PatroniMember
@@ -23,13 +24,15 @@ def assess_failover(cluster: ClusterState) -> Verdict:
     verdicts = []
     if replicas and all(member.nofailover for member in replicas):
         names = [member.name for member in replicas]
-        verdicts.append(warn("nofailover", f"no replica may take over: tag nofailover on {join_words(names)}", *names))
+        verdicts.append(
+            warn(AlertKind.NOFAILOVER, f"no replica may take over: tag nofailover on {join_words(names)}", *names)
+        )
     elif view.holder is None or not view.holder.answers:
         verdicts.append(_UNKNOWN)
     else:
         verdicts.append(_assess_candidates(cluster, replicas, view.holder.name))
     if view.paused:
-        verdicts.append(warn("paused", "Patroni is in maintenance mode: no automatic failover"))
+        verdicts.append(warn(AlertKind.PAUSED, "Patroni is in maintenance mode: no automatic failover"))
     # Patroni can elect a server that the others cannot reach, so one good candidate does not make up for it.
     for member in view.members:
         row = cluster.get_node(member.name)
@@ -38,7 +41,7 @@ def assess_failover(cluster: ClusterState) -> Verdict:
             if member in replicas and not member.nofailover:
                 verdicts.append(_assess_successor(row))
     # A server that admits no member also fails each of their logins.
-    if all(alert.kind != "successor" for alert in combine(verdicts).alerts):
+    if all(alert.kind != AlertKind.FAILOVER_LOGIN for alert in combine(verdicts).alerts):
         verdicts.append(_assess_logins(cluster.nodes.value or ()))
     verdicts.append(_note_unloaded_edits(cluster.nodes.value or ()))
     return combine(verdicts)
@@ -52,16 +55,18 @@ def _note_unloaded_edits(rows: Sequence[NodeHealth]) -> Verdict:
     text = f"patroni.yaml on {join_words(names)} has changed since Patroni loaded it"
     if any(row.patroni_logins is None for row in edited):
         text += ", so its logins were not tried"
-    return Verdict([ClusterAlert("unloaded", "notice", text, names)])
+    return Verdict([ClusterAlert(AlertKind.CONFIG_NOT_LOADED, "notice", text, names)])
 
 
 def _assess_logins(rows: Sequence[NodeHealth]) -> Verdict:
-    logins = assess_connections({row.name: row.patroni_logins for row in rows}, "successor", "Patroni", "log in again")
+    logins = assess_connections(
+        {row.name: row.patroni_logins for row in rows}, AlertKind.FAILOVER_LOGIN, "Patroni", "log in again"
+    )
     if logins.alerts:
         return logins
     # The failover itself succeeds without a rewind. One example is enough, because each names another address.
     results = {row.name: row.rewind_logins for row in rows}
-    rewinds = assess_connections(results, "rewind", "pg_rewind", "log in after a failover", "notice")
+    rewinds = assess_connections(results, AlertKind.REWIND_LOGIN, "pg_rewind", "log in after a failover", "notice")
     return Verdict(rewinds.alerts[:1], logins.unknown)
 
 
@@ -69,11 +74,13 @@ def _assess_candidates(cluster: ClusterState, replicas: Sequence[PatroniMember],
     answers = {member: assess_replica(cluster, member, leader).answer for member in replicas}
     following = [member for member in replicas if answers[member] != "no"]
     if not following:
-        return warn("no-replica", "the cluster has no replica that could take over")
+        return warn(AlertKind.NO_REPLICA, "the cluster has no replica that could take over")
     candidates = [member for member in following if not _find_obstacle(member)]
     if not candidates:
         reasons = "; ".join(f"{member.name} {_find_obstacle(member)}" for member in following)
-        return warn("no-candidate", f"no replica can take over: {reasons}", *(member.name for member in following))
+        return warn(
+            AlertKind.NO_CANDIDATE, f"no replica can take over: {reasons}", *(member.name for member in following)
+        )
     names = {member.name for member in candidates if answers[member] == "yes"}
     if not names:
         return _UNKNOWN
@@ -88,17 +95,17 @@ def _find_obstacle(member: PatroniMember) -> str:
 
 
 def _assess_api(row: NodeHealth) -> Verdict:
-    return _assess_access(row, row.api_access, "rest-api", "the other members", "reach Patroni on")
+    return _assess_access(row, row.api_access, AlertKind.REST_API_UNREACHABLE, "the other members", "reach Patroni on")
 
 
 def _assess_successor(row: NodeHealth) -> Verdict:
     """Return whether clients and other replicas could connect to a replica after its promotion."""
-    clients = _assess_access(row, row.client_access, "login", "the application", "use")
-    replicas = _assess_access(row, row.replication_access, "successor", "the other members", "stream from")
+    clients = _assess_access(row, row.client_access, AlertKind.APPLICATION_LOGIN, "the application", "use")
+    replicas = _assess_access(row, row.replication_access, AlertKind.FAILOVER_LOGIN, "the other members", "stream from")
     return combine([clients, replicas])
 
 
-def _assess_access(row: NodeHealth, access: Connectivity | None, kind: str, subject: str, action: str) -> Verdict:
+def _assess_access(row: NodeHealth, access: Connectivity | None, kind: AlertKind, subject: str, action: str) -> Verdict:
     if access is None or access.state == "unknown":
         return Verdict(unknown=[f"whether {subject} can {action} {row.name}"])
     if access.state == "open":

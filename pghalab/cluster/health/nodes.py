@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Final
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.health.verdict import Verdict, get_current_view
 from pghalab.cluster.models import ClusterAlert, ClusterState, NodeHealth, PatroniMember, PatroniView
 from pghalab.cluster.primaries import find_primaries
@@ -65,9 +66,9 @@ def _node_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
             state = "gone" if row.container == "absent" else row.container
             down.setdefault(state, []).append(row.name)
         elif row.moved:
-            moved.append(ClusterAlert("address", "warning", describe_wrong_address(row), (row.name,)))
+            moved.append(ClusterAlert(AlertKind.WRONG_ADDRESS, "warning", describe_wrong_address(row), (row.name,)))
     stopped = [
-        ClusterAlert("node", "warning", f"{_count_nodes(names, rows)} down ({reason})", tuple(names))
+        ClusterAlert(AlertKind.NODE_DOWN, "warning", f"{_count_nodes(names, rows)} down ({reason})", tuple(names))
         for reason, names in down.items()
     ]
     return stopped + moved
@@ -87,14 +88,16 @@ def _silence_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
     if not names:
         return []
     if are_all_silent(rows) and all(row.ssh == "down" for row in silent):
-        return [ClusterAlert("node", "warning", "the state is unknown: the nodes do not answer in time", names)]
-    return [ClusterAlert("node", "warning", f"no SSH connection to {join_words(names)}", names)]
+        return [
+            ClusterAlert(AlertKind.NODE_DOWN, "warning", "the state is unknown: the nodes do not answer in time", names)
+        ]
+    return [ClusterAlert(AlertKind.NODE_DOWN, "warning", f"no SSH connection to {join_words(names)}", names)]
 
 
 def _firewall_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
     return [
         ClusterAlert(
-            "firewall", "warning", f"a firewall rule on {row.name} blocks packets: {row.firewall}", (row.name,)
+            AlertKind.FIREWALL, "warning", f"a firewall rule on {row.name} blocks packets: {row.firewall}", (row.name,)
         )
         for row in rows
         if row.firewall
@@ -134,7 +137,7 @@ def _member_alerts(cluster: ClusterState, view: PatroniView, named: Collection[s
         elif member is not None or (row.managed and row.ssh == "up"):
             problems.setdefault(_describe_missing_patroni(row, member), []).append(row.name)
     return [
-        ClusterAlert("member", "warning", f"{before}{join_words(names)}{after}", tuple(names))
+        ClusterAlert(AlertKind.MEMBER_DOWN, "warning", f"{before}{join_words(names)}{after}", tuple(names))
         for (before, after), names in problems.items()
     ]
 
@@ -157,7 +160,9 @@ def _stray_alerts(cluster: ClusterState, named: Collection[str]) -> list[Cluster
     rows = cluster.nodes.value or ()
     writing = {*find_primaries(rows), *named}
     return [
-        ClusterAlert("other-cluster", "warning", f"{row.name} accepts writes in a separate cluster", (row.name,))
+        ClusterAlert(
+            AlertKind.OTHER_CLUSTER, "warning", f"{row.name} accepts writes in a separate cluster", (row.name,)
+        )
         for row in rows[: cluster.data_nodes]
         if row.accepts_writes and row.name not in writing
     ]
@@ -168,5 +173,5 @@ def _archive_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
     for row in rows:
         if row.archive_problem:
             text = f"{row.name} cannot archive its WAL, so it keeps all of it: {row.archive_problem}"
-            alerts.append(ClusterAlert("archive", "warning", text, (row.name,)))
+            alerts.append(ClusterAlert(AlertKind.ARCHIVE_FAILING, "warning", text, (row.name,)))
     return alerts

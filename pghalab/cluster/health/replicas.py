@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.health.verdict import Verdict, combine, get_current_view, warn
 from pghalab.cluster.models import Answer, ClusterAlert, ClusterState, NodeHealth, PatroniMember, PatroniView
 from pghalab.text import join_words
@@ -29,14 +30,18 @@ def assess_replica(cluster: ClusterState, member: PatroniMember, leader: str) ->
     if not member.answers:
         return Verdict(unknown=[f"whether {member.name} is receiving WAL"])
     if member.state == "running":
-        return warn("replica", f"{member.name} is running but not streaming", member.name)
+        return warn(AlertKind.REPLICA_NOT_STREAMING, f"{member.name} is running but not streaming", member.name)
     if member.state != "streaming":
-        return warn("replica", f"{member.name} is not streaming (state: {member.state})", member.name)
+        return warn(
+            AlertKind.REPLICA_NOT_STREAMING, f"{member.name} is not streaming (state: {member.state})", member.name
+        )
     answer, reason = follow_chain(cluster, member.name, leader)
     if answer == "unknown":
         return Verdict(unknown=[f"whether {member.name} is receiving WAL: {reason}"])
     if answer == "no":
-        return warn("replica", f"{member.name} is not receiving the leader's WAL: {reason}", member.name)
+        return warn(
+            AlertKind.REPLICA_NOT_STREAMING, f"{member.name} is not receiving the leader's WAL: {reason}", member.name
+        )
     return Verdict()
 
 
@@ -87,4 +92,4 @@ def _note_delays(cluster: ClusterState, replicas: Sequence[PatroniMember]) -> Ve
     if not holds or "" in holds:
         return Verdict()
     text = f"all replicas are delayed, so a failover must replay their WAL first: {'; '.join(sorted(holds))}"
-    return Verdict([ClusterAlert("delayed", "notice", text, names)])
+    return Verdict([ClusterAlert(AlertKind.ALL_REPLICAS_DELAYED, "notice", text, names)])

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.models import Answer, ClusterAlert, ClusterState, Connectivity, PatroniView, Severity
 from pghalab.text import join_words
 
@@ -35,13 +36,17 @@ def combine(verdicts: Iterable[Verdict]) -> Verdict:
     return Verdict(alerts, unknown)
 
 
-def warn(kind: str, text: str, *nodes: str) -> Verdict:
+def warn(kind: AlertKind, text: str, *nodes: str) -> Verdict:
     """Return a verdict with one warning about `nodes`. Its answer is no, which makes the cluster degraded."""
     return Verdict([ClusterAlert(kind, "warning", text, nodes)])
 
 
 def assess_connections(
-    results: Mapping[str, Connectivity | None], kind: str, program: str, action: str, severity: Severity = "warning"
+    results: Mapping[str, Connectivity | None],
+    kind: AlertKind,
+    program: str,
+    action: str,
+    severity: Severity = "warning",
 ) -> Verdict:
     """Turn the results of a connection test, by node, into a verdict.
 

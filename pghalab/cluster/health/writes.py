@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.health.verdict import Verdict, combine, get_current_view, warn
 from pghalab.cluster.models import ClusterAlert, ClusterState, NodeHealth, PatroniView, Severity
 from pghalab.cluster.primaries import describe_read_only_defaults, describe_writers, find_primaries, find_writers
@@ -36,7 +37,9 @@ def _assess_clients(leader: NodeHealth) -> Verdict:
         if access.state == "open":
             return Verdict()
         if access.state == "limited":
-            return warn("login", f"the application cannot use {leader.name}: {access.reason}", leader.name)
+            return warn(
+                AlertKind.APPLICATION_LOGIN, f"the application cannot use {leader.name}: {access.reason}", leader.name
+            )
     return Verdict(unknown=[f"whether a new client can write to {leader.name}"])
 
 
@@ -46,7 +49,7 @@ def _assess_source(leader: NodeHealth, source: str) -> Verdict:
     # An archive without new WAL looks like one that cannot be read.
     if leader.source is None or not source:
         return Verdict(unknown=[f"whether the standby leader {leader.name} is receiving WAL"])
-    return warn("standby-source", f"{leader.name} receives nothing from {source}", leader.name)
+    return warn(AlertKind.STANDBY_SOURCE, f"{leader.name} receives nothing from {source}", leader.name)
 
 
 def _outage_alerts(cluster: ClusterState) -> list[ClusterAlert]:
@@ -56,20 +59,20 @@ def _outage_alerts(cluster: ClusterState) -> list[ClusterAlert]:
     if writes is None or writes.state != "refused" or not is_running:
         return []
     leader = cluster.patroni.value.leader if cluster.patroni.value is not None else None
-    return [ClusterAlert("no-writer", "critical", writes.text, (leader,) if leader else ())]
+    return [ClusterAlert(AlertKind.NO_WRITABLE_SERVER, "critical", writes.text, (leader,) if leader else ())]
 
 
 def _leader_alerts(view: PatroniView, rows: Sequence[NodeHealth], severity: Severity) -> list[ClusterAlert]:
     if view.leader is None:
-        return [ClusterAlert("leader", "critical", "the cluster has no leader")]
+        return [ClusterAlert(AlertKind.NO_LEADER, "critical", "the cluster has no leader")]
     holder = view.holder
     if holder is None or not holder.answers:
         runs_alone = any(row.name == view.leader and row.patroni == "stopped" and row.accepts_writes for row in rows)
         text = _describe_lone_leader(view) if runs_alone else describe_silent_leader(view)
-        return [ClusterAlert("leader-silent", severity, text, (view.leader,))]
+        return [ClusterAlert(AlertKind.LEADER_SILENT, severity, text, (view.leader,))]
     if holder.writes is False and not view.is_standby:
         text = f"{view.leader} holds the leader key but is read-only"
-        return [ClusterAlert("leader-read-only", severity, text, (view.leader,))]
+        return [ClusterAlert(AlertKind.LEADER_READ_ONLY, severity, text, (view.leader,))]
     return []
 
 
@@ -101,7 +104,7 @@ def _writer_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
     unmanaged = [row.name for row in rows if row.name in primaries and row.patroni == "stopped"]
     if unmanaged:
         text += f"; Patroni is not running on {join_words(unmanaged)}"
-    return [ClusterAlert("writers", "critical", text, tuple(primaries))]
+    return [ClusterAlert(AlertKind.SPLIT_BRAIN, "critical", text, tuple(primaries))]
 
 
 def _refusal_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
@@ -112,15 +115,15 @@ def _refusal_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
         # mentions it.
         if row.read_only_default and find_primaries(rows) == [row.name]:
             text = f"{row.name} refuses writes: it is read-only by default"
-            alerts.append(ClusterAlert("read-only", "critical", text, (row.name,)))
+            alerts.append(ClusterAlert(AlertKind.READ_ONLY_DEFAULT, "critical", text, (row.name,)))
         if row.refusal:
             text = f"clients cannot write to {row.name}: {row.refusal}"
-            alerts.append(ClusterAlert("refusal", "critical", text, (row.name,)))
+            alerts.append(ClusterAlert(AlertKind.CLIENTS_REFUSED, "critical", text, (row.name,)))
         if row.sync_wait:
             text = f"writes on {row.name} are waiting for a synchronous standby: {row.sync_wait}"
-            alerts.append(ClusterAlert("sync-wait", "critical", text, (row.name,)))
+            alerts.append(ClusterAlert(AlertKind.SYNC_WAIT, "critical", text, (row.name,)))
         if row.full:
             text = f"PostgreSQL on {row.name} refuses connections: max_connections is reached"
             severity: Severity = "warning" if row.writes is False else "critical"
-            alerts.append(ClusterAlert("connections", severity, text, (row.name,)))
+            alerts.append(ClusterAlert(AlertKind.CONNECTIONS_EXHAUSTED, severity, text, (row.name,)))
     return alerts

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.alerts import OF_LEADER
 from pghalab.cluster.health import assess_cluster
 from pghalab.cluster.health.etcd import describe_wait, has_stopped
@@ -31,22 +32,22 @@ from pghalab.cluster.write_status import describe_writes
 from pghalab.text import join_words
 
 _CELLS_BY_ALERT: Final = {
-    "sync-wait": Cell("writes on {nodes} are waiting for a standby", "bad", "bad", bold=True),
-    "connections": Cell("{nodes} {be} refusing connections", "bad", "bad", bold=True),
+    AlertKind.SYNC_WAIT: Cell("writes on {nodes} are waiting for a standby", "bad", "bad", bold=True),
+    AlertKind.CONNECTIONS_EXHAUSTED: Cell("{nodes} {be} refusing connections", "bad", "bad", bold=True),
     # Clients that are connected already may still write, so the line must not claim the opposite.
-    "refusal": Cell("new clients cannot write to {nodes}", "bad", "bad", bold=True),
-    "standby-source": Cell("{text}", "warn", "warn", bold=True),
-    "replica": Cell("{nodes} {be} not receiving WAL", "warn", "warn"),
-    "nofailover": Cell("no replica may take over", "warn", "warn"),
-    "no-candidate": Cell("no replica can take over", "warn", "warn"),
-    "paused": Cell("maintenance mode", "warn", "paused"),
-    "login": Cell("the application cannot use {nodes}", "warn", "warn"),
-    "rest-api": Cell("REST API of {nodes} unreachable", "warn", "warn"),
-    "etcd-address": Cell("etcd on {nodes} unreachable", "warn", "warn"),
-    "successor": Cell("a failover is at risk", "warn", "warn"),
-    "other-cluster": Cell("{text}", "warn", "warn"),
-    "archive": Cell("{nodes} cannot archive", "warn", "warn"),
-    "delayed": Cell("all replicas are delayed", "warn", "warn"),
+    AlertKind.CLIENTS_REFUSED: Cell("new clients cannot write to {nodes}", "bad", "bad", bold=True),
+    AlertKind.STANDBY_SOURCE: Cell("{text}", "warn", "warn", bold=True),
+    AlertKind.REPLICA_NOT_STREAMING: Cell("{nodes} {be} not receiving WAL", "warn", "warn"),
+    AlertKind.NOFAILOVER: Cell("no replica may take over", "warn", "warn"),
+    AlertKind.NO_CANDIDATE: Cell("no replica can take over", "warn", "warn"),
+    AlertKind.PAUSED: Cell("maintenance mode", "warn", "paused"),
+    AlertKind.APPLICATION_LOGIN: Cell("the application cannot use {nodes}", "warn", "warn"),
+    AlertKind.REST_API_UNREACHABLE: Cell("REST API of {nodes} unreachable", "warn", "warn"),
+    AlertKind.ETCD_UNREACHABLE: Cell("etcd on {nodes} unreachable", "warn", "warn"),
+    AlertKind.FAILOVER_LOGIN: Cell("a failover is at risk", "warn", "warn"),
+    AlertKind.OTHER_CLUSTER: Cell("{text}", "warn", "warn"),
+    AlertKind.ARCHIVE_FAILING: Cell("{nodes} cannot archive", "warn", "warn"),
+    AlertKind.ALL_REPLICAS_DELAYED: Cell("all replicas are delayed", "warn", "warn"),
 }
 """The short text for each kind of alert in the headline, without its cause.
 
@@ -109,17 +110,21 @@ def list_warnings(cluster: ClusterState) -> list[Cell]:
     if cluster.nodes.error:
         return [Cell(cluster.nodes.error.splitlines()[0], "bad", "bad")]
     rows = cluster.nodes.value or ()
-    alerts = [alert for alert in assess_cluster(cluster).alerts if alert.kind not in ("paused", "replica")]
+    alerts = [
+        alert
+        for alert in assess_cluster(cluster).alerts
+        if alert.kind not in (AlertKind.PAUSED, AlertKind.REPLICA_NOT_STREAMING)
+    ]
     return [*describe_primaries(rows), *_alert_cells(alerts, rows)]
 
 
 def _alert_cells(alerts: Sequence[ClusterAlert], rows: Sequence[NodeHealth]) -> list[Cell]:
     # A server that is still taking its base backup or starting needs no warning.
     idle = {row.name for row in rows if row.writes is None}
-    shown = [alert for alert in alerts if alert.kind != "replica" or idle.isdisjoint(alert.nodes)]
+    shown = [alert for alert in alerts if alert.kind != AlertKind.REPLICA_NOT_STREAMING or idle.isdisjoint(alert.nodes)]
     # While the leader changes, its replicas have nothing to receive.
     if any(alert.kind in OF_LEADER for alert in alerts):
-        shown = [alert for alert in shown if alert.kind != "replica"]
+        shown = [alert for alert in shown if alert.kind != AlertKind.REPLICA_NOT_STREAMING]
     cells = []
     for kind, cell in _CELLS_BY_ALERT.items():
         if group := [alert for alert in shown if alert.kind == kind]:
@@ -183,7 +188,12 @@ def _leader_cell(view: PatroniView, alerts: Sequence[ClusterAlert]) -> Cell:
     if holder.writes is False and not view.is_standby:
         return Cell(f"{view.leader} holds the leader key but is read-only", "warn", "warn")
     timeline = f", timeline {holder.timeline}" if holder.timeline else ""
-    failed = {name for alert in alerts if alert.kind in ("replica", "member") for name in alert.nodes}
+    failed = {
+        name
+        for alert in alerts
+        if alert.kind in (AlertKind.REPLICA_NOT_STREAMING, AlertKind.MEMBER_DOWN)
+        for name in alert.nodes
+    }
     replicas = [member for member in view.members if member is not holder and member.name not in failed]
     streaming = sum(member.state == "streaming" and member.answers for member in replicas)
     role = "standby leader" if view.is_standby else "leader"

@@ -15,6 +15,7 @@ from enum import Enum
 from functools import partial
 from typing import Any, Final, NoReturn, TypeVar
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.models import Severity
 from pghalab.course.checks.node_files import parse_node_yaml
@@ -155,9 +156,9 @@ class MistakeType:
     scope: Scope | None = None
     """Selects the nodes that a whole-lab diagnosis checks for this mistake. None means every node."""
     explains: tuple[str, ...] = ()
-    """The mistakes and the kinds of alerts that follow from this one on the same nodes, or in the whole cluster.
+    """The effects of this mistake on the same nodes, or in the whole cluster, which are not reported beside it.
 
-    They are not reported beside it.
+    Each is an `AlertKind`, or the name of another mistake. A kind also stands for a mistake of the same name.
     """
     lessons: tuple[str, ...] = ()
     """The ids of the lessons that cause this state on purpose; it is not reported while one of them is open."""
@@ -171,13 +172,26 @@ class MistakeType:
     """Whether the mistake may explain any failed step. If False, it is shown only for steps that list it."""
 
 
-MISSING_ETCD_MEMBER = ("etcd-member", "etcd-error", "etcd-waits", "patroni-no-majority", "quorum", "stopped")
+MISSING_ETCD_MEMBER = (
+    AlertKind.ETCD_MEMBER_DOWN,
+    "etcd-error",
+    AlertKind.ETCD_FORMING,
+    "patroni-no-majority",
+    AlertKind.NO_QUORUM,
+)
 """The mistakes and alerts that result if a node is not a working etcd member, even if its process is running."""
 NO_ETCD = ("etcd-ended", "etcd-exited", *MISSING_ETCD_MEMBER)
 """The mistakes and alerts that result if etcd does not run on a node."""
-NO_WAL = ("replica", "server-error", "server-busy", "patroni-error")
+NO_WAL = (AlertKind.REPLICA_NOT_STREAMING, "server-error", "server-busy", "patroni-error")
 """The mistakes and alerts that result if a replica cannot stream."""
-UNREACHABLE_SERVER = ("hba-old", "member", "leader", "leader-silent", "no-writer", *NO_WAL)
+UNREACHABLE_SERVER = (
+    "hba-old",
+    AlertKind.MEMBER_DOWN,
+    AlertKind.NO_LEADER,
+    AlertKind.LEADER_SILENT,
+    AlertKind.NO_WRITABLE_SERVER,
+    *NO_WAL,
+)
 """The mistakes and alerts that result if the other nodes cannot reach a server."""
 NO_SERVER = ("patroni-led-last", *UNREACHABLE_SERVER)
 """The mistakes and alerts that result if a server is not working, even if its Patroni is running."""

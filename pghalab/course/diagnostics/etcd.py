@@ -11,6 +11,7 @@ from datetime import datetime
 from ipaddress import AddressValueError, IPv4Address
 from urllib.parse import urlsplit
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.models import EtcdEndpoint, EtcdMember, EtcdView, find_largest_cluster
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
@@ -321,7 +322,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(lost_data, all_nodes),
         "etcd on {nodes} has lost its data, but the cluster still lists it as a member.",
         "{command}",
-        explains=("etcd-unstarted", "etcd-added-too-early", *NO_ETCD),
+        explains=(AlertKind.ETCD_MEMBER_UNSTARTED, "etcd-added-too-early", *NO_ETCD),
         program="etcd",
         sections=(("name",), ("data-dir",), ("wal-dir",)),
     ),
@@ -370,14 +371,14 @@ MISTAKES: Mapping[str, MistakeType] = {
         "Start etcd on the next node that still has its data. Until then, it answers no requests.",
         severity="critical",
         scope=once_quorum_existed,
-        explains=("patroni-no-majority", "quorum"),
+        explains=("patroni-no-majority", AlertKind.NO_QUORUM),
     ),
     "etcd-stranger": MistakeType(
         separate_cluster,
         "etcd on {nodes} is running in a separate cluster ({detail}).",
         "{command}",
         severity="critical",
-        explains=("etcd-member", "etcd-error"),
+        explains=(AlertKind.ETCD_MEMBER_DOWN, "etcd-error"),
         program="etcd",
         sections=_MEMBERSHIP,
     ),
@@ -386,7 +387,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "etcd is running on {nodes}, but is waiting for members that do not answer.",
         "`journalctl -u etcd` there shows their addresses. Compare them with `etcdctl member list` on another node.",
         scope=no_nodes,
-        explains=("etcd-member", "etcd-error"),
+        explains=(AlertKind.ETCD_MEMBER_DOWN, "etcd-error"),
         program="etcd",
         sections=_MEMBERSHIP,
     ),
@@ -403,7 +404,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "The etcd database is full (alarm NOSPACE). All members are running, but refuse writes.",
         f"Free space and clear the alarm. Run this as postgres on any node: {FREE_SPACE}",
         severity="critical",
-        explains=("etcd-alarm", "etcd-error", "patroni-error"),
+        explains=(AlertKind.ETCD_ALARM, "etcd-error", "patroni-error"),
     ),
     "etcd-unstarted": MistakeType(
         member_unstarted,

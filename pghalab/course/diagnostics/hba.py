@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from ipaddress import ip_address, ip_network
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.writers import find_writer_node
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.config_files.reference import PATRONI_YAML
@@ -123,7 +124,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "pg_hba has no rule for 127.0.0.1, so Patroni and pghalab cannot connect.",
         f"Add the rule `host all all 127.0.0.1/32 scram-sha-256`. {EDIT_CONFIG}",
         severity="critical",
-        explains=("application-refused", "hba-old", "refusal", *NO_SERVER),
+        explains=("application-refused", "hba-old", AlertKind.CLIENTS_REFUSED, *NO_SERVER),
     ),
     "hba-error": MistakeType(
         on_nodes(rule_in_error, data_nodes),

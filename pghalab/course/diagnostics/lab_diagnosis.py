@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.alerts import RANK
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.http import ServiceNotRunning
@@ -64,7 +65,7 @@ _FILES = (
 )
 """The files that most detectors need, read with the first command on each node."""
 
-_OF_CLUSTER = ("writers",)
+_OF_CLUSTER = (AlertKind.SPLIT_BRAIN,)
 """The kinds of alerts that count as cluster-wide, although they name nodes."""
 
 
@@ -247,10 +248,13 @@ def to_findings(lab_diagnosis: LabDiagnosis, alerts: Sequence[ClusterAlert]) -> 
         problem = " ".join(diagnosis.problem for diagnosis in group)
         ranked.append((RANK[severity], DoctorFinding("lab", severity == "notice", problem, fix)))
     ranked += [
-        (RANK[alert.severity], DoctorFinding("lab", alert.severity == "notice" and alert.kind != "unseen", alert.text))
+        (
+            RANK[alert.severity],
+            DoctorFinding("lab", alert.severity == "notice" and alert.kind != AlertKind.UNKNOWN, alert.text),
+        )
         for alert in lab_diagnosis.select_alerts(alerts)
         # The diagnosis has listed the processes of its nodes, so it knows whether Patroni is running there.
-        if not (alert.kind == "unseen" and alert.nodes and {*alert.nodes} <= {*lab_diagnosis.nodes})
+        if not (alert.kind == AlertKind.UNKNOWN and alert.nodes and {*alert.nodes} <= {*lab_diagnosis.nodes})
     ]
     findings = [finding for _, finding in sorted(ranked, key=lambda entry: entry[0])]
     findings += map(to_unchecked_finding, lab_diagnosis.unchecked)

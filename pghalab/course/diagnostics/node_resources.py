@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
 from pghalab.cluster.disks import SERVER_PATHS, build_space_command, find_full_disk
 from pghalab.cluster.firewall import find_blocking_rule
@@ -37,7 +38,7 @@ PORTS = {2379: "etcd", 2380: "etcd", 8008: "patroni", 5432: "postgres"}
 _WITHOUT_PORT = {
     "etcd": NO_ETCD,
     "patroni": NO_PATRONI,
-    "postgres": ("server-not-starting", "superuser-password", "other-cluster", *NO_PATRONI),
+    "postgres": ("server-not-starting", "superuser-password", AlertKind.OTHER_CLUSTER, *NO_PATRONI),
 }
 """For each program, the mistakes and alerts that result if it cannot bind its port."""
 _LISTENING = "ss -Hltnp; runuser -u postgres -- ss -Hltnp"
@@ -106,7 +107,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "Free space there. Never delete files in pg_wal yourself. The services then continue, or start again.",
         severity="critical",
         scope=once_etcd_started,
-        explains=("server-not-starting", "refusal", *NO_ETCD, *NO_PATRONI),
+        explains=("server-not-starting", AlertKind.CLIENTS_REFUSED, *NO_ETCD, *NO_PATRONI),
     ),
     "out-of-memory": MistakeType(
         on_nodes(out_of_memory, all_nodes),
@@ -128,7 +129,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "A firewall rule blocks packets on {nodes}: {detail}",
         "Press `B` in the console, or run this as root on {nodes}: firewall-rules remove",
         scope=nodes_with_patroni,
-        explains=("firewall", "refusal", *MISSING_ETCD_MEMBER, *UNREACHABLE_SERVER),
+        explains=(AlertKind.FIREWALL, AlertKind.CLIENTS_REFUSED, *MISSING_ETCD_MEMBER, *UNREACHABLE_SERVER),
         lessons=("lost-rows", "etcd-loss", "clients"),
     ),
     "filter-broken": MistakeType(

@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Literal
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.probe import ClusterProbe
@@ -329,7 +330,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         node_stopped,
         "Not running: {nodes} ({detail}).",
         START_AGAIN,
-        explains=("node", *NO_ETCD, *NO_PATRONI),
+        explains=(AlertKind.NODE_DOWN, *NO_ETCD, *NO_PATRONI),
     ),
     "hosts-other": MistakeType(
         on_nodes(hosts_have_wrong_address, all_nodes),
@@ -395,7 +396,14 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(etcd_yaml_lacks_members),
         "etcd.yaml on {nodes} lists only {detail} members.",
         WRITE_ETCD_FILES,
-        explains=("etcd-member", "etcd-error", "etcd-not-joined", "etcd-stranger", "etcd-unstarted", "vars-short"),
+        explains=(
+            AlertKind.ETCD_MEMBER_DOWN,
+            "etcd-error",
+            "etcd-not-joined",
+            AlertKind.ETCD_FOREIGN_MEMBER,
+            AlertKind.ETCD_MEMBER_UNSTARTED,
+            "vars-short",
+        ),
         program="etcd",
         sections=(("initial-cluster",),),
     ),

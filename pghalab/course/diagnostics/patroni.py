@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.config_load import parse_log_time
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
 from pghalab.cluster.patroni import get_state
@@ -392,7 +393,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "{command}",
         severity="critical",
         scope=nodes_with_patroni,
-        explains=("nobody-writes", "leader-read-only", *NO_SERVER),
+        explains=("nobody-writes", AlertKind.LEADER_READ_ONLY, *NO_SERVER),
     ),
     "patroni-given-up": MistakeType(
         cluster_unfinished,
@@ -478,7 +479,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(last_error, data_nodes),
         "PostgreSQL on {nodes} keeps logging an error: {detail}.",
         f"The lines before it are in {PGDATA}/log.",
-        explains=("replica", "patroni-error", "server-busy"),
+        explains=(AlertKind.REPLICA_NOT_STREAMING, "patroni-error", "server-busy"),
         program="patroni",
     ),
     "nobody-writes": MistakeType(
@@ -486,7 +487,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "No server accepts writes, because etcd has no quorum. Read-only: {nodes}.",
         "{command} Patroni elects a leader once etcd has a quorum.",
         severity="critical",
-        explains=("leader", "leader-read-only", "no-writer"),
+        explains=(AlertKind.NO_LEADER, AlertKind.LEADER_READ_ONLY, AlertKind.NO_WRITABLE_SERVER),
     ),
     "paused": MistakeType(
         paused,

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.patroni import NAMESPACE, SCOPE, forbids_failover
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.probe import ClusterProbe
@@ -137,14 +138,14 @@ MISTAKES: Mapping[str, MistakeType] = {
         "If a server there accepts writes, first save the rows that only it has (pg_dumpall -f /pgha/saved.sql). "
         + format_commands("Correct that line. Then", "{nodes}", RESTART_PATRONI),
         severity="critical",
-        explains=("other-cluster", "two-writers", *NO_PATRONI),
+        explains=(AlertKind.OTHER_CLUSTER, "two-writers", *NO_PATRONI),
         program="patroni",
     ),
     "patroni-yaml-address": MistakeType(
         on_nodes(has_wrong_address, data_nodes),
         "patroni.yaml on {nodes} has an address that is not its own: {detail}.",
         f"Write its own name there. Then run this as postgres: {PATRONICTL} reload {SCOPE} {{members}}",
-        explains=("rest-api", "successor", *NO_WAL),
+        explains=(AlertKind.REST_API_UNREACHABLE, AlertKind.FAILOVER_LOGIN, *NO_WAL),
         program="patroni",
         sections=_ADDRESSES,
     ),
@@ -155,7 +156,13 @@ MISTAKES: Mapping[str, MistakeType] = {
             "A container has none, so set `mode: automatic` under `watchdog`. Then", "{nodes}", RESTART_PATRONI
         ),
         severity="critical",
-        explains=("leader", "no-writer", "no-candidate", "patroni-error", "patroni-exited"),
+        explains=(
+            AlertKind.NO_LEADER,
+            AlertKind.NO_WRITABLE_SERVER,
+            AlertKind.NO_CANDIDATE,
+            "patroni-error",
+            "patroni-exited",
+        ),
         program="patroni",
         sections=(("watchdog",),),
     ),

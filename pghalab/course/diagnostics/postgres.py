@@ -9,6 +9,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.server_role import ARCHIVING, find_archive_problem
 from pghalab.cluster.writers import find_writer_node
 from pghalab.course.checks.postgres import find_unused_slot
@@ -230,19 +231,25 @@ MISTAKES: Mapping[str, MistakeType] = {
         "{nodes} is a primary, and so is {detail}.",
         f"Patroni will discard the rows that only {{nodes}} has. {SAVE_ROWS} {{command}}",
         severity="critical",
-        explains=("other-cluster", "paused", "replica-diverged", "writers"),
+        explains=(AlertKind.OTHER_CLUSTER, AlertKind.PAUSED, "replica-diverged", AlertKind.SPLIT_BRAIN),
     ),
     "server-hangs": MistakeType(
         server_hangs,
         "PostgreSQL is running on {nodes}, but does not answer{detail}.",
         "{command}",
-        explains=("member", "leader-silent", "no-writer", "refusal", *NO_WAL),
+        explains=(
+            AlertKind.MEMBER_DOWN,
+            AlertKind.LEADER_SILENT,
+            AlertKind.NO_WRITABLE_SERVER,
+            AlertKind.CLIENTS_REFUSED,
+            *NO_WAL,
+        ),
     ),
     "archiving-failed": MistakeType(
         on_nodes(archiving_fails, data_nodes),
         "{nodes} cannot archive its WAL: {detail}",
         "Until that works, the server keeps all WAL, and its disk fills. {command}",
-        explains=("archive",),
+        explains=(AlertKind.ARCHIVE_FAILING,),
     ),
     "slot-unused": MistakeType(
         slot_unused,

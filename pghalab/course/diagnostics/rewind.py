@@ -10,6 +10,7 @@ import shlex
 from collections.abc import Mapping
 from typing import Final
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.program_logs import PATRONI_STARTED
 from pghalab.course.checks.server_log import SERVER_LOGS
@@ -123,6 +124,6 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(rewind_refused, lambda context: context.probe.data_nodes()),
         "{nodes} needs a rewind after a failover, but the new leader {detail} had no pg_hba rule for that login.",
         "{command}",
-        explains=("server-not-starting", "hba-old", "member", "rewind", *NO_WAL),
+        explains=("server-not-starting", "hba-old", AlertKind.MEMBER_DOWN, AlertKind.REWIND_LOGIN, *NO_WAL),
     ),
 }

@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping
 from functools import partial
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.patroni import get_role
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.program_logs import LOGS, Exit, Program, read_exit, read_repeated_error
@@ -102,7 +103,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(partial(repeats_error, program="etcd"), all_nodes),
         "etcd on {nodes} keeps logging an error: {detail}",
         "`journalctl -u etcd` there shows more.",
-        explains=("etcd-member",),
+        explains=(AlertKind.ETCD_MEMBER_DOWN,),
         program="etcd",
     ),
     "patroni-exited": MistakeType(
@@ -117,7 +118,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(partial(repeats_error, program="patroni"), all_nodes),
         "Patroni on {nodes} keeps logging an error: {detail}",
         "`journalctl -u patroni` there shows more.",
-        explains=("member", "replica", "server-busy"),
+        explains=(AlertKind.MEMBER_DOWN, AlertKind.REPLICA_NOT_STREAMING, "server-busy"),
         program="patroni",
     ),
 }

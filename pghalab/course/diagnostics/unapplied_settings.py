@@ -10,6 +10,7 @@ from itertools import pairwise
 from pathlib import PurePosixPath
 from typing import Any, Final
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.course.checks.nodes import format_value
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.program_logs import PATRONI_STARTED, to_quote
@@ -257,7 +258,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "{detail} on {nodes} has changed since it was loaded, so it was not tried.",
         "{command}",
         severity="notice",
-        explains=("unloaded",),
+        explains=(AlertKind.CONFIG_NOT_LOADED,),
         is_concealable=True,
     ),
 }

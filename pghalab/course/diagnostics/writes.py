@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from pghalab.cluster import login, postgres
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.member_config import PID_FILE, parse_listener
 from pghalab.cluster.server_role import IS_CLIENT_ROLE, READ_ONLY_SETTINGS, ROLE_QUERY, ServerRole, parse_role
 from pghalab.course.checks.probe import ClusterProbe
@@ -162,21 +163,21 @@ MISTAKES: Mapping[str, MistakeType] = {
         "The leader {nodes} refuses writes, because {detail} has set default_transaction_read_only.",
         "{command}",
         severity="critical",
-        explains=("read-only",),
+        explains=(AlertKind.READ_ONLY_DEFAULT,),
     ),
     "standby-missing": MistakeType(
         standby_missing,
         "Commits on {nodes} are waiting for a synchronous standby that is not streaming: {detail}.",
         "`patronictl list` shows the state of the replicas. {command}",
         severity="critical",
-        explains=("sync-wait",),
+        explains=(AlertKind.SYNC_WAIT,),
     ),
     "hba-no-clients": MistakeType(
         clients_rejected,
         "pg_hba.conf on the leader {nodes} rejects the clients from other nodes.",
         "Add a rule for your clients, above any `reject` that matches them. {command}",
         severity="critical",
-        explains=("refusal",),
+        explains=(AlertKind.CLIENTS_REFUSED,),
     ),
     "server-listen": MistakeType(
         on_nodes(listens_elsewhere, data_nodes),
@@ -186,7 +187,7 @@ MISTAKES: Mapping[str, MistakeType] = {
             "Patroni then needs a restart, which can change the leader. For that,", "{nodes}", RESTART_PATRONI
         ),
         scope=nodes_with_patroni,
-        explains=("refusal", "login", "successor"),
+        explains=(AlertKind.CLIENTS_REFUSED, AlertKind.APPLICATION_LOGIN, AlertKind.FAILOVER_LOGIN),
         program="patroni",
         sections=(("postgresql", "listen"),),
     ),
@@ -195,12 +196,12 @@ MISTAKES: Mapping[str, MistakeType] = {
         "All connections of PostgreSQL on {nodes} are in use{detail}.",
         "Stop that client, or put a connection pool in front of the server.",
         severity="critical",
-        explains=("connections",),
+        explains=(AlertKind.CONNECTIONS_EXHAUSTED,),
     ),
     "restore-hangs": MistakeType(
         on_nodes(restore_hangs, data_nodes),
         "PostgreSQL on {nodes} is waiting for its restore_command, which hangs: {detail}",
         "{command} `ps axf` there shows the program for which it is waiting.",
-        explains=("leader-read-only", "no-writer", *NO_WAL),
+        explains=(AlertKind.LEADER_READ_ONLY, AlertKind.NO_WRITABLE_SERVER, *NO_WAL),
     ),
 }

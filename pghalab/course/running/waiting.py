@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.course.diagnostics.base import Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.events import cut_expectation
@@ -62,9 +63,20 @@ _STAGES: Final = (
 )
 """The mistakes that are transient during a normal start or build, or that preparing the lab fixes automatically."""
 STOPS_LEADER: Final = frozenset(
-    {"leader", "leader-read-only", "leader-silent", "patroni-ended", "quorum", "etcd-alarm"}
+    {
+        AlertKind.NO_LEADER,
+        AlertKind.LEADER_READ_ONLY,
+        AlertKind.LEADER_SILENT,
+        "patroni-ended",
+        AlertKind.NO_QUORUM,
+        AlertKind.ETCD_ALARM,
+    }
 )
-STOPS_CLUSTER: Final = STOPS_LEADER | {"member", "replica", "etcd-member"}
+STOPS_CLUSTER: Final = STOPS_LEADER | {
+    AlertKind.MEMBER_DOWN,
+    AlertKind.REPLICA_NOT_STREAMING,
+    AlertKind.ETCD_MEMBER_DOWN,
+}
 """The names of the alerts and mistakes that keep a cluster from being ready."""
 
 

@@ -2,6 +2,7 @@ from dataclasses import replace
 
 import pytest
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.course.diagnostics import MISTAKES
 from pghalab.course.diagnostics.base import Detection, MistakeType, Symptom
 from pghalab.course.diagnostics.causes import find_possible_causes, find_unexplained, select_causes
@@ -63,3 +64,9 @@ def test_no_mistake_explains_itself(name):
         if effect in MISTAKES:
             effects.update(MISTAKES[effect].explains)
     assert name not in effects
+
+
+@pytest.mark.parametrize("name", MISTAKES)
+def test_each_effect_is_a_kind_of_alert_or_a_mistake(name):
+    effects = MISTAKES[name].explains
+    assert [effect for effect in effects if not isinstance(effect, AlertKind) and effect not in MISTAKES] == []
