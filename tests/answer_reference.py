@@ -5,8 +5,8 @@ from itertools import groupby
 
 from pghalab.course.answers.pages import TESTED_ON, split_page
 from pghalab.course.step_lookup import find_practice_lesson
-from tests.paths import ROOT
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.paths import ROOT
 
 PAGE = ROOT / "docs/answers.md"
 INTRODUCTION = """# Answers

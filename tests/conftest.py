@@ -10,8 +10,8 @@ import pytest
 
 from pghalab.lab.host.environment import prepare_grpc
 from pghalab.lab.host.ipc import create_socket_folder
-from tests.paths import ROOT
-from tests.shipped import cache_shipped_courses
+from tests.support.course.shipped import cache_shipped_courses
+from tests.support.paths import ROOT
 
 LIVE = ROOT / "tests" / "live"
 MAX_NAME_CHARACTERS = 200

@@ -13,9 +13,9 @@ from collections import Counter, defaultdict
 import pytest
 
 from tests.conftest import MAX_LABS
-from tests.live.subjects import EXAMPLES, LATER_LESSONS, NIGHTS, TUTORIAL
-from tests.paths import ROOT
-from tests.results import Outcome, Result, append_results, describe_commit, read_results, summarize
+from tests.support.live.subjects import EXAMPLES, LATER_LESSONS, NIGHTS, TUTORIAL
+from tests.support.paths import ROOT
+from tests.support.results import Outcome, Result, append_results, describe_commit, read_results, summarize
 
 LIVE = "tests/live"
 RESULTS = ROOT / "build/proofs.jsonl"

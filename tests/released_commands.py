@@ -17,7 +17,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from tests.paths import ROOT
+from tests.support.paths import ROOT
 
 RELEASES = ("6865ad4", "0898047", "1a2d8377", "ca722ed4", "cb596354", "fead2b0d", "ae54dfbb", "20cee25e")
 LIST = ROOT / "tests/recordings/released-commands.txt"

@@ -13,8 +13,8 @@ import time
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.paths import ROOT, list_quick_folders
-from tests.results import read_results, summarize
+from tests.support.paths import ROOT, list_quick_folders
+from tests.support.results import read_results, summarize
 
 PYTEST = [sys.executable, "-m", "pytest"]
 # tests/conftest.py sets the number of processes.

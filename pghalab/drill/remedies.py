@@ -1,6 +1,7 @@
 """Recommend driver settings for the cause of a slow recovery that a drill (a failover test) has found.
 
-Each remedy needs two cases in tests/live/drill_cases.py: a client that fails without it, and one that passes with it.
+Each remedy needs two cases in tests/support/live/drill_cases.py: a client that fails without it, and one that passes
+with it.
 """
 
 from __future__ import annotations

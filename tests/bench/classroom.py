@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 from playwright.async_api import async_playwright
 
-from tests.browser import Browser, chromium
-from tests.lesson_screen import shows_empty_nodes
+from tests.support.terminal.lesson_screen import shows_empty_nodes
+from tests.support.web.browser import Browser, chromium
 
 PLACES = 4
 LETTERS_PER_LINE = 25

@@ -23,8 +23,8 @@ from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.live_pane import MapPane
 from pghalab.widgets.story import StoryView
 from tests.bench.finished_course import write_finished_course
-from tests.terminal import Terminal
-from tests.waiting import until
+from tests.support.terminal.program import Terminal
+from tests.support.waiting import until
 
 IDLE_SECONDS = 60
 KEYS_PER_ROUND = 125

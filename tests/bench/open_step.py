@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import list_containers
-from tests.terminal import Terminal
+from tests.support.terminal.program import Terminal
 
 STEPS = ("hba-edit", "week-setting")
 """At the first one, only the monitor polls. At the second one, the checks are repeated, and the shop is running."""

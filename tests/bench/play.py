@@ -7,8 +7,8 @@ import statistics
 from pghalab.session.scratch_lab import PLAY
 from tests.bench.figure import compare
 from tests.bench.lab import bench_lab
-from tests.play_lab import SHOP_IS_RUNNING, build_command
-from tests.terminal import Terminal
+from tests.support.live.play_lab import SHOP_IS_RUNNING, build_command
+from tests.support.terminal.program import Terminal
 
 ROUNDS = 5
 """The engine needs three to six seconds to recreate the nodes, so two slow rounds must not decide the median."""

@@ -23,11 +23,11 @@ from pghalab.lab.settings import DEFAULT_IMAGE, LabSettings, default_settings, l
 from pghalab.lab.types import LabError
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from pghalab.suggested_commands import DEFAULT_LAB
-from tests.live.course_lab import CourseLab
-from tests.live.gate import Gate
-from tests.live.past import Past, add_past
-from tests.live.set_up import retry_set_up
-from tests.live.snapshot_source import SnapshotSource
+from tests.support.live.course_lab import CourseLab
+from tests.support.live.engine_proxy import Gate
+from tests.support.live.production import Past, add_past
+from tests.support.live.setup_retry import retry_set_up
+from tests.support.live.snapshot_source import SnapshotSource
 
 # Of the processes that test side by side: which one this is, and how many there are.
 WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
@@ -222,7 +222,7 @@ async def runner(cluster):
 
 @pytest.fixture
 async def past(runner):
-    """The tutorial's cluster with a past; see `tests.live.past`."""
+    """The tutorial's cluster with a past; see `tests.support.live.production`."""
     cluster = Past(runner)
     await add_past(cluster)
     return cluster

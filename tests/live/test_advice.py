@@ -7,8 +7,8 @@ import shlex
 import pytest
 import yaml
 
-from tests.live.node_reader import PATRONI_FILE, Reader
-from tests.live.prose import find_command
+from tests.support.live.node_reader import PATRONI_FILE, Reader
+from tests.support.live.recommended_commands import find_command
 
 COUNT = "psql -Atc 'select count(*) from orders'"
 CREATE = "psql -c 'create table orders (id int generated always as identity primary key)'"

@@ -4,11 +4,11 @@ from datetime import UTC, datetime
 
 from pghalab.course.answers.pages import split_page
 from pghalab.course.parsing.builtin_answer_lint import RESUME, list_inline_commands
-from tests.live.answers.building import build_cluster
-from tests.live.answers.cluster import SERVERS
-from tests.live.answers.instructions import read_instructions
-from tests.live.answers.reader import Reader, Stopped, print_page
-from tests.live.subjects import COURSE
+from tests.support.live.answers.building import build_cluster
+from tests.support.live.answers.cluster import SERVERS
+from tests.support.live.answers.instructions import read_instructions
+from tests.support.live.answers.reader import Reader, Stopped, print_page
+from tests.support.live.subjects import COURSE
 
 MAY_BE_SILENT = ("etcd-unreachable", "first-start", "planned-work", "rewind", "slow-copy", "start-failed", "watchdog")
 """These pages search for a sign in a log, or for a client's slot, that this cluster does not have."""

@@ -25,10 +25,10 @@ from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import save_settings
 from pghalab.session.repair import find_repair
-from tests.live.course_lab import PGHALAB, ROOT, CourseLab
-from tests.live.learner import complete, open_step, prepare, say
 from tests.live.test_soak import Shell, check_rows, find_leader
-from tests.waiting import until
+from tests.support.live.course_lab import PGHALAB, ROOT, CourseLab
+from tests.support.live.learner import complete, open_step, prepare, say
+from tests.support.waiting import until
 
 RECOVERY_SECONDS = 120
 WHOLE = "pg-hba"

@@ -10,9 +10,9 @@ import pytest
 from pghalab.lab.image import build, download_errors
 from pghalab.lab.image.build import NO_CACHE, build_image, image_files
 from pghalab.lab.types import LabError, report_nothing
-from tests.live.course_lab import PGHALAB, course_lab, own_image
-from tests.live.web_proxy import Proxy, serve
-from tests.reported import output_of
+from tests.support.live.course_lab import PGHALAB, course_lab, own_image
+from tests.support.live.web_proxy import Proxy, serve
+from tests.support.reported import output_of
 
 pytestmark = pytest.mark.soak
 

@@ -19,10 +19,10 @@ from yarl import URL
 from pghalab.classroom.board_server import read_board
 from pghalab.classroom.labs.engine_labs import list_class_labs
 from pghalab.classroom.store import class_folder, load_classroom
-from tests.console_view import ConsoleView
-from tests.live.course_lab import PGHALAB, run_class
-from tests.paths import ROOT
-from tests.terminal import Terminal
+from tests.support.live.course_lab import PGHALAB, run_class
+from tests.support.paths import ROOT
+from tests.support.terminal.program import Terminal
+from tests.support.web.console_view import ConsoleView
 
 SIZE = (120, 40)
 MAX_WAIT_SECONDS = 180

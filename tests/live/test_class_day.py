@@ -17,9 +17,9 @@ from playwright.async_api import async_playwright, expect
 from pghalab.classroom.labs.engine_labs import list_class_labs, list_other_labs
 from pghalab.classroom.store import class_folder
 from pghalab.session.steps.setup_steps import ENTER_PAUSE_SECONDS
-from tests.browser import Browser, chromium
-from tests.lesson_screen import shows_empty_nodes
-from tests.live.course_lab import run_class
+from tests.support.live.course_lab import run_class
+from tests.support.terminal.lesson_screen import shows_empty_nodes
+from tests.support.web.browser import Browser, chromium
 
 pytestmark = pytest.mark.soak
 

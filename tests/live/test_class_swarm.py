@@ -14,9 +14,9 @@ from playwright.async_api import async_playwright, expect
 
 from pghalab.classroom.swarm.image import IMAGE, build_class_image
 from pghalab.lab.settings import DEFAULT_IMAGE
-from tests.browser import Browser, chromium
-from tests.lesson_screen import shows_empty_nodes
-from tests.live.swarm_machines import swarm_of_two
+from tests.support.live.swarm_machines import swarm_of_two
+from tests.support.terminal.lesson_screen import shows_empty_nodes
+from tests.support.web.browser import Browser, chromium
 
 pytestmark = pytest.mark.soak
 # A course with one node a lab, so that two labs and two engines fit on a small machine.

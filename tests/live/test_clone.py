@@ -7,8 +7,8 @@ import pytest
 from pghalab.classroom.labs import clones
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import load_settings, save_settings
-from tests.live.cluster import start_cluster
-from tests.live.course_lab import CourseLab
+from tests.support.live.cluster import start_cluster
+from tests.support.live.course_lab import CourseLab
 
 
 @pytest.mark.nodes(5)

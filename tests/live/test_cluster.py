@@ -24,7 +24,7 @@ from pghalab.cluster.serialization import reading_to_json
 from pghalab.cluster.tables import format_cell, format_table
 from pghalab.codec import to_json
 from pghalab.lab.local_lab import LocalLab
-from tests.fake_lab.updates import to_update
+from tests.support.fake_lab.updates import to_update
 
 BOUND = 3.0
 """Seconds until a critical state is reported: two, and one more on a busy machine."""

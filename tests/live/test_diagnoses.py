@@ -21,8 +21,9 @@ from pghalab.course.templating import LabNames
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.polling import rest_after
 from pghalab.lab.types import LabError, User
-from tests.live.cluster import START_ETCD, START_PATRONI, start_cluster, wait_on_node
-from tests.live.mistakes import (
+from tests.support.course.shipped import shipped_course
+from tests.support.live.cluster import START_ETCD, START_PATRONI, start_cluster, wait_on_node
+from tests.support.live.mistakes import (
     BEFORE,
     BUBBA,
     CTL,
@@ -46,7 +47,6 @@ from tests.live.mistakes import (
     list_printed_commands,
     shows,
 )
-from tests.shipped import shipped_course
 
 
 class MistakeTester:

@@ -15,9 +15,9 @@ import yaml
 from pghalab.failures import DEFAULT_DRILL_FAILURES
 from pghalab.lab.settings import save_settings
 from pghalab.lab.snapshots.store import restore_volume
-from tests.live.course_lab import PGHALAB, wait
-from tests.live.drill_cases import CLIENTS
-from tests.paths import ROOT
+from tests.support.live.course_lab import PGHALAB, wait
+from tests.support.live.drill_cases import CLIENTS
+from tests.support.paths import ROOT
 
 EXAMPLES = ROOT / "examples/drill"
 

@@ -19,8 +19,8 @@ from pghalab.drill.program_spec import ProgramSpec
 from pghalab.drill.settings import read_user_settings
 from pghalab.lab.image.base_image import LABEL
 from pghalab.lab.image.builder import build
-from tests.live.drill_cases import BACK, CASES, CLIENTS, ENDED
-from tests.live.drill_run import Recorder, drill_on
+from tests.support.live.drill_cases import BACK, CASES, CLIENTS, ENDED
+from tests.support.live.drill_run import Recorder, drill_on
 
 pytestmark = pytest.mark.soak
 

@@ -10,8 +10,8 @@ from pghalab.drill.models import Limits, Plan, Probe
 from pghalab.drill.program_spec import ProgramSpec
 from pghalab.drill.verdict import list_faults, passes_all
 from pghalab.lab.types import LabError
-from tests.live.drill_cases import CLIENTS
-from tests.live.drill_run import drill_on
+from tests.support.live.drill_cases import CLIENTS
+from tests.support.live.drill_run import drill_on
 
 SCHEMA = "create table orders (id serial); create table jobs (id serial);"
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from pghalab.course.parsing.loader import load_course
-from tests.live.course_lab import course_lab
+from tests.support.live.course_lab import course_lab
 
 ROOT = Path(__file__).parents[2]
 FIRST_RELEASE = "6865ad4"

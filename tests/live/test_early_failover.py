@@ -11,9 +11,9 @@ from pghalab.course.diagnostics.setting_sources import HBA_FILE
 from pghalab.lab.polling import rest_after
 from pghalab.lab.settings import save_settings
 from pghalab.session.lab_tasks import rewind_old_leader
-from tests.live.cluster import wait_on_node
-from tests.live.course_lab import CourseLab
-from tests.live.mistakes import AFTER_EARLY_FAILOVER
+from tests.support.live.cluster import wait_on_node
+from tests.support.live.course_lab import CourseLab
+from tests.support.live.mistakes import AFTER_EARLY_FAILOVER
 
 MAX_WAIT_SECONDS = 240
 FALSE_ADVICE = ("reinit", "does not answer.", "cannot replicate")

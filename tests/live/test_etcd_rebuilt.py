@@ -6,8 +6,8 @@ import asyncio
 
 import pytest
 
-from tests.live.cluster import START_ETCD, START_PATRONI, wait_on_node
-from tests.live.mistakes import END_PATRONI
+from tests.support.live.cluster import START_ETCD, START_PATRONI, wait_on_node
+from tests.support.live.mistakes import END_PATRONI
 
 ROWS = 300_000
 COUNT = "psql -Atc 'select count(*) from orders'"

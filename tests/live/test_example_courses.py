@@ -6,8 +6,8 @@ import pytest
 
 from pghalab.course.parsing.loader import load_course
 from pghalab.lab.settings import save_settings
-from tests.live.course_lab import CourseLab
-from tests.live.subjects import EXAMPLES
+from tests.support.live.course_lab import CourseLab
+from tests.support.live.subjects import EXAMPLES
 
 
 @pytest.mark.parametrize("folder", EXAMPLES.values(), ids=EXAMPLES)

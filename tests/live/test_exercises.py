@@ -11,7 +11,7 @@ from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.exercises import get_solved
 from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
-from tests.live.cluster import start_cluster
+from tests.support.live.cluster import start_cluster
 
 CTL = "patronictl -c /pgha/config/patroni.yaml"
 LEADER = "psql 'host={first},{second},{third} user=postgres dbname=postgres target_session_attrs=read-write' -c"

@@ -19,8 +19,8 @@ from pghalab.screens.dialogs import HelpScreen
 from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.session.output_buffer import MAX_SHOWN_LINES
 from pghalab.widgets.lesson.output import OutputView
-from tests.live.course_lab import image_builds, own_image
-from tests.waiting import until
+from tests.support.live.course_lab import image_builds, own_image
+from tests.support.waiting import until
 
 FLOODED = 20_000_000
 FLOOD = f"seq 1 99999999 | head -c {FLOODED}"

@@ -6,7 +6,7 @@ from pghalab.cluster import firewall
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import LabError
 from tests.live.conftest import ids
-from tests.waiting import until
+from tests.support.waiting import until
 
 HOOK = "type filter hook input priority 0"
 RULES = (

@@ -4,8 +4,8 @@ import asyncio
 from contextlib import closing
 
 from pghalab.lab.settings import save_settings
-from tests.drawn import Drawn
-from tests.live.course_lab import PGHALAB
+from tests.support.live.course_lab import PGHALAB
+from tests.support.terminal.drawn import Drawn
 
 
 def see_a_cluster(lab):

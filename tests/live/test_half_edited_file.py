@@ -3,8 +3,8 @@
 import asyncio
 
 from pghalab.lab.host.paths import state_dir
-from tests.live.course_lab import course_lab
-from tests.live.node_reader import PATRONI_FILE, Reader
+from tests.support.live.course_lab import course_lab
+from tests.support.live.node_reader import PATRONI_FILE, Reader
 
 ADAPTED = "/^name|connect_address/s/pgha1/pgha3/"
 STREAMING = "curl -s localhost:8008/patroni | grep streaming"

@@ -14,7 +14,7 @@ from pghalab.course.checks.server_log import SERVER_LOGS
 from pghalab.course.diagnostics.lab_diagnosis import to_findings
 from pghalab.course.templating import replace_node_names
 from pghalab.lab.polling import rest_after
-from tests.live.troubles import HEALTHY, RELOAD_SERVER, TROUBLES, sql, wait_for_sql
+from tests.support.live.misconfigurations import HEALTHY, RELOAD_SERVER, TROUBLES, sql, wait_for_sql
 
 pytestmark = pytest.mark.soak
 

@@ -15,8 +15,8 @@ from pghalab.lab.docker.tasks import open_client, run_in_thread
 from pghalab.lab.image.build import build_image, image_versions
 from pghalab.lab.image.builder import BuildLog, pack
 from pghalab.lab.types import LabError
-from tests.reported import output_of
-from tests.waiting import until
+from tests.support.reported import output_of
+from tests.support.waiting import until
 
 ROOT = Path(__file__).parents[2]
 EACH = r"""

@@ -10,8 +10,8 @@ import subprocess
 import pytest
 
 from scripts.wheel_tags import read_pins
-from tests.live.installers import download_installer
-from tests.paths import ROOT
+from tests.support.live.installers import download_installer
+from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.soak
 

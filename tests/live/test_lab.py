@@ -22,8 +22,8 @@ from pghalab.lab.settings import load_settings, save_settings
 from pghalab.lab.ssh.keys import KEY_NAME
 from pghalab.lab.types import Container, LabError
 from tests.live.conftest import ids, objects
-from tests.reported import output_of
-from tests.waiting import until
+from tests.support.reported import output_of
+from tests.support.waiting import until
 
 ROOT = Path(__file__).parents[2]
 

@@ -8,9 +8,9 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-from tests.live.laptop import HOME, Laptop, install_debian, install_wheel, remove_cgroups
-from tests.live.subjects import TUTORIAL
-from tests.paths import ROOT
+from tests.support.live.debian_host import HOME, Laptop, install_debian, install_wheel, remove_cgroups
+from tests.support.live.subjects import TUTORIAL
+from tests.support.paths import ROOT
 
 pytestmark = [
     pytest.mark.soak,

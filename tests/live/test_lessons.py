@@ -12,10 +12,10 @@ import pytest
 
 from pghalab.course.running.preparation import RECOVERY_SECONDS
 from tests.live.conftest import MAX_PROOF_SECONDS, free_settings, remove_lab, restore_cluster
-from tests.live.course_lab import CourseLab
-from tests.live.figures import assert_figures
-from tests.live.lost_files import find_lost_files
-from tests.live.subjects import LATER_LESSONS
+from tests.support.live.course_lab import CourseLab
+from tests.support.live.figures import assert_figures
+from tests.support.live.lost_files import find_lost_files
+from tests.support.live.subjects import LATER_LESSONS
 
 GROUPS = 5
 GROUP_OF = {lesson.id: number * GROUPS // len(LATER_LESSONS) for number, lesson in enumerate(LATER_LESSONS)}

@@ -7,10 +7,10 @@ import re
 
 import pytest
 
-from tests.live.cluster import wait_on_node
-from tests.live.lesson_text import read_block
-from tests.live.prose import find_command, read_lesson
-from tests.live.subjects import COURSE
+from tests.support.live.cluster import wait_on_node
+from tests.support.live.lesson_text import read_block
+from tests.support.live.recommended_commands import find_command, read_lesson
+from tests.support.live.subjects import COURSE
 
 pytestmark = pytest.mark.soak
 

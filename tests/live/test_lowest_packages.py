@@ -6,8 +6,8 @@ import sys
 import pytest
 
 from scripts.wheel_tags import read_pins
-from tests.live.installers import download_installer
-from tests.paths import ROOT
+from tests.support.live.installers import download_installer
+from tests.support.paths import ROOT
 
 TESTS = [
     "tests/smoke",

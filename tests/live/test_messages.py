@@ -10,9 +10,9 @@ import pytest
 
 from pghalab.course.answers.pages import list_commands, to_pattern
 from pghalab.course.search import CourseSearch
-from tests.live.node_reader import PATRONI_FILE, Reader
-from tests.live.subjects import COURSE
-from tests.messages import RECORDING, find_lines, list_unprinted_messages
+from tests.support.course.messages import RECORDING, find_lines, list_unprinted_messages
+from tests.support.live.node_reader import PATRONI_FILE, Reader
+from tests.support.live.subjects import COURSE
 
 pytestmark = pytest.mark.soak
 

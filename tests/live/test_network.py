@@ -12,8 +12,8 @@ from pghalab.lab.deploy.access_control import FILTER, STATE_FILE
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import load_settings
 from tests.live.conftest import ids
-from tests.reported import output_of
-from tests.waiting import until
+from tests.support.reported import output_of
+from tests.support.waiting import until
 
 PORTS = (2379, 5432, 8008, 9999)
 """The ports of etcd, PostgreSQL and Patroni, and one on which nothing listens."""

@@ -8,9 +8,9 @@ from pghalab.course.parsing.discovery import NIGHTS_FOLDER, use_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.screens.oncall.app import NightApp
-from tests.live.subjects import NIGHT_COURSE, NIGHTS
-from tests.ui.night import begin_night, see
-from tests.waiting import until
+from tests.support.live.subjects import NIGHT_COURSE, NIGHTS
+from tests.support.ui.night import begin_night, see
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.soak
 MAX_WAIT_SECONDS = 600.0

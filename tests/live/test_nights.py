@@ -19,10 +19,10 @@ from pghalab.oncall.night import list_nights
 from pghalab.oncall.phases import play, run_night_step
 from pghalab.oncall.proof import prove_night
 from pghalab.suggested_commands import NIGHT_LAB
-from tests.live.course_lab import PGHALAB
-from tests.live.night_plans import SOLUTION, TRICKS, VALID, WRECKS
-from tests.live.subjects import NIGHT_COURSE, NIGHTS
-from tests.manual_examples import write_night_course
+from tests.support.course.manual_examples import write_night_course
+from tests.support.live.course_lab import PGHALAB
+from tests.support.live.night_plans import SOLUTION, TRICKS, VALID, WRECKS
+from tests.support.live.subjects import NIGHT_COURSE, NIGHTS
 
 ORDERS_OF_GITLAB = 23999
 CLOCKS_DIFFER = 4

@@ -11,8 +11,8 @@ from pghalab.cluster.monitor import Monitor
 from pghalab.course.running.failure_causes import diagnose_lab_once
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.polling import rest_after
-from tests.live.cluster import start_cluster
-from tests.live.mistakes import CTL, HBA, ON_LEADER, WAL
+from tests.support.live.cluster import start_cluster
+from tests.support.live.mistakes import CTL, HBA, ON_LEADER, WAL
 
 pytestmark = [pytest.mark.soak, pytest.mark.nodes(3)]
 

@@ -8,7 +8,7 @@ import pytest
 
 from pghalab.lab.ssh.connection import ConnectionTimeouts
 from pghalab.lab.types import CommandResult, Output
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 async def running(node, pattern):

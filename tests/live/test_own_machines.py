@@ -15,12 +15,12 @@ import yaml
 from pghalab import cli
 from pghalab.lab.deploy.config_export.files import make_files
 from pghalab.lab.deploy.config_export.machines import parse_machines
-from tests.live.cluster import START_ETCD, START_PATRONI, wait_on_node
-from tests.live.debian_machines import Machines
-from tests.live.exported_past import OVERRIDDEN, RULE, ExportedPast
-from tests.live.past.parts import TABLESPACE_DIR, TUNED
-from tests.live.prose import find_command
-from tests.live.readme import APPLICATION, COMPUTER, TAKEOVER, Block, read_blocks
+from tests.support.live.cluster import START_ETCD, START_PATRONI, wait_on_node
+from tests.support.live.debian_machines import Machines
+from tests.support.live.exported_production import OVERRIDDEN, RULE, ExportedPast
+from tests.support.live.production.parts import TABLESPACE_DIR, TUNED
+from tests.support.live.readme import APPLICATION, COMPUTER, TAKEOVER, Block, read_blocks
+from tests.support.live.recommended_commands import find_command
 
 FOLDER = "/tmp/cluster"
 ETCD_RELEASE = "https://github.com/etcd-io/etcd/releases/download/v3.5.33"

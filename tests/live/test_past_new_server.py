@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.live.past import Past, add_past
-from tests.live.past.parts import TUNED, WAL_DIR
+from tests.support.live.production import Past, add_past
+from tests.support.live.production.parts import TUNED, WAL_DIR
 
 pytestmark = pytest.mark.soak
 

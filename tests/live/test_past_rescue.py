@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from tests.live.past.cluster import FOLDER
-from tests.live.past.parts import WAL_DIR
+from tests.support.live.production.cluster import FOLDER
+from tests.support.live.production.parts import WAL_DIR
 
 OLD_LEADER = "pgha1"
 DIVERGED_INVOICES = 200

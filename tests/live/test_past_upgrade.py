@@ -11,9 +11,9 @@ import pytest
 import yaml
 
 from pghalab.course.running.run_options import RunOptions
-from tests.live.past import Past, add_past
-from tests.live.past.parts import TABLESPACE_DIR, TUNED, WAL_DIR, back_up
-from tests.live.prose import find_command, read_lesson
+from tests.support.live.production import Past, add_past
+from tests.support.live.production.parts import TABLESPACE_DIR, TUNED, WAL_DIR, back_up
+from tests.support.live.recommended_commands import find_command, read_lesson
 
 pytestmark = pytest.mark.soak
 

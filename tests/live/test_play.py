@@ -18,7 +18,7 @@ from pghalab.play.session import PlaySession
 from pghalab.play.settings import NORMAL_TTL, SHORT_TTL, Settings
 from pghalab.screens.play.result import draw_result
 from pghalab.text import format_count
-from tests.live.playground import (
+from tests.support.live.playground import (
     MAX_SETTLING_SECONDS,
     list_missing,
     list_promotions,
@@ -27,7 +27,7 @@ from tests.live.playground import (
     print_story,
     run_status,
 )
-from tests.waiting import until
+from tests.support.waiting import until
 
 CLUSTERS = 5
 PAIRS_PER_CLUSTER = 5

@@ -5,10 +5,10 @@ import signal
 import subprocess
 
 from pghalab.lab.settings import save_settings
-from tests.live.course_lab import PGHALAB
-from tests.paths import ROOT
-from tests.play_lab import SHOP_IS_RUNNING, build_command
-from tests.terminal import Terminal
+from tests.support.live.course_lab import PGHALAB
+from tests.support.live.play_lab import SHOP_IS_RUNNING, build_command
+from tests.support.paths import ROOT
+from tests.support.terminal.program import Terminal
 
 MAX_START_SECONDS = 600
 CTRL_C = "\x03"

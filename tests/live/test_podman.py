@@ -17,8 +17,8 @@ from pghalab.lab.image.build import image_files
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import Container, LinkChanged
 from tests.live.conftest import free_settings, objects
-from tests.reported import output_of
-from tests.waiting import until
+from tests.support.reported import output_of
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.skipif(
     shutil.which("netavark", path="/usr/lib/podman:/usr/libexec/podman") is None,

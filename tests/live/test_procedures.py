@@ -8,7 +8,6 @@ import json
 import re
 from contextlib import contextmanager
 from dataclasses import replace
-from pathlib import Path
 from unittest.mock import patch
 
 import pytest
@@ -16,8 +15,8 @@ import yaml
 
 from pghalab.course.answers.pages import TESTED_ON, split_page
 from pghalab.course.parsing.builtin_answer_lint import CHANGE, ONLY_IF, RESULT, RESUME, SAVE_FIRST
-from tests.live.answers.building import build_cluster
-from tests.live.answers.cluster import (
+from tests.support.live.answers.building import build_cluster
+from tests.support.live.answers.cluster import (
     BACKUP_MACHINE,
     DATA_DIR,
     ETCD_YAML,
@@ -28,14 +27,15 @@ from tests.live.answers.cluster import (
     SERVERS,
     wait_until,
 )
-from tests.live.answers.features import CARTS, SLOT, Feature, Features
-from tests.live.answers.instructions import read_instructions
-from tests.live.answers.reader import EDITOR, SAVED, Reader, Stopped, print_page
-from tests.live.readme import read_blocks
+from tests.support.live.answers.features import CARTS, SLOT, Feature, Features
+from tests.support.live.answers.instructions import read_instructions
+from tests.support.live.answers.reader import EDITOR, SAVED, Reader, Stopped, print_page
+from tests.support.live.readme import read_blocks
+from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.soak
 
-RELEASED = Path(__file__).parent / "answers/released"
+RELEASED = ROOT / "tests/support/live/answers/released"
 """Pages as 0.5.0 printed them."""
 IS_IN_RECOVERY = "select pg_is_in_recovery()"
 MISSPELLED_LIBRARY = {"SETTING": "shared_preload_libraries", "VALUE": "pg_stat_statemnts"}

@@ -6,9 +6,9 @@ import asyncio
 import re
 import shlex
 
-from tests.live.node_reader import Reader
-from tests.live.prose import find_command, read_lesson
-from tests.live.subjects import COURSE
+from tests.support.live.node_reader import Reader
+from tests.support.live.recommended_commands import find_command, read_lesson
+from tests.support.live.subjects import COURSE
 
 SERVERS = "host=pgha1,pgha2,pgha3 connect_timeout=2 target_session_attrs=read-write"
 STANDBYS = "psql -Atc 'show synchronous_standby_names'"

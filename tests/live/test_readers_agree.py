@@ -20,10 +20,10 @@ from pghalab.theme import state_symbol
 from pghalab.widgets.lesson.checks import ChecksView
 from pghalab.widgets.lesson.step_card import StepCard
 from pghalab.widgets.outline import Outline
-from tests.fake_lab.board import FakeBoard
-from tests.live.course_lab import CourseLab
-from tests.live.learner import complete, shows_step
-from tests.waiting import until
+from tests.support.fake_lab.board import FakeBoard
+from tests.support.live.course_lab import CourseLab
+from tests.support.live.learner import complete, shows_step
+from tests.support.waiting import until
 
 LESSONS = (
     "etcd-start", "patroni-config", "leader", "replicas", "pg-hba", "replication", "switchover", "failover", "faults",

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 import pytest
 
 from pghalab.lab.snapshots.store import SnapshotInfo
-from tests.live.course_lab import course_lab, wait
+from tests.support.live.course_lab import course_lab, wait
 
 EVERY = 0.4
 """Seconds between two polls that start programs on nodes."""

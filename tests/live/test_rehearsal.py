@@ -7,7 +7,7 @@ import pytest
 from pghalab.course.progress.progress import Progress
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.settings import save_settings
-from tests.live.course_lab import CourseLab
+from tests.support.live.course_lab import CourseLab
 
 
 async def test_rehearsal_measures_a_lesson_and_leaves_the_lab_as_it_was(make_settings, engine):

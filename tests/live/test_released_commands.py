@@ -19,9 +19,9 @@ from pghalab.lab.deploy import planning, subnets
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.settings import load_settings, save_settings
 from tests.live.conftest import WORKER, WORKERS
-from tests.live.course_lab import CourseLab, wait
-from tests.paths import ROOT
 from tests.released_commands import User
+from tests.support.live.course_lab import CourseLab, wait
+from tests.support.paths import ROOT
 
 # Exit statuses of `pghalab status`.
 HEALTHY = 0

@@ -14,8 +14,8 @@ from pghalab.course.events import SUCCESSFUL, StepEnded, explain
 from pghalab.course.models import CheckSpec
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.deploy import lifecycle
-from tests.live.cluster import START_ETCD
-from tests.live.mistakes import END_PATRONI
+from tests.support.live.cluster import START_ETCD
+from tests.support.live.mistakes import END_PATRONI
 
 STREAMS = (CheckSpec("cluster", {"streaming": 2}, 60, 1), CheckSpec("replication", {"streaming": 2}, 60, 1))
 ARRIVES = CheckSpec("marker", {}, 60, 1)

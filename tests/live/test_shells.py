@@ -11,9 +11,9 @@ from pghalab.lab.settings import save_settings
 from pghalab.session.events import CommandTyped, SessionEvent, ShellLost, ShellMarked, ShellOpened
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
-from tests.fake_lab.course import write_course
 from tests.live.conftest import ids
-from tests.waiting import until
+from tests.support.fake_lab.course import write_course
+from tests.support.waiting import until
 
 SAYS = """id: says
 kind: command

@@ -6,8 +6,8 @@ from pghalab.course.running.runner import Runner
 from pghalab.lab.snapshots import scripts
 from pghalab.session.lab_tasks import prepare_lab
 from tests.live.conftest import ids
-from tests.reported import collect_text
-from tests.waiting import until
+from tests.support.reported import collect_text
+from tests.support.waiting import until
 
 
 async def test_shell_survives_a_slow_snapshot_but_a_pause_is_noticed(lab, engine, monkeypatch):

@@ -26,8 +26,8 @@ from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.ssh.keys import KEY_NAME
 from pghalab.lab.types import LabError
-from tests.live.course_lab import EXIT_STATUS, PGHALAB, ROOT, course_lab
-from tests.waiting import until
+from tests.support.live.course_lab import EXIT_STATUS, PGHALAB, ROOT, course_lab
+from tests.support.waiting import until
 
 SERVICES = {"tini", "node-start", "sshd", "sshd-session", "etcd", "patroni", "postgres", "pgbackrest", "ps"}
 """The programs that may run on a node when no console works on it."""

@@ -21,9 +21,9 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import save_settings
 from pghalab.screens.lesson.shells import ShellArea
 from pghalab.session.events import CommandTyped, NoticePosted
-from tests.live.cluster import START_PATRONI, start_cluster
 from tests.live.conftest import MAX_PROOF_SECONDS
-from tests.waiting import until
+from tests.support.live.cluster import START_PATRONI, start_cluster
+from tests.support.waiting import until
 
 MINUTES = float(os.environ.get("PGHALAB_SOAK_MINUTES", "60"))
 FILLED = 200

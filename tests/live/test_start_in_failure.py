@@ -7,9 +7,9 @@ import asyncio
 import pytest
 
 from pghalab.course.templating import fill_placeholders
-from tests.live.lesson_text import read_block
-from tests.live.node_reader import Reader
-from tests.live.subjects import COURSE
+from tests.support.live.lesson_text import read_block
+from tests.support.live.node_reader import Reader
+from tests.support.live.subjects import COURSE
 
 pytestmark = pytest.mark.soak
 

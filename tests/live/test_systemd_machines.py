@@ -11,10 +11,10 @@ from dataclasses import replace
 
 import pytest
 
-from tests.live.course_lab import PGHALAB, ROOT
-from tests.live.prose import find_command, read_lesson
-from tests.live.readme import APPLICATION, COMPUTER, read_blocks
-from tests.live.systemd_machines import SystemdMachines
+from tests.support.live.course_lab import PGHALAB, ROOT
+from tests.support.live.readme import APPLICATION, COMPUTER, read_blocks
+from tests.support.live.recommended_commands import find_command, read_lesson
+from tests.support.live.systemd_machines import SystemdMachines
 
 SERVERS = ("db1", "db2", "db3")
 # A server as Debian's package creates it, with the rows of an application, and a firewall.

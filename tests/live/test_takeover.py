@@ -9,8 +9,8 @@ import pytest
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
-from tests.live.cluster import start_cluster, wait_on_node
-from tests.live.prose import find_command, read_lesson
+from tests.support.live.cluster import start_cluster, wait_on_node
+from tests.support.live.recommended_commands import find_command, read_lesson
 
 POSITION = "psql -Atc \"select confirmed_flush_lsn from pg_replication_slots where slot_name = 'warehouse'\""
 SLOTS = "psql -Atc 'select slot_name from pg_replication_slots'"

@@ -10,9 +10,9 @@ from pghalab.lab.host.paths import user_settings_file
 from pghalab.lab.settings import save_settings
 from pghalab.presenter.audience.process import PageProcess
 from pghalab.presenter.warnings import PAUSED
-from tests.live.talk import BACK, ESCAPE, MAX_STEP_SECONDS, NEXT, Speaker, measure_waits, open_projector
-from tests.paths import ROOT
 from tests.recorders.drawing import open_browser
+from tests.support.live.talk import BACK, ESCAPE, MAX_STEP_SECONDS, NEXT, Speaker, measure_waits, open_projector
+from tests.support.paths import ROOT
 
 MANUAL = (ROOT / "docs/presenting.md").read_text(encoding="utf-8")
 MAX_CLICKS_PER_MINUTE = 3

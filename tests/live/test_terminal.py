@@ -8,9 +8,9 @@ from pghalab.course.steps import EVERY_NODE
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.settings import save_settings
-from tests.live.course_lab import ROOT, CourseLab
-from tests.live.talk import BACK, BLACK, ESCAPE, NEXT, Speaker, open_projector
-from tests.typist import Typist
+from tests.support.live.course_lab import ROOT, CourseLab
+from tests.support.live.talk import BACK, BLACK, ESCAPE, NEXT, Speaker, open_projector
+from tests.support.terminal.typist import Typist
 
 ETCD = ("etcd-config", "etcd-start")
 CLUSTER = ("patroni-config", "leader", "replicas")

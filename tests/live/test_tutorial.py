@@ -14,9 +14,9 @@ from pghalab.course.running.reporting import SilentReporter
 from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.local_lab import LocalLab
-from tests.live.figures import assert_figures
-from tests.live.lost_files import find_lost_files
-from tests.live.subjects import COURSE, TUTORIAL
+from tests.support.live.figures import assert_figures
+from tests.support.live.lost_files import find_lost_files
+from tests.support.live.subjects import COURSE, TUTORIAL
 
 
 @pytest.fixture

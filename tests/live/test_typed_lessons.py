@@ -8,10 +8,10 @@ from pghalab.course.events import explain
 from pghalab.course.parsing.lint import LAST_BUILDING_LESSON
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
-from tests.live.shown_diagnoses import assert_no_mistake_was_shown
-from tests.live.subjects import ATTEMPTS, COURSE
-from tests.paths import ROOT
-from tests.typist import Typist
+from tests.support.live.shown_diagnoses import assert_no_mistake_was_shown
+from tests.support.live.subjects import ATTEMPTS, COURSE
+from tests.support.paths import ROOT
+from tests.support.terminal.typist import Typist
 
 LESSONS = [lesson for lesson in COURSE.lessons if lesson.number > LAST_BUILDING_LESSON]
 NAMED_WITHIN = 60

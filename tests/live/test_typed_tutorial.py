@@ -13,10 +13,10 @@ from pghalab.course.steps import ActionStep, QuestionStep
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import save_settings
-from tests.lesson_screen import is_done_in_shell
-from tests.live.shown_diagnoses import assert_no_mistake_was_shown
-from tests.live.subjects import ATTEMPTS, COURSE
-from tests.shell_learner import ENTER, ShellLearner
+from tests.support.live.shown_diagnoses import assert_no_mistake_was_shown
+from tests.support.live.subjects import ATTEMPTS, COURSE
+from tests.support.terminal.lesson_screen import is_done_in_shell
+from tests.support.terminal.shell_learner import ENTER, ShellLearner
 
 PAGES = [page for lesson in COURSE.lessons[:LAST_BUILDING_LESSON] for page in lesson.pages]
 NEED_VARIABLES = ("etcd-yaml-pgha1", "etcd-yaml-rest", "etcd-status")

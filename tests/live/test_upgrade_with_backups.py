@@ -6,8 +6,8 @@ import pytest
 
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.running.runner import Runner
-from tests.live.cluster import start_etcd, wait_on_node
-from tests.live.prose import find_command, read_lesson
+from tests.support.live.cluster import start_etcd, wait_on_node
+from tests.support.live.recommended_commands import find_command, read_lesson
 
 CONFIGURE = """
 cat > /etc/pgbackrest.conf <<END

@@ -10,7 +10,7 @@ from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.snapshots import store
 from tests.live.conftest import restore_cluster
-from tests.live.wrong_line_trial import RENDER, Case, WrongLineTrial, list_mistakes
+from tests.support.live.wrong_line_trial import RENDER, Case, WrongLineTrial, list_mistakes
 
 WITH_DEFAULTS = {"log", "tags", "dcs", "pgpass", "basebackup", "create_replica_methods"}
 """A cluster starts whatever these sections contain."""

@@ -5,8 +5,8 @@ from dataclasses import replace
 from playwright.async_api import async_playwright, expect
 
 from pghalab.classroom.board import Board, BoardRow
-from tests.browser import chromium
-from tests.recorded_class import BOARD, RecordedClass
+from tests.support.web.browser import chromium
+from tests.support.web.recorded_class import BOARD, RecordedClass
 
 
 async def test_board_removes_old_messages_and_reports_the_end():

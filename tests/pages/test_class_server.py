@@ -22,13 +22,13 @@ from pghalab.classroom.server_process import end_server, ensure_server
 from pghalab.classroom.service import ENDED
 from pghalab.classroom.store import class_folder, load_classroom, save_classroom
 from pghalab.commands import classroom as verb
-from tests.browser import chromium
+from tests.support.web.browser import chromium
 
 
 @pytest.fixture(autouse=True)
 def fake_server(monkeypatch):
     """Start a server whose labs are in memory."""
-    monkeypatch.setattr(server_process, "COMMAND", (sys.executable, "-m", "tests.fake_lab.class_server"))
+    monkeypatch.setattr(server_process, "COMMAND", (sys.executable, "-m", "tests.support.fake_lab.class_server"))
     monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[2]))
 
 

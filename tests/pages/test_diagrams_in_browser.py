@@ -8,9 +8,9 @@ from pghalab.course.templating import LabNames
 from pghalab.markdown import parse_markdown, to_html
 from pghalab.presenter.audience.entries import PageEntry
 from pghalab.presenter.audience.feed import PageStatus
-from tests.browser import chromium
-from tests.diagrams import PREFIXES, fence, list_course_diagrams, list_joints
 from tests.pages.test_page_in_browser import LAPTOP, PHONE, served  # noqa: F401
+from tests.support.course.diagrams import PREFIXES, fence, list_course_diagrams, list_joints
+from tests.support.web.browser import chromium
 
 READ_PICTURES = """() => [...document.querySelectorAll(".diagram svg")].map((svg) => {
   const cells = [];

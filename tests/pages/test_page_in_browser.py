@@ -23,12 +23,12 @@ from pghalab.presenter.audience.page_map import build_map
 from pghalab.presenter.audience.page_state import WAITING, AudiencePageState, Ballot
 from pghalab.presenter.audience.redaction import AudienceRedactor
 from pghalab.presenter.audience.server import PageServer
-from tests.browser import chromium
-from tests.terminal import Terminal
-from tests.ui import views
+from tests.support.cluster import views
+from tests.support.terminal.program import Terminal
+from tests.support.web.browser import chromium
 
 ROOT = Path(__file__).parents[2]
-CONSOLE = [sys.executable, "-m", "tests.fake_lab.console"]
+CONSOLE = [sys.executable, "-m", "tests.support.fake_lab.console"]
 PHONE = {"width": 390, "height": 844}
 LAPTOP = {"width": 1280, "height": 800}
 

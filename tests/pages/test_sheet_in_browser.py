@@ -5,8 +5,8 @@ import re
 from playwright.async_api import async_playwright
 
 from pghalab.course.journal.sheet import format_sheet
-from tests.browser import chromium
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.web.browser import chromium
 
 
 async def test_sheet_of_the_whole_course_fits_one_page():

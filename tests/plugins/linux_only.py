@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from tests.host_tools import has_gnu
+from tests.support.host.tools import has_gnu
 
 
 def pytest_collection_modifyitems(items):

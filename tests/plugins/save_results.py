@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.results import Outcome, RepeatedSetUp, Result, append_results, describe_commit
+from tests.support.results import Outcome, RepeatedSetUp, Result, append_results, describe_commit
 
 
 def pytest_addoption(parser):

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from pghalab.text import clean
-from tests.terminal import Terminal
+from tests.support.terminal.program import Terminal
 
 ASK = f"{shlex.quote(sys.executable)} -m pghalab ask"
 LONG_COMMAND = f"psql -c 'select {'1 + ' * 30}1'"

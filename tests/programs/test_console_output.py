@@ -28,11 +28,11 @@ from pghalab.lab.settings import default_settings, save_settings
 from pghalab.lab.ssh.keys import ensure_console_key
 from pghalab.lab.types import LabError
 from pghalab.text import GLYPHS, to_ascii
-from tests.children import limited
-from tests.fake_lab.course import write_course
-from tests.fake_lab.lab import FakeLab
-from tests.paths import MODULES
-from tests.terminal import Terminal
+from tests.support.fake_lab.course import write_course
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.host.children import limited
+from tests.support.paths import MODULES
+from tests.support.terminal.program import Terminal
 
 PACKAGE = Path(pghalab.__file__).parent
 HOSTILE = "pgha1\x1b]0;owned\x07\x1b]52;c;ZXZpbA==\x07\x9b2J\u202e\udc9b\U000e0041"

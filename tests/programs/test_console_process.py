@@ -2,15 +2,15 @@
 
 import asyncio
 import sys
-from pathlib import Path
 
 import pytest
 
 from pghalab.classroom.consoles.console_process import ConsoleProcess, build_environment
-from tests.console_view import ConsoleView
-from tests.processes import is_alive
+from tests.support.host.processes import is_alive
+from tests.support.paths import ROOT
+from tests.support.web.console_view import ConsoleView
 
-APP = (sys.executable, str(Path(__file__).parents[1] / "fake_lab" / "browser_app.py"))
+APP = (sys.executable, str(ROOT / "tests/support/fake_lab/browser_app.py"))
 
 
 @pytest.fixture

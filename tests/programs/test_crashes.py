@@ -9,10 +9,10 @@ import pytest
 
 from pghalab.classroom.consoles.console_process import build_environment
 from pghalab.lab.host.paths import log_file, state_root
-from tests.paths import ROOT
-from tests.terminal import Terminal
+from tests.support.paths import ROOT
+from tests.support.terminal.program import Terminal
 
-APP = (sys.executable, str(ROOT / "tests/fake_lab/failing_app.py"))
+APP = (sys.executable, str(ROOT / "tests/support/fake_lab/failing_app.py"))
 ENV = {"PYTHONPATH": str(ROOT)}
 NOISE = b"\xfc1\x1b[MC\x84*2\x1b[9999999u3"
 ENTER_SCREEN = b"\x1b[?1049h"
@@ -77,7 +77,7 @@ def test_crash_is_logged_and_restores_the_terminal(key):
 
 
 def test_console_reports_its_crash():
-    with Terminal([sys.executable, "-m", "tests.fake_lab.console"], env=ENV) as terminal:
+    with Terminal([sys.executable, "-m", "tests.support.fake_lab.console"], env=ENV) as terminal:
         terminal.wait_for("First things")
         assert terminal.signal(signal.SIGXCPU) == 70
     assert_logged("a fault on purpose")

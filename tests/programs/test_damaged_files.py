@@ -12,8 +12,8 @@ from textual.widgets import Static
 
 from pghalab.app import PghalabApp
 from pghalab.lab.host.paths import state_dir
-from tests.shipped import shipped_course
-from tests.ui.console import until
+from tests.support.course.shipped import shipped_course
+from tests.support.ui.console import until
 
 LESSONS = Path(__file__).parents[2] / "pghalab" / "lessons"
 

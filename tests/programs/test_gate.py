@@ -7,17 +7,18 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests import host_tools, prove, run
-from tests.browser import chromium
-from tests.paths import ROOT
+from tests import prove, run
 from tests.plugins import linux_only
-from tests.results import Outcome, Result, describe_commit, read_results, summarize
+from tests.support.host import tools
+from tests.support.paths import ROOT
+from tests.support.results import Outcome, Result, describe_commit, read_results, summarize
+from tests.support.web.browser import chromium
 
 PREAMBLE = """
 import asyncio, contextlib, os, signal, threading
 from pathlib import Path
 import pytest
-from tests.live.set_up import retry_set_up
+from tests.support.live.setup_retry import retry_set_up
 
 def count(name):
     with open("calls", "a") as file:
@@ -96,13 +97,13 @@ def test_linux_only_test_is_skipped_and_listed_on_a_mac(write_proofs, tmp_path, 
     ],
 )
 def test_scripts_for_gnu_are_skipped_with_other_programs(tmp_path, monkeypatch, program, version, reason):
-    versions = dict.fromkeys(host_tools.GNU_PROGRAMS, "tool (GNU tools) 1.0") | {program: version}
+    versions = dict.fromkeys(tools.GNU_PROGRAMS, "tool (GNU tools) 1.0") | {program: version}
     for name, text in versions.items():
         (tmp_path / name).write_text(f"#!/bin/sh\necho '{text}'\n")
         (tmp_path / name).chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setattr(linux_only, "sys", SimpleNamespace(platform="linux"))
-    monkeypatch.setattr(linux_only, "has_gnu", host_tools.has_gnu.__wrapped__)
+    monkeypatch.setattr(linux_only, "has_gnu", tools.has_gnu.__wrapped__)
     assert linux_only.find_skip_reason("scripts", gnu=True) == reason
     assert linux_only.find_skip_reason("scripts") == ""
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import flit_core
 import pytest
 
-from tests.paths import MODULES, ROOT
+from tests.support.paths import MODULES, ROOT
 
 
 @pytest.fixture(scope="module")

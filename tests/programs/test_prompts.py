@@ -4,8 +4,8 @@ import sys
 
 import pytest
 
-from tests.paths import ROOT
-from tests.terminal import Terminal
+from tests.support.paths import ROOT
+from tests.support.terminal.program import Terminal
 
 ENV = {"PYTHONPATH": str(ROOT), "PYTHONIOENCODING": "utf-8:strict"}
 """Standard input is strict in locales such as en_US.UTF-8."""

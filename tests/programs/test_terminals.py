@@ -15,8 +15,8 @@ import pytest
 
 from pghalab import cli
 from pghalab.lab.host.paths import lab_folder
-from tests.notes_host import notes_host
-from tests.terminal import Terminal
+from tests.support.session.notes_host import notes_host
+from tests.support.terminal.program import Terminal
 from tests.ui.test_presenter_notes import STATUS
 
 ROOT = Path(__file__).parents[2]
@@ -27,7 +27,7 @@ def console_with(folder, code=""):
     start = f"""
 import asyncio, sys, threading
 from pathlib import Path
-from tests.ui.console import Console
+from tests.support.ui.console import Console
 console = Console(Path({str(folder)!r}))"""
     return [sys.executable, "-c", f"{start}\n{code}\nconsole.app.run()\nsys.exit(console.app.return_code)"]
 

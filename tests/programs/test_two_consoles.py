@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from pghalab.lab.lab_lock import LabLock
-from tests.terminal import Terminal
+from tests.support.terminal.program import Terminal
 
 CONSOLE = [sys.executable, "-m", "pghalab"]
 

@@ -10,7 +10,7 @@ from packaging.requirements import Requirement
 from packaging.tags import compatible_tags, cpython_tags, mac_platforms, parse_tag
 
 from scripts.wheel_tags import HOST_LOCKS, IMAGE_LOCKS, IMAGE_PYTHON, read_pins, read_record
-from tests.paths import ROOT
+from tests.support.paths import ROOT
 
 MINOR_VERSIONS = dict(re.findall(r"(?m)^(\w+)_PYTHON=3\.(\d+)$", (ROOT / "scripts/common.sh").read_text()))
 *PYTHONS, NEXT_PYTHON = (

@@ -11,11 +11,11 @@ from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.step_lookup import find_lesson
 from pghalab.lab.types import LabError
-from tests.paths import ROOT
 from tests.recorders.course import list_recordable, record_course
 from tests.recorders.drawing import require_font
 from tests.recorders.labs import RecordingFailed
 from tests.recorders.pictures import PICTURES, take_pictures
+from tests.support.paths import ROOT
 
 LESSONS = ROOT / "build" / "recorded-lessons"
 """Finished lessons wait here until all are, so that an interrupted run can continue."""

@@ -12,14 +12,14 @@ from pghalab.cluster.health import judge_health
 from pghalab.cluster.render.headline import build_headline
 from pghalab.cluster.tables import format_cell
 from pghalab.course.recording import SHIPPED, read_recording
-from tests.browser import Browser
-from tests.recorded_class import BOARD, JOIN, RecordedClass
 from tests.recorders.console_pictures import KILL
 from tests.recorders.drawing import WIDTH, open_browser, shrink, to_png
 from tests.recorders.labs import run_pghalab
 from tests.recorders.screens import MAX_WAIT_SECONDS, settle
-from tests.shipped import shipped_course
-from tests.ui.night import see
+from tests.support.course.shipped import shipped_course
+from tests.support.ui.night import see
+from tests.support.web.browser import Browser
+from tests.support.web.recorded_class import BOARD, JOIN, RecordedClass
 from tests.ui.test_class_board import ADDRESS, board_app, served
 
 BOARD_SIZE = (120, 20)

@@ -9,8 +9,8 @@ from tests.bench.console import open_console
 from tests.recorders.drawing import to_png
 from tests.recorders.labs import run_pghalab
 from tests.recorders.screens import MAX_WAIT_SECONDS, enter_command, export_screen, settle
-from tests.ui.night import see
-from tests.waiting import until
+from tests.support.ui.night import see
+from tests.support.waiting import until
 
 KILL = "first-kill"
 HOME_SIZE = (100, 24)

@@ -7,8 +7,8 @@ import pytest
 from PIL import Image
 from playwright.async_api import async_playwright
 
-from tests.browser import chromium
 from tests.recorders.labs import RecordingFailed
+from tests.support.web.browser import chromium
 
 WIDTH = 1300
 GIF_WIDTH = 1000

@@ -5,8 +5,8 @@ from textual.containers import Grid
 
 from pghalab.theme import DARK
 from pghalab.widgets.cluster_map import MapView
-from tests.map_states import TITLES, load_state
 from tests.recorders.drawing import to_png
+from tests.support.cluster.map_states import TITLES, load_state
 
 SIZE = (147, 58)
 

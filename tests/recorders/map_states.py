@@ -6,7 +6,7 @@ from pathlib import Path
 from pghalab.cluster.primaries import find_writers
 from pghalab.cluster.write_status import is_down
 from pghalab.course.recording import SHIPPED, read_recording
-from tests.map_states import save_state
+from tests.support.cluster.map_states import save_state
 
 
 def count(cluster, condition):

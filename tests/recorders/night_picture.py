@@ -11,8 +11,8 @@ from pghalab.suggested_commands import NIGHT_LAB, use_lab
 from tests.recorders.drawing import to_png
 from tests.recorders.labs import Labs
 from tests.recorders.screens import MAX_WAIT_SECONDS, enter_command, settle
-from tests.ui.night import begin_night, see
-from tests.waiting import until
+from tests.support.ui.night import begin_night, see
+from tests.support.waiting import until
 
 NIGHT = "gitlab"
 COMMAND = "patronictl list"

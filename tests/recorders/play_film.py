@@ -12,8 +12,8 @@ from pghalab.suggested_commands import PLAY_LAB
 from tests.recorders.drawing import to_gif
 from tests.recorders.labs import Labs, RecordingFailed
 from tests.recorders.screens import MAX_WAIT_SECONDS
-from tests.ui.night import read_screen, see
-from tests.waiting import until
+from tests.support.ui.night import read_screen, see
+from tests.support.waiting import until
 
 SIZE = (100, 34)
 MAX_START_SECONDS = 600.0

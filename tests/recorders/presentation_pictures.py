@@ -11,8 +11,8 @@ from tests.bench.console import open_console
 from tests.recorders.drawing import open_browser, shrink, to_png
 from tests.recorders.labs import RecordingFailed, run_pghalab
 from tests.recorders.screens import MAX_WAIT_SECONDS, export_screen, settle
-from tests.ui.night import see
-from tests.waiting import until
+from tests.support.ui.night import see
+from tests.support.waiting import until
 
 LESSON = "first-failure"
 ESTIMATES = ("10", "5", "5", "60")

@@ -5,7 +5,7 @@ import asyncio
 from textual import events
 
 from pghalab.suggested_commands import DEFAULT_LAB
-from tests.ui.night import read_screen
+from tests.support.ui.night import read_screen
 
 MAX_WAIT_SECONDS = 120.0
 """The most seconds to wait for anything that a picture needs."""

@@ -16,8 +16,8 @@ from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.session.steps.conclusion import read_conclusion
 from pghalab.suggested_commands import REPLAY_LAB
 from pghalab.widgets.lesson.output import OutputView
-from tests.shipped import shipped_course, shipped_recording
-from tests.ui.console import until
+from tests.support.course.shipped import shipped_course, shipped_recording
+from tests.support.ui.console import until
 from tests.ui.test_history import text
 
 pytestmark = pytest.mark.usefixtures("no_engine", "own_state")

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from pghalab.lab.ssh.node import SshNode
-from tests.ssh.machine import Machine, Seen, World
+from tests.support.host.ssh_server import Machine, Seen, World
 
 
 def pytest_itemcollected(item: pytest.Function) -> None:

@@ -24,8 +24,8 @@ from pghalab.lab.ssh.remote_process import (
     orphans_line,
 )
 from pghalab.lab.types import CommandResult, LabError, Output
-from tests.processes import is_alive
-from tests.waiting import until
+from tests.support.host.processes import is_alive
+from tests.support.waiting import until
 
 MIB = 1024 * 1024
 

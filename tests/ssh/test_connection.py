@@ -12,8 +12,8 @@ import pytest
 from pghalab.lab.ssh.connection import ConnectionTimeouts
 from pghalab.lab.ssh.node import SshNode
 from pghalab.lab.types import CommandResult, LabError, Output
-from tests.processes import is_alive
-from tests.waiting import until
+from tests.support.host.processes import is_alive
+from tests.support.waiting import until
 
 QUICK = ConnectionTimeouts(keepalive=0.2, unanswered=2, connect=3.0, backoff_first=0.05, backoff_last=0.2)
 

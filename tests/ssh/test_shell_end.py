@@ -3,7 +3,7 @@
 import subprocess
 import sys
 
-from tests.paths import ROOT
+from tests.support.paths import ROOT
 
 # In a process of its own, because a loop that never yields cannot be cancelled.
 SCRIPT = """

@@ -16,7 +16,7 @@ from pghalab.lab.ssh.connection import ConnectionTimeouts
 from pghalab.lab.ssh.node import MAX_SHELLS
 from pghalab.lab.ssh.shell import LEAVE_KEY
 from pghalab.lab.types import LabError, Output
-from tests.children import ON_ITS_TERMINAL
+from tests.support.host.children import ON_ITS_TERMINAL
 
 QUICK = ConnectionTimeouts(keepalive=0.2, unanswered=2, connect=3.0, backoff_first=0.05, backoff_last=0.2)
 

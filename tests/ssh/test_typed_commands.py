@@ -9,7 +9,7 @@ import pytest
 
 import pghalab
 from pghalab.session.shells.shell_commands import ShellCommandParser
-from tests.waiting import until
+from tests.support.waiting import until
 
 MARKS = Path(pghalab.__file__).parent / "image/rootfs/usr/local/lib/pghalab/marks.bash"
 

@@ -12,7 +12,7 @@ from pghalab.screens.answer import AnswerScreen
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.lesson import search as lesson_search
 from pghalab.screens.lesson.screen import LessonScreen
-from tests.ui.console import Console, open_first_hit, opened, shown, until
+from tests.support.ui.console import Console, open_first_hit, opened, shown, until
 
 
 async def type_question(console, pilot, question):

@@ -2,8 +2,8 @@
 
 from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.session import repair
-from tests.ui import views
-from tests.ui.console import Console, at_step, shown, until
+from tests.support.cluster import views
+from tests.support.ui.console import Console, at_step, shown, until
 
 OFFER = "Press B to build it while you read."
 

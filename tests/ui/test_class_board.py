@@ -16,9 +16,9 @@ from pghalab.classroom.screens.board import ENDED, NOT_RUNNING, BoardApp
 from pghalab.classroom.screens.board_widgets import Columns, render_row
 from pghalab.course.audience_answers import ValueCount
 from pghalab.lab.host import json_lines
-from tests.shipped import shipped_course
-from tests.ui.console import shown as shown_on
-from tests.ui.console import until
+from tests.support.course.shipped import shipped_course
+from tests.support.ui.console import shown as shown_on
+from tests.support.ui.console import until
 
 ADDRESS = "http://192.168.1.20:8080/k7mq2xwp/"
 PAGE = "http://192.168.1.20:8080/s3cr3tbd/"

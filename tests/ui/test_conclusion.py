@@ -8,9 +8,9 @@ from pghalab.screens.course_end import CourseEndScreen
 from pghalab.session.events import VotesCounted
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from pghalab.widgets.lesson.conclusion import ConclusionView
-from tests.fake_lab.board import BashTerminal
-from tests.fake_lab.experiment_lesson import LAST_PAGE, NOTED, REPORT, RULE, URL, print_report, write_experiment
-from tests.ui.console import Console, at_step, notified, offered, painted, shown, until
+from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.experiment_lesson import LAST_PAGE, NOTED, REPORT, RULE, URL, print_report, write_experiment
+from tests.support.ui.console import Console, at_step, notified, offered, painted, shown, until
 from tests.ui.test_going_on import GO_ON, open_shell
 from tests.ui.test_presentation import presentation
 from tests.ui.test_shell_pane import post

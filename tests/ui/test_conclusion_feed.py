@@ -6,7 +6,7 @@ from pghalab.presenter.audience.entries import RECAP
 from pghalab.presenter.audience.feed import PageFeed
 from pghalab.presenter.audience.page_state import AudiencePageState
 from pghalab.presenter.status import build_status
-from tests.fake_lab.experiment_lesson import NOTED, RULE, URL
+from tests.support.fake_lab.experiment_lesson import NOTED, RULE, URL
 from tests.ui.test_conclusion import ANSWER, create_console
 from tests.ui.test_presentation import presentation
 

@@ -12,8 +12,8 @@ from pghalab.screens.course_end import CourseEndScreen
 from pghalab.screens.dialogs import Confirm
 from pghalab.screens.next_app import OpenNight
 from pghalab.session.events import RunFinished, TaskStarted
-from tests.shipped import shipped_course
-from tests.ui.console import Console, opened, shown, until
+from tests.support.course.shipped import shipped_course
+from tests.support.ui.console import Console, opened, shown, until
 
 EVENING = [step.id for lesson in shipped_course().find_route("evening") for step in lesson.steps]
 NIGHT = "a night on call: “Some of tonight's orders are missing”"

@@ -12,11 +12,11 @@ from pghalab.presenter.page_capture import capture_moment
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from pghalab.session.steps.step_watcher import StepWatcher
 from pghalab.widgets.lesson.compact_text import CompactText
-from tests.diagrams import PREFIXES, fence, list_course_diagrams, shows_diagram
-from tests.fake_lab.lab import FakeLab
-from tests.fake_lab.shop_lesson import write_shop
-from tests.ui import views
-from tests.ui.console import Console, at_step, opened, painted, until
+from tests.support.cluster import views
+from tests.support.course.diagrams import PREFIXES, fence, list_course_diagrams, shows_diagram
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.shop_lesson import write_shop
+from tests.support.ui.console import Console, at_step, opened, painted, until
 from tests.ui.test_presentation import present
 
 INNER = MAX_COLUMNS - 2

@@ -12,8 +12,8 @@ from pghalab.screens.home import HomeScreen
 from pghalab.session.events import EstimatesReceived
 from pghalab.widgets.lesson.estimate import EstimateCard
 from pghalab.widgets.lesson.step import StepView
-from tests.fake_lab.board import BashTerminal
-from tests.ui.console import Console, at_step, offered, shown, until
+from tests.support.fake_lab.board import BashTerminal
+from tests.support.ui.console import Console, at_step, offered, shown, until
 from tests.ui.test_presentation import console, presentation
 
 __all__ = ["console"]

@@ -15,9 +15,9 @@ from pghalab.screens.dialogs import Confirm
 from pghalab.screens.home import HomeScreen
 from pghalab.session.repair import find_repair, find_step_to_continue
 from pghalab.widgets.lesson.why import WhyView
-from tests.fake_lab.backend import Ran
-from tests.ui import views
-from tests.ui.console import COURSE, Console, at_step, notified, offered, opened, painted, shown, until
+from tests.support.cluster import views
+from tests.support.fake_lab.backend import Ran
+from tests.support.ui.console import COURSE, Console, at_step, notified, offered, opened, painted, shown, until
 from tests.ui.test_shell_pane import entered, leave
 
 LESSON = """\

@@ -4,9 +4,9 @@ import pytest
 from textual import events
 
 from pghalab.widgets.shell.terminal import TerminalView
-from tests.fake_lab.board import BECOMES, BashTerminal
-from tests.fake_lab.course import write_course
-from tests.ui.console import Console, alerts, at_step, notified, offered, shown, until
+from tests.support.fake_lab.board import BECOMES, BashTerminal
+from tests.support.fake_lab.course import write_course
+from tests.support.ui.console import Console, alerts, at_step, notified, offered, shown, until
 from tests.ui.test_shell_pane import LEAVE, area, post
 
 GO_ON = "ctrl+o"

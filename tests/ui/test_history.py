@@ -25,10 +25,10 @@ from pghalab.screens.text_viewer import LogScreen
 from pghalab.suggested_commands import REPLAY_LAB
 from pghalab.widgets.banner import RecordedMark
 from pghalab.widgets.live_pane import EtcdPane
-from tests.fake_lab.updates import apply
-from tests.shipped import shipped_recording
-from tests.ui import views
-from tests.ui.console import Console, at_step, until
+from tests.support.cluster import views
+from tests.support.course.shipped import shipped_recording
+from tests.support.fake_lab.updates import apply
+from tests.support.ui.console import Console, at_step, until
 from tests.unit.course.journal.test_export import ran
 
 

@@ -28,9 +28,9 @@ from pghalab.session.session import Session
 from pghalab.theme import LIGHT
 from pghalab.widgets.home_list import HomeList, Preview
 from pghalab.widgets.outline import Outline
-from tests.fake_lab.lab import FakeLab
-from tests.shipped import shipped_course
-from tests.ui.console import COURSE, Console, at_step, held_back, notified, opened, shown, until
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.ui.console import COURSE, Console, at_step, held_back, notified, opened, shown, until
 
 CONFIGURED = '{"postgresql": {"parameters": {"max_connections": 200}}}'
 

@@ -24,7 +24,7 @@ from pghalab.screens.lab_menu import LabMenuScreen
 from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.widgets.keys import KeyLine
 from pghalab.widgets.shell.terminal import TerminalView
-from tests.ui.console import Console, at_step, notified, offered, opened, painted, shown, until
+from tests.support.ui.console import Console, at_step, notified, offered, opened, painted, shown, until
 
 
 def line(console):

@@ -20,7 +20,7 @@ from pghalab.screens.snapshots import SnapshotName, Snapshots
 from pghalab.session.snapshots import SnapshotController
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.step_card import TaskProgressBar
-from tests.ui.console import Console, at_step, held_back, notified, opened, shown, until
+from tests.support.ui.console import Console, at_step, held_back, notified, opened, shown, until
 
 
 async def choose(console, pilot, entry):

@@ -27,14 +27,14 @@ from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.lesson.step_card import LIVE_LINES, StepCard
 from pghalab.widgets.live_pane import PaneColumn
 from pghalab.widgets.outline import Outline
-from tests.fake_lab.backend import Ran
-from tests.fake_lab.control import SYSTEM, at
-from tests.fake_lab.course import write_course
-from tests.fake_lab.files import edit_patroni_yaml, put_recorded_logs
-from tests.fake_lab.sources import cluster_of_three
-from tests.substitution import substitute
-from tests.ui import views
-from tests.ui.console import COURSE, Console, at_step, notified, offered, opened, painted, shown, until
+from tests.support.cluster import views
+from tests.support.fake_lab.backend import Ran
+from tests.support.fake_lab.control import SYSTEM, at
+from tests.support.fake_lab.course import write_course
+from tests.support.fake_lab.files import edit_patroni_yaml, put_recorded_logs
+from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.substitution import substitute
+from tests.support.ui.console import COURSE, Console, at_step, notified, offered, opened, painted, shown, until
 from tests.ui.test_home import CONFIGURED
 
 THIRD = """\

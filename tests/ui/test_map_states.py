@@ -5,8 +5,8 @@ import pytest
 from pghalab.cluster.map.drawing import draw_map
 from pghalab.cluster.map.summary import draw_changes, draw_summary
 from pghalab.cluster.tables import format_cell
-from tests.map_states import NAMES, load_state
-from tests.ui.console import Console, at_step, until
+from tests.support.cluster.map_states import NAMES, load_state
+from tests.support.ui.console import Console, at_step, until
 from tests.ui.test_history import lines
 from tests.ui.test_presentation import console, present
 

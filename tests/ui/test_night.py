@@ -22,11 +22,11 @@ from pghalab.screens.oncall import incident
 from pghalab.session.shells.screen_programs import LIST_PROCESSES
 from pghalab.terminal.engine import NoEngineError
 from pghalab.widgets.shell import terminal
-from tests import waiting
-from tests.fake_lab.shell import FakeTerminal
-from tests.member_tables import HEALTHY
-from tests.ui.console import Console, notified, opened, until
-from tests.ui.night import MINUTES, Player, read_screen, see
+from tests.support import waiting
+from tests.support.cluster.member_tables import HEALTHY
+from tests.support.fake_lab.shell import FakeTerminal
+from tests.support.ui.console import Console, notified, opened, until
+from tests.support.ui.night import MINUTES, Player, read_screen, see
 from tests.ui.test_home import select
 
 SELLING = WriterStatus("writer", True, 0.0, 20, server="pgha1", per_second=(20,) * 30)

@@ -18,8 +18,8 @@ from pghalab.session.live_run import LiveRun
 from pghalab.session.output_buffer import MAX_SHOWN_LINES
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.step import StepView
-from tests.ui import views
-from tests.ui.console import Console, at_step, opened, shown, until
+from tests.support.cluster import views
+from tests.support.ui.console import Console, at_step, opened, shown, until
 from tests.unit.widgets.lesson.test_output_layout import WIDTHS
 
 

@@ -10,9 +10,9 @@ from pghalab.lab.snapshots.store import CoursePosition
 from pghalab.screens.dialogs import Choose, Confirm
 from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.session import lab_tasks
-from tests.shipped import shipped_course
-from tests.ui.console import Console, at_step, open_first_hit, opened, shown, until
-from tests.ui.night import see
+from tests.support.course.shipped import shipped_course
+from tests.support.ui.console import Console, at_step, open_first_hit, opened, shown, until
+from tests.support.ui.night import see
 from tests.ui.test_home import continue_label, list_lines, list_step_ids, select
 
 COURSE = shipped_course()

@@ -18,8 +18,8 @@ from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.live_pane import LivePane, PaneColumn
 from pghalab.widgets.outline import Outline
-from tests.ui import views
-from tests.ui.console import Console, at_step, notified, opened, painted, shown, until
+from tests.support.cluster import views
+from tests.support.ui.console import Console, at_step, notified, opened, painted, shown, until
 from tests.ui.test_lesson import areas
 from tests.ui.test_shell_pane import area, drawn, entered
 

@@ -33,9 +33,9 @@ from pghalab.widgets.live_pane import (
     WritesPane,
 )
 from pghalab.widgets.table import Table
-from tests.ui import views
-from tests.ui.console import Console, at_step, notified, until
-from tests.unit.moments import moment
+from tests.support.cluster import views
+from tests.support.cluster.recorded_states import moment
+from tests.support.ui.console import Console, at_step, notified, until
 
 
 class Clock:

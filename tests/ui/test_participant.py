@@ -11,7 +11,7 @@ from pghalab.screens.doctor import DoctorScreen
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.lab_menu import LabMenuScreen
 from pghalab.screens.lesson.screen import LessonScreen
-from tests.ui.console import Console, at_step, notified, opened, shown, until
+from tests.support.ui.console import Console, at_step, notified, opened, shown, until
 
 
 def palette(console):

@@ -14,9 +14,9 @@ from pghalab.session.events import VotesCounted
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from pghalab.widgets.live_pane import LivePane
 from pghalab.widgets.shell.shell_pane import Tab
-from tests.notes_host import notes_host
-from tests.ui import views
-from tests.ui.console import Console, offered, opened, shown, until
+from tests.support.cluster import views
+from tests.support.session.notes_host import notes_host
+from tests.support.ui.console import Console, offered, opened, shown, until
 from tests.ui.test_presentation import console, present
 from tests.ui.test_presenter_notes import STATUS
 from tests.ui.test_presenter_notes import shown as notes_shown

@@ -11,10 +11,10 @@ from pghalab.play import repair, session
 from pghalab.play.questions import QUESTIONS
 from pghalab.play.settings import Settings
 from pghalab.screens.play.app import PlayApp
-from tests.fake_lab.playground import FakeWorld
-from tests.fake_lab.shell import EchoTerminal
-from tests.ui.night import read_screen, see
-from tests.waiting import until
+from tests.support.fake_lab.playground import FakeWorld
+from tests.support.fake_lab.shell import EchoTerminal
+from tests.support.ui.night import read_screen, see
+from tests.support.waiting import until
 
 REMOTE_KEYS = ("left", "right", "pageup", "pagedown", "space", "enter", "enter", "b", "full_stop", "f5")
 

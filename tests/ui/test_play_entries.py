@@ -13,8 +13,8 @@ from pghalab.presenter import play_process
 from pghalab.presenter.presentation import AWAY
 from pghalab.screens.next_app import OpenPlayground
 from pghalab.suggested_commands import NIGHT_LAB
-from tests.ui.console import Console, opened, until
-from tests.ui.night import read_screen, see
+from tests.support.ui.console import Console, opened, until
+from tests.support.ui.night import read_screen, see
 from tests.ui.test_home import select
 from tests.ui.test_presentation import present
 

@@ -35,15 +35,15 @@ from pghalab.session.steps.step_command import StepCommand
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.shell.shell_pane import ShellPane
 from pghalab.widgets.shell.terminal import TerminalView
-from tests.fake_lab.board import BashTerminal
-from tests.fake_lab.recording import PASSWORD
-from tests.fake_lab.shell import FakeTerminal
-from tests.fake_lab.shop_lesson import SHOP, write_shop
-from tests.fake_lab.staged_lesson import play_on
-from tests.shipped import shipped_course
-from tests.substitution import substitute
-from tests.ui import views
-from tests.ui.console import Console, at_step, opened, painted, until
+from tests.support.cluster import views
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.recording import PASSWORD
+from tests.support.fake_lab.shell import FakeTerminal
+from tests.support.fake_lab.shop_lesson import SHOP, write_shop
+from tests.support.fake_lab.staged_lesson import play_on
+from tests.support.substitution import substitute
+from tests.support.ui.console import Console, at_step, opened, painted, until
 from tests.ui.test_home import CONFIGURED
 
 START = "nohup etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 &"

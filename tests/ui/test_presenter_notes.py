@@ -18,8 +18,8 @@ from pghalab.presenter.screens.notes import NO_PRESENTATION, NotesApp
 from pghalab.presenter.status import CheckStatus, CommandStatus, PresentationStatus, QuestionStatus, SlotStatus
 from pghalab.presenter.time_slot import Omission
 from pghalab.presenter.waits import WaitStatus
-from tests.notes_host import notes_host
-from tests.ui.console import painted, until
+from tests.support.session.notes_host import notes_host
+from tests.support.ui.console import painted, until
 
 NOTES = (
     "Say: one Patroni is started.\n\nAsked: Why two log files? Patroni writes `patroni.log` itself.\n\n"

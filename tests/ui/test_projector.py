@@ -10,12 +10,12 @@ from pghalab.presenter.playlist import create_playlist
 from pghalab.presenter.screens.measurement_view import draw_number
 from pghalab.session.events import EstimatesReceived, VotesCounted
 from pghalab.session.snapshots import DISABLE_VARIABLE
-from tests.fake_lab.board import BashTerminal
-from tests.fake_lab.shop_lesson import write_shop
-from tests.map_states import load_state
-from tests.shipped import shipped_course
-from tests.substitution import substitute
-from tests.ui.console import Console
+from tests.support.cluster.map_states import load_state
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.shop_lesson import write_shop
+from tests.support.substitution import substitute
+from tests.support.ui.console import Console
 from tests.ui.test_presentation import presentation
 
 LESSON = """\

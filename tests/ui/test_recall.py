@@ -7,8 +7,8 @@ from pghalab.course.run import Run
 from pghalab.screens.dialogs import EditCommand
 from pghalab.session.events import CommandTyped
 from pghalab.widgets.lesson.command import CommandView
-from tests.fake_lab.staged_lesson import play_on
-from tests.ui.console import Console, at_step, offered, until
+from tests.support.fake_lab.staged_lesson import play_on
+from tests.support.ui.console import Console, at_step, offered, until
 from tests.ui.test_presentation import present
 from tests.ui.test_shell_pane import entered, leave
 

@@ -8,7 +8,7 @@ from textual.widgets import Button, Static
 from pghalab.lab.types import LabError
 from pghalab.widgets.lesson import recorded_failover
 from pghalab.widgets.lesson.recorded_failover import STEP, RecordedFailover, draw, find_moments
-from tests.shipped import shipped_recording
+from tests.support.course.shipped import shipped_recording
 
 
 def draw_frames(recorded):

@@ -8,9 +8,9 @@ import pytest
 
 from pghalab.lab.types import CommandResult
 from pghalab.screens.dialogs import Confirm
-from tests.fake_lab.backend import Ran
-from tests.ui import views
-from tests.ui.console import COURSE, Console, alerts, at_step, notified, offered, opened, shown, until
+from tests.support.cluster import views
+from tests.support.fake_lab.backend import Ran
+from tests.support.ui.console import COURSE, Console, alerts, at_step, notified, offered, opened, shown, until
 
 LESSON = """\
 ---

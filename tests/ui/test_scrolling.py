@@ -13,8 +13,8 @@ from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.live_pane import PaneColumn
 from pghalab.widgets.outline import Outline
-from tests.ui import views
-from tests.ui.console import Console, at_step, opened, until
+from tests.support.cluster import views
+from tests.support.ui.console import Console, at_step, opened, until
 
 LINES = [f"line {number}" for number in range(200)]
 KEYS = (("G", "g", "j", "k"), ("end", "home", "down", "up"))

@@ -3,7 +3,7 @@
 from pghalab.cluster.map.overlay import Overlay
 from pghalab.screens.companion_app import CompanionApp
 from pghalab.widgets.cluster_map import SelectableMap
-from tests.map_states import load_state
+from tests.support.cluster.map_states import load_state
 
 
 class MapApp(CompanionApp):

@@ -18,11 +18,11 @@ from pghalab.screens.lesson.shells import ShellArea
 from pghalab.widgets.live_pane import MapPane
 from pghalab.widgets.shell.shell_pane import Tab
 from pghalab.widgets.shell.terminal import TerminalView
-from tests.fake_lab.board import BECOMES, BashTerminal
-from tests.fake_lab.shop_lesson import SHOP, write_shop
-from tests.substitution import substitute
-from tests.ui import views
-from tests.ui.console import COURSE, Console, alerts, at_step, held_back, notified, offered, shown, until
+from tests.support.cluster import views
+from tests.support.fake_lab.board import BECOMES, BashTerminal
+from tests.support.fake_lab.shop_lesson import SHOP, write_shop
+from tests.support.substitution import substitute
+from tests.support.ui.console import COURSE, Console, alerts, at_step, held_back, notified, offered, shown, until
 
 READY = b"\x1b[?2004h"
 """bash reads its line and accepts bracketed pastes."""

@@ -6,9 +6,9 @@ import pytest
 
 from pghalab.lab.types import CommandResult, Output
 from pghalab.session.steps.setup_steps import ENTER_PAUSE_SECONDS
-from tests.fake_lab.shop_lesson import SHOP, write_shop
-from tests.fake_lab.staged_lesson import LESSON, play_on
-from tests.ui.console import Console, alerts, at_step, held_back, notified, painted, shown, until
+from tests.support.fake_lab.shop_lesson import SHOP, write_shop
+from tests.support.fake_lab.staged_lesson import LESSON, play_on
+from tests.support.ui.console import Console, alerts, at_step, held_back, notified, painted, shown, until
 
 
 @pytest.fixture

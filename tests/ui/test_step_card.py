@@ -11,7 +11,7 @@ from pghalab.session.live_run import LiveRun
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.step_card import StepCard
-from tests.ui.console import until
+from tests.support.ui.console import until
 
 PSQL = StepCommand("postgres@pgha1", "psql")
 

@@ -8,8 +8,8 @@ from pghalab.cluster.models import ClusterEvent
 from pghalab.screens.history import HistoryScreen
 from pghalab.widgets.live_pane import EventsPane
 from pghalab.widgets.story import StoryView
-from tests.stories import find_state, list_updates, play_failure
-from tests.ui.console import at_step, opened, until
+from tests.support.cluster.stories import find_state, list_updates, play_failure
+from tests.support.ui.console import at_step, opened, until
 from tests.ui.test_exercise import console
 from tests.ui.test_history import lines, text
 from tests.ui.test_presentation import presentation

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from pghalab.screens.companion_app import CompanionApp
-from tests.ui.console import Console
+from tests.support.ui.console import Console
 
 
 @pytest.mark.parametrize("create_app", [lambda folder: Console(folder).app, lambda _: CompanionApp()])

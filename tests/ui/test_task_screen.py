@@ -12,11 +12,11 @@ from pghalab.course.progress.step_status import StepStatus
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from pghalab.session.steps.step_watcher import StepWatcher
 from pghalab.widgets.lesson.compact_step import CompactStepView
-from tests.fake_lab.board import BashTerminal
-from tests.lesson_screen import squeeze
-from tests.shipped import shipped_course
-from tests.ui import views
-from tests.ui.console import Console, at_step, offered, opened, painted, until
+from tests.support.cluster import views
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.board import BashTerminal
+from tests.support.terminal.lesson_screen import squeeze
+from tests.support.ui.console import Console, at_step, offered, opened, painted, until
 from tests.ui.test_shell_pane import area, post
 
 SCROLLING = {"build": [], "evening": ["backup-restore"]}

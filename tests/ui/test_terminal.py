@@ -15,7 +15,7 @@ from textual.widgets import Input
 from pghalab.terminal import engine
 from pghalab.widgets.shell import terminal
 from pghalab.widgets.shell.terminal import MAX_BACKLOG_BYTES, TerminalView
-from tests.ui.console import until
+from tests.support.ui.console import until
 
 COLUMNS = 40
 ROWS = 8

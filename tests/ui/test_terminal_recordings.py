@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from textual.pilot import Pilot
 
-from tests.ui.console import until
+from tests.support.ui.console import until
 from tests.ui.test_terminal import Alone, alone, drawn, reversed_cells, shown
 from tests.unit.terminal.test_recordings import recording
 

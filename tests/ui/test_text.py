@@ -11,7 +11,7 @@ from textual.widgets import Static
 import pghalab.app
 from pghalab.app import PghalabApp
 from pghalab.widgets.text import format_node_names
-from tests.ui.console import until
+from tests.support.ui.console import until
 
 HOSTILE = "owned \x1b]0;t\x07\x1b[31m\x9b2J\u202e\udc9b\U000e0041 end"
 

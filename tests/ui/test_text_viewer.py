@@ -8,8 +8,8 @@ from textual.selection import Selection
 from pghalab.lab.types import CommandResult, Output
 from pghalab.screens.text_viewer import WideScreen
 from pghalab.widgets.lesson.output import OutputView
-from tests.fake_lab.course import write_course
-from tests.ui.console import Console, at_step, shown, until
+from tests.support.fake_lab.course import write_course
+from tests.support.ui.console import Console, at_step, shown, until
 
 STEP = """id: look
 kind: command

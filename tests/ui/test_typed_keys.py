@@ -10,7 +10,7 @@ from pghalab.screens.base_app import BaseApp
 from pghalab.screens.companion_app import CompanionApp
 from pghalab.screens.input_parser import InputParser
 from pghalab.widgets.shell.terminal import TerminalView
-from tests.waiting import until
+from tests.support.waiting import until
 
 # What an ordinary terminal sends, and the same key in the kitty protocol, after `ESC [`.
 KEYS = {

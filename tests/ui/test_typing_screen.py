@@ -6,10 +6,10 @@ import pytest
 
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from pghalab.widgets.shell.shell_pane import Tab
-from tests.fake_lab.board import BashTerminal
-from tests.member_tables import HEALTHY
-from tests.ui import views
-from tests.ui.console import alerts, at_step, held_back, offered, painted, until
+from tests.support.cluster import views
+from tests.support.cluster.member_tables import HEALTHY
+from tests.support.fake_lab.board import BashTerminal
+from tests.support.ui.console import alerts, at_step, held_back, offered, painted, until
 from tests.ui.test_going_on import FIRST, GO_ON, READ, create_console, open_shell
 from tests.ui.test_shell_pane import area, drawn, leave, post
 

@@ -2,10 +2,10 @@
 
 import pytest
 
-from tests.fake_lab.board import BashTerminal
-from tests.fake_lab.shop_lesson import write_shop
-from tests.map_states import load_state
-from tests.ui.console import Console, at_step, opened, painted, until
+from tests.support.cluster.map_states import load_state
+from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.shop_lesson import write_shop
+from tests.support.ui.console import Console, at_step, opened, painted, until
 from tests.ui.test_presentation import presentation
 
 LONG = "\n\n".join(f"Paragraph {number}." for number in range(12))

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from pghalab.course.journal import Journal
-from tests.fake_lab.lab import FakeLab
-from tests.fake_lab.sources import FakeSources
-from tests.unit.monitored_lab import MonitoredLab
+from tests.support.cluster.monitored_lab import MonitoredLab
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.sources import FakeSources
 
 
 @pytest.fixture

@@ -18,7 +18,7 @@ from pghalab.commands import lint as lint_command
 from pghalab.commands import run as run_command
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.types import LabError
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 
 @pytest.fixture(autouse=True)

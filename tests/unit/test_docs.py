@@ -10,7 +10,7 @@ import pytest
 from markdown_it import MarkdownIt
 
 from pghalab import __version__
-from tests.paths import ROOT
+from tests.support.paths import ROOT
 
 README = ROOT / "README.md"
 CHANGELOG = ROOT / "CHANGELOG.md"

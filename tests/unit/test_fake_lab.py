@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.recording import fingerprint, recording
-from tests.fake_lab.sources import cluster_of_three
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.recording import fingerprint, recording
+from tests.support.fake_lab.sources import cluster_of_three
 
 
 async def test_lab_in_memory_gives_the_states_of_a_real_one(tmp_path, lab, sources):

@@ -32,7 +32,7 @@ from pghalab.presenter.audience.entries import PageEntry
 from pghalab.presenter.audience.feed import Estimates, PageStatus, Votes
 from pghalab.presenter.saved_places import SavedPlace
 from pghalab.presenter.status import PresentationStatus
-from tests.paths import ROOT
+from tests.support.paths import ROOT
 
 RELEASED_KEYS = ROOT / "tests/unit/data/released_json_keys.txt"
 """A line for each format: its name, and the paths of its keys."""

@@ -15,7 +15,7 @@ from pghalab.keymap import NO_KEY, format_key, keys_of, load, normalize_key, par
 from pghalab.lab.host import user_settings
 from pghalab.lab.host.paths import user_settings_file
 from pghalab.lab.host.user_settings import MAX_LINES, InvalidSetting
-from tests.paths import DATA
+from tests.support.paths import DATA
 
 VITAL = (
     "app.help", "home.continue", "home.lab", "home.doctor", "home.shell", "home.live", "home.stop",

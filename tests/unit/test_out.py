@@ -10,7 +10,7 @@ from pghalab.lab.settings import default_settings
 from pghalab.lab.types import Output, ProgressLine, ProgressReporter
 from pghalab.out import ProgressBar
 from pghalab.session.live_run import LiveRun
-from tests.fake_lab.engine import FakeDocker
+from tests.support.fake_lab.engine import FakeDocker
 
 SETTINGS = replace(default_settings("pgha"), nodes=3, password="secret")
 

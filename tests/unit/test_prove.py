@@ -1,8 +1,8 @@
 """`make prove` finds every proof by itself."""
 
-from tests.live.subjects import COURSE, EXAMPLES, NIGHT_COURSE, NIGHTS
-from tests.paths import ROOT
 from tests.prove import list_proofs
+from tests.support.live.subjects import COURSE, EXAMPLES, NIGHT_COURSE, NIGHTS
+from tests.support.paths import ROOT
 
 
 def test_every_lesson_night_and_example_has_a_proof():

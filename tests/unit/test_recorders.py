@@ -14,7 +14,7 @@ from tests.recorders.faults import find_faults
 from tests.recorders.joining import join_lessons, read_lessons, without_hosts
 from tests.recorders.labs import Labs, RecordingFailed
 from tests.recorders.lessons import ATTEMPTS, LessonRecorder, get_path, plan_jobs
-from tests.shipped import shipped_course, shipped_recording
+from tests.support.course.shipped import shipped_course, shipped_recording
 
 COURSE = shipped_course()
 LESSONS = {lesson.id: lesson for lesson in COURSE.lessons}

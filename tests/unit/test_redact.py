@@ -16,8 +16,8 @@ from pghalab.redact import (
     StreamRedactor,
     list_secrets,
 )
-from tests.paths import ROOT
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.paths import ROOT
 
 SCRIPTS = ROOT / "pghalab" / "image" / "rootfs"
 OWN = "Tr0ub4dor&3"

@@ -6,7 +6,6 @@ from collections import Counter
 import pytest
 
 from pghalab import cli
-from tests.paths import ROOT
 from tests.released_commands import (
     COVERED_BY,
     KINDS,
@@ -16,6 +15,7 @@ from tests.released_commands import (
     read_list,
     to_arguments,
 )
+from tests.support.paths import ROOT
 
 LINES = read_list()
 VALUES = {

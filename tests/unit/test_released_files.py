@@ -23,9 +23,9 @@ from pghalab.presenter.settings import load as load_demo_settings
 from pghalab.session.layout import Layout
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.recording import RECORDINGS
-from tests.unit.moments import parse_readings
+from tests.support.cluster.recorded_states import parse_readings
+from tests.support.fake_lab.backend import Bench
+from tests.support.paths import RECORDINGS
 
 RELEASED = RECORDINGS / "release-1"
 

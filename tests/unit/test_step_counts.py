@@ -11,7 +11,7 @@ from pghalab.presenter.status import fit_bottom_line
 from pghalab.session.home.home_menu import HomeMenu
 from pghalab.session.state import SessionState
 from pghalab.widgets.outline import Outline
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 COURSE = shipped_course()
 LESSON = COURSE.first_failure

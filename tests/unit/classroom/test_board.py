@@ -13,7 +13,7 @@ from pghalab.classroom.screens.board_widgets import Columns, render_details, ren
 from pghalab.classroom.status.messages import ParticipantAnswer, ParticipantStatus, UndoneStep
 from pghalab.course.audience_answers import AudienceAnswers, ValueCount
 from pghalab.course.steps import EstimateStep, QuestionStep
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 NOW = 100_000.0
 STATUS = ParticipantStatus("etcd-start", 8, "Start etcd", "start-etcd", "Start the members", 3, 9, planned=60.0)

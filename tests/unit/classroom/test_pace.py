@@ -7,7 +7,7 @@ from pghalab.classroom.board import ClassSnapshot
 from pghalab.classroom.models import Participant
 from pghalab.classroom.pace import GroupPace
 from pghalab.classroom.status.messages import ParticipantStatus
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 TEN = time.mktime((2026, 5, 4, 10, 0, 0, 0, 0, -1))
 

@@ -20,7 +20,7 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.run import Run
 from pghalab.course.steps import QuestionStep, WaitStep
 from pghalab.lab.host.paths import state_dir
-from tests.unit.journal_entries import COURSE, ran, select
+from tests.support.course.journal_entries import COURSE, ran, select
 
 pytestmark = pytest.mark.usefixtures("own_state")
 ADA = Participant(1, "class-a1", "code", "Ada")

@@ -20,9 +20,9 @@ from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import Answered
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.types import LabError
-from tests.fake_lab.class_labs import FakeLabs
-from tests.shipped import shipped_course
-from tests.waiting import until
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.class_labs import FakeLabs
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.usefixtures("own_state")
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 from itertools import pairwise
 
 from pghalab.classroom.timetable import BREAK_MINUTES, LUNCH_MINUTES, build_timetable, format_time
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 
 def plan(start, *minutes):

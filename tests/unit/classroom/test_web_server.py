@@ -10,7 +10,7 @@ from pghalab.classroom.board import Board
 from pghalab.classroom.board_server import BoardCommand
 from pghalab.presenter.audience.address import new_code
 from pghalab.presenter.audience.code_server import MAX_WRONG_CODES
-from tests.recorded_class import BOARD, JOIN, RecordedClass
+from tests.support.web.recorded_class import BOARD, JOIN, RecordedClass
 
 
 @pytest.fixture

@@ -16,7 +16,7 @@ from pghalab.cluster.polling import ServiceTracker
 from pghalab.cluster.server_role import ServerRole
 from pghalab.cluster.write_roles import WriteRoleTracker
 from pghalab.lab.types import CommandOutput
-from tests.fake_lab.lab import FakeLab
+from tests.support.fake_lab.lab import FakeLab
 
 
 def failure(message):

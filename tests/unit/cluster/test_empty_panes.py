@@ -14,8 +14,8 @@ from pghalab.cluster.monitor import Monitor
 from pghalab.cluster.render.notes import explain_no_cluster, explain_no_etcd
 from pghalab.commands import status
 from pghalab.lab.types import CommandOutput, LinkChanged
-from tests.fake_lab.sources import cluster_of_three
-from tests.fake_lab.wired import Wired
+from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.fake_lab.wired import Wired
 
 ETCD_NEVER_RAN = "etcd is not running yet. You start it in the course."
 START_ETCD = " You start etcd in the course."

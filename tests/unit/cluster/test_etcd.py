@@ -11,10 +11,10 @@ from pghalab.cluster import etcd
 from pghalab.cluster.http import NoAnswer, ServiceNotRunning
 from pghalab.cluster.models import EtcdEndpoint, EtcdMember
 from pghalab.lab.types import LabError
-from tests.fake_lab.etcd_server import etcd_server
-from tests.fake_lab.node import FakeNode
-from tests.fake_lab.recording import RECORDINGS
-from tests.fake_lab.servers import http_server, silent_server
+from tests.support.fake_lab.etcd_server import etcd_server
+from tests.support.fake_lab.node import FakeNode
+from tests.support.fake_lab.servers import http_server, silent_server
+from tests.support.paths import RECORDINGS
 
 RECORDED = json.loads((RECORDINGS / "cluster-streaming.json").read_text())
 

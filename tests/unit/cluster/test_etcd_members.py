@@ -11,8 +11,8 @@ from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
 from pghalab.cluster.models import EtcdEndpoint, EtcdMember
 from pghalab.cluster.polling import ServiceTracker
 from pghalab.lab.types import LabError
-from tests.fake_lab.lab import FakeLab
-from tests.unit.moments import listed
+from tests.support.cluster.recorded_states import listed
+from tests.support.fake_lab.lab import FakeLab
 
 SILENT = NoAnswer("etcd does not answer within 3 s")
 

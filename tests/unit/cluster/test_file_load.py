@@ -3,7 +3,7 @@
 import pytest
 
 from pghalab.cluster.config_load import parse_load
-from tests.fake_lab.node import FakeNode
+from tests.support.fake_lab.node import FakeNode
 
 EDITED = "100 61 70 10 20"
 """The program started in second 10 of the epoch, and its file changed in second 20."""

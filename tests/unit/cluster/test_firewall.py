@@ -3,7 +3,7 @@
 import pytest
 
 from pghalab.cluster.firewall import FirewallProbe
-from tests.fake_lab.node import FakeNode
+from tests.support.fake_lab.node import FakeNode
 
 
 @pytest.mark.parametrize(

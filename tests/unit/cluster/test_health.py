@@ -9,8 +9,8 @@ from pghalab.cluster.map.legend import draw_etcd
 from pghalab.cluster.map.machines import list_rows
 from pghalab.cluster.models import Connectivity, FailoverObstacle, OtherCluster, Reading, Receiver, build_etcd_view
 from pghalab.cluster.tables import format_cell
-from tests.ui import views
-from tests.unit.moments import Moment, listed
+from tests.support.cluster import views
+from tests.support.cluster.recorded_states import Moment, listed
 
 HEALTHY = Moment(views.nodes()[1], views.etcd()[1], views.patroni()[1])
 REPLICAS = "pgha2 pgha3"

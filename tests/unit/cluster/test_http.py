@@ -11,8 +11,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from pghalab.cluster import http
 from pghalab.lab.types import LabError
-from tests.fake_lab.node import FakeNode
-from tests.fake_lab.servers import http_server, port_of
+from tests.support.fake_lab.node import FakeNode
+from tests.support.fake_lab.servers import http_server, port_of
 
 
 async def served(answer):

@@ -9,9 +9,9 @@ from pghalab.cluster import monitor
 from pghalab.cluster.health import judge_health
 from pghalab.cluster.models import ClusterState
 from pghalab.lab.polling import IDLE_AFTER_SECONDS
-from tests.fake_lab.sources import cluster_of_three
-from tests.fake_lab.wired import Wired
-from tests.waiting import until
+from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.fake_lab.wired import Wired
+from tests.support.waiting import until
 
 WAKE_UPS = 200
 """The pollers ask for the user's activity in each interval, so this many questions take several intervals."""

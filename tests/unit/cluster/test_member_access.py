@@ -15,7 +15,7 @@ from pghalab.cluster.polling import ServiceTracker
 from pghalab.cluster.server_role import ServerRole
 from pghalab.cluster.write_roles import WriteRoleTracker
 from pghalab.lab.types import CommandOutput
-from tests.fake_lab.lab import FakeLab
+from tests.support.fake_lab.lab import FakeLab
 
 SERVERS = ("pgha1", "pgha2", "pgha3")
 STARTED_WITH_FILE = "100 2 1000 1000 900"

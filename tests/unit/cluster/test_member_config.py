@@ -4,7 +4,7 @@ import pytest
 
 from pghalab.cluster.member_config import MemberConfigReader
 from pghalab.cluster.postgres import Listener
-from tests.fake_lab.lab import FakeLab
+from tests.support.fake_lab.lab import FakeLab
 
 PID_FILE = "486\n/pgdata/17/data\n1798697577\n5433\n/var/run/postgresql\n0.0.0.0\n  1234   0\nready   \n"
 

@@ -13,11 +13,11 @@ from pghalab.cluster.models import ClusterState, EtcdEndpoint
 from pghalab.cluster.patroni import PREFIX
 from pghalab.cluster.server_role import ServerRole
 from pghalab.lab.types import Container, LabError, LinkChanged
-from tests.fake_lab.node import FakeNode
-from tests.ui import views
-from tests.unit.moments import listed
-from tests.unit.monitored_lab import MEMBER
-from tests.waiting import until
+from tests.support.cluster import views
+from tests.support.cluster.monitored_lab import MEMBER
+from tests.support.cluster.recorded_states import listed
+from tests.support.fake_lab.node import FakeNode
+from tests.support.waiting import until
 
 
 async def test_start_publishes_all_states_and_no_event(monitored):

@@ -22,8 +22,8 @@ from pghalab.cluster.patroni import (
 from pghalab.cluster.polling import ServiceTracker
 from pghalab.cluster.write_roles import WriteRoleTracker
 from pghalab.lab.types import LabError
-from tests.fake_lab.lab import FakeLab
-from tests.paths import RECORDINGS
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.paths import RECORDINGS
 
 RECORDED = json.loads((RECORDINGS / "cluster-streaming.json").read_text())
 

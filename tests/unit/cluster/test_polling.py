@@ -11,7 +11,7 @@ from pghalab.cluster import polling
 from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
 from pghalab.cluster.polling import NodePoller, ServiceTracker
 from pghalab.lab.types import LabError
-from tests.fake_lab.node import FakeNode
+from tests.support.fake_lab.node import FakeNode
 
 
 class Polls:

@@ -11,10 +11,10 @@ from pghalab.cluster import postgres
 from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
 from pghalab.cluster.server_role import ServerRole, find_archive_problem, find_sync_wait
 from pghalab.lab.types import LabError
-from tests.fake_lab.lab import lab_of
-from tests.fake_lab.node import FakeNode
-from tests.fake_lab.pgserver import pg_server
-from tests.fake_lab.servers import closing_server, port_of, silent_server
+from tests.support.fake_lab.lab import lab_of
+from tests.support.fake_lab.node import FakeNode
+from tests.support.fake_lab.pgserver import pg_server
+from tests.support.fake_lab.servers import closing_server, port_of, silent_server
 
 
 def _lab(port):

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from pghalab.cluster.models import EtcdEndpoint, EtcdView, build_etcd_view, select_own_cluster
-from tests.unit.moments import listed
+from tests.support.cluster.recorded_states import listed
 
 
 @pytest.mark.parametrize(

@@ -25,7 +25,7 @@ from pghalab.cluster.render.headline import build_headline
 from pghalab.cluster.render.nodes import build_node_table
 from pghalab.cluster.render.patroni import build_patroni_table
 from pghalab.cluster.tables import fit_line, format_cell, format_table, state_cell
-from tests.unit.moments import listed, moment
+from tests.support.cluster.recorded_states import listed, moment
 
 
 def _reading(value, error=None):

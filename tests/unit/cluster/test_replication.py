@@ -2,7 +2,7 @@
 
 from pghalab.cluster.models import Receiver
 from pghalab.cluster.replication import ReplicationTracker
-from tests.fake_lab.lab import FakeLab
+from tests.support.fake_lab.lab import FakeLab
 
 
 def create_tracker():

@@ -19,8 +19,8 @@ from pghalab.cluster.models import (
 from pghalab.cluster.patroni import parse_dcs
 from pghalab.cluster.serialization import change_to_json, reading_to_json
 from pghalab.codec import from_json
-from tests.paths import RECORDINGS
-from tests.unit.moments import listed, recorded_endpoints
+from tests.support.cluster.recorded_states import listed, recorded_endpoints
+from tests.support.paths import RECORDINGS
 
 STATES = sorted(RECORDINGS.glob("cluster-*.json"))
 

@@ -7,9 +7,9 @@ import pytest
 from pghalab.cluster import curl, etcd, http, login, postgres
 from pghalab.cluster.http import NoAnswer
 from pghalab.lab.types import CommandOutput
-from tests.fake_lab.pgserver import pg_server
-from tests.fake_lab.servers import silent_server
-from tests.waiting import until
+from tests.support.fake_lab.pgserver import pg_server
+from tests.support.fake_lab.servers import silent_server
+from tests.support.waiting import until
 
 TIMEOUT = 0.02
 REQUESTS = {

@@ -7,7 +7,7 @@ from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
 from pghalab.cluster.polling import ServiceTracker
 from pghalab.cluster.server_role import ServerRole
 from pghalab.cluster.write_roles import MAX_PAUSE_SECONDS, RoleAnswers, WriteRoleTracker
-from tests.fake_lab.lab import FakeLab
+from tests.support.fake_lab.lab import FakeLab
 
 
 def test_outdated_answer_is_no_second_writer():

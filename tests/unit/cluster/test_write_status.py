@@ -8,7 +8,7 @@ from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.health import judge_health
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.write_status import describe_writes
-from tests.ui import views
+from tests.support.cluster import views
 
 
 def build(shop=None, role="Leader", **leader):

@@ -29,11 +29,11 @@ from pghalab.image.node_programs.ledger import Row
 from pghalab.image.node_programs.writer import describe_gaps
 from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.text import to_ascii
-from tests.fake_lab.lab import FakeLab
-from tests.fake_lab.recording import RECORDINGS
+from tests.support.cluster.monitored_lab import MonitoredLab
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.paths import RECORDINGS
+from tests.support.waiting import until
 from tests.unit.commands.test_status import HEALTHY, WELL, WRITES
-from tests.unit.monitored_lab import MonitoredLab
-from tests.waiting import until
 
 CHECKS = (RECORDINGS / "writer.txt").read_text().split("\n\n")
 """The output of the command on pgha4 before, during and after the crash of lesson 18, and after `writer stop`."""

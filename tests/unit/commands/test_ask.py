@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from pghalab import cli
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 NORMAL = "INFO: no action. I am (db1), the leader with the lock\n"
 

@@ -26,7 +26,7 @@ from pghalab.classroom.store import load_classroom, save_classroom
 from pghalab.commands import classroom as verb
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.types import LabError
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 CLASSROOM = Classroom((Participant(1, "class-a1", "code", "Ada"),), "etcd-start", 8080, "127.0.0.1", "join", "board")
 BOARD = Board("http://127.0.0.1:8080/join/", 1, (BoardRow(1, "Ada", "class-a1", waiting=2),), ready=2)

@@ -5,7 +5,7 @@ import pytest
 from pghalab import suggested_commands
 from pghalab.cluster.models import ClusterState, NodeHealth, Reading
 from pghalab.commands.console import describe_leaving, format_demo_command
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 
 def cluster_with(*containers, error=None):

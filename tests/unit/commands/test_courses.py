@@ -10,7 +10,7 @@ from pghalab import cli
 from pghalab.commands import course as course_command
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.types import CommandResult, Output
-from tests.fake_lab.lab import FakeLab
+from tests.support.fake_lab.lab import FakeLab
 
 DEFINITION = "id: acme\ntitle: Ours\ncredit: Acme\n"
 LESSON = """---

@@ -21,7 +21,7 @@ from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.oncall import proof
 from pghalab.oncall.attempt import NightAttempt
 from pghalab.screens.next_app import OpenNight
-from tests.fake_lab.lab import FakeLab
+from tests.support.fake_lab.lab import FakeLab
 
 
 @pytest.fixture

@@ -8,9 +8,9 @@ from contextlib import chdir, redirect_stdout
 import pytest
 
 from pghalab import cli
-from tests.paths import ROOT
 from tests.released_commands import User
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.paths import ROOT
 
 
 class InProcessUser(User):

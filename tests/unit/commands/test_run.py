@@ -20,8 +20,8 @@ from pghalab.course.running import reporting, stall_diagnosis
 from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
-from tests.shipped import shipped_course
-from tests.waiting import until
+from tests.support.course.shipped import shipped_course
+from tests.support.waiting import until
 
 
 @pytest.fixture(autouse=True)

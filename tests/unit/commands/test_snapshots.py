@@ -7,7 +7,7 @@ import pytest
 
 from pghalab import cli
 from pghalab.commands import restore, snapshot, snapshots
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 @pytest.fixture(autouse=True)

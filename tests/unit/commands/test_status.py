@@ -25,10 +25,10 @@ from pghalab.commands import lab_context, status
 from pghalab.lab import doctor
 from pghalab.lab.types import LabError
 from pghalab.text import to_ascii
-from tests.fake_lab.lab import FakeLab
-from tests.fake_lab.recording import recording
-from tests.ui import views
-from tests.unit.moments import parse_readings
+from tests.support.cluster import views
+from tests.support.cluster.recorded_states import parse_readings
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.recording import recording
 
 NODES: Nodes = Reading(
     (NodeHealth("pgha1", "running", "192.168.50.10", "up", "running", "stopped", "stopped"),), None, 0.0

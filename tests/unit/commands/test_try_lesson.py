@@ -9,10 +9,10 @@ from pghalab.commands import try_lesson as module
 from pghalab.course.parsing.course_folder import parse_course
 from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.session.lab_owner import LabOwner
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.course import write_course
-from tests.fake_lab.lab import FakeLab
-from tests.fake_lab.sources import FakeSources
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.course import write_course
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.sources import FakeSources
 
 ERROR = 'ERROR:  column "sync_stat" does not exist'
 STEP = "id: {0}\nkind: command\nnode: pgha1\ncommand: {0}\nexpect: x\n"

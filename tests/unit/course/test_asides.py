@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from pghalab.course.asides import split_text
 from pghalab.course.parsing.lint import lint
-from tests.fake_lab.course import write_course
+from tests.support.fake_lab.course import write_course
 from tests.unit.presenter.test_presentation import QUESTION
 from tests.unit.session.test_session import START
 

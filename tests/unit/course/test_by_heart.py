@@ -6,8 +6,8 @@ from pghalab.course.by_heart import find_listed, list_named
 from pghalab.course.captured_values import find_values
 from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.loader import load_course
-from tests.fake_lab.course import write_course
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.course import write_course
 
 LIST = "patronictl list"
 START = "sudo systemctl start patroni"

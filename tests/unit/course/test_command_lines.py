@@ -7,7 +7,7 @@ import pytest
 from pghalab.course.command_lines import break_lines, split_commands
 from pghalab.course.steps import CommandStep
 from pghalab.presenter.pages import is_typed
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 
 @pytest.mark.parametrize(

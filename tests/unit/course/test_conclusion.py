@@ -7,7 +7,7 @@ from pghalab.course.estimates import Prediction
 from pghalab.course.failures import list_failures
 from pghalab.course.figures import Figures
 from pghalab.course.progress.progress import Record
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 
 def conclude(estimate_id, measured, figures_by_step, is_own=lambda _: True, **changes):

@@ -23,7 +23,7 @@ from pghalab.course.yaml_lines import YamlError, parse_yaml
 from pghalab.lab.image.build import add_packages
 from pghalab.lab.settings import default_settings, load_settings, save_settings
 from pghalab.lab.types import CommandOutput, LinkChanged
-from tests.fake_lab.backend import runner_on
+from tests.support.fake_lab.backend import runner_on
 from tests.unit.course.checks.test_checks import failed, look
 
 DEFINITION = """id: acme

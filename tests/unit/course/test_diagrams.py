@@ -9,7 +9,7 @@ from pghalab.course.diagrams import MAX_COLUMNS, find_diagrams, remove_diagrams
 from pghalab.course.parsing.step_durations import DIAGRAM_SECONDS, reading_time
 from pghalab.course.templating import LabNames, use_lesson_prefix
 from pghalab.markdown import parse_markdown, to_html
-from tests.diagrams import fence, list_joints
+from tests.support.course.diagrams import fence, list_joints
 
 PIECES = ["pgha1", "pgha2", "pgha5:2379", "192.168.50.10", "leader", "★", *"│╭╮╰╯┼▶◀▲", " ", " ", "   ", "─", "────"]
 

@@ -20,9 +20,9 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.lab.types import CommandResult, Output
 from pghalab.session.events import EstimatesReceived, QuestionHidden, QuestionShown
-from tests.fake_lab.backend import Bench, runner_on
-from tests.fake_lab.course import write_course
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import Bench, runner_on
+from tests.support.fake_lab.course import write_course
 from tests.unit.presenter.audience.test_feed import following
 from tests.unit.presenter.test_presentation import bench as bench_with_shells
 from tests.unit.presenter.test_presentation import presentation

@@ -11,7 +11,7 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import CommandResult, Output
-from tests.fake_lab.lab import FakeLab
+from tests.support.fake_lab.lab import FakeLab
 
 SAVED = json.dumps({"lost rows 7": {"lost": 7}, "longest gap 2.5 s": {"outage": 2.5}})
 REPORT = "lost rows 7\nlongest gap 2.5 s\n"

@@ -11,9 +11,9 @@ from pghalab.course.parsing.lint import lint
 from pghalab.course.progress.course_progress import lesson_state
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.reporting import SilentReporter, run_step, run_steps
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.sources import FakeSources
-from tests.fake_lab.staged_lesson import LESSON, play_on
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.sources import FakeSources
+from tests.support.fake_lab.staged_lesson import LESSON, play_on
 from tests.unit.course.running.test_preparation import prepare
 
 

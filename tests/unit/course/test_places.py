@@ -7,7 +7,7 @@ from pghalab.course.models import Lesson
 from pghalab.course.step_lookup import find_lesson, find_place
 from pghalab.lab.types import LabError
 from pghalab.presenter.playlist import create_playlist
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 COURSE = shipped_course()
 

@@ -31,11 +31,11 @@ from pghalab.lab.types import LabError
 from pghalab.redact import MARK, Secrets
 from pghalab.replay.runner import describe_outdated
 from pghalab.text import clean
-from tests.fake_lab.updates import apply
 from tests.recorders.faults import find_faults
-from tests.shipped import shipped_course, shipped_recording
+from tests.support.cluster.recorded_states import moment
+from tests.support.course.shipped import shipped_course, shipped_recording
+from tests.support.fake_lab.updates import apply
 from tests.unit.course.journal.test_export import OWN, ran
-from tests.unit.moments import moment
 
 COURSE = shipped_course()
 

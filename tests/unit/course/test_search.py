@@ -9,9 +9,9 @@ import yaml
 from pghalab.course.search import MAX_TEXT_CHARACTERS, CourseSearch
 from pghalab.course.search.steps import list_questions
 from pghalab.course.step_lookup import find_practice_lesson
-from tests.messages import RECORDING, find_lines, list_messages, read_outputs
-from tests.paths import DATA, RECORDINGS
-from tests.shipped import shipped_course
+from tests.support.course.messages import RECORDING, find_lines, list_messages, read_outputs
+from tests.support.course.shipped import shipped_course
+from tests.support.paths import DATA, RECORDINGS
 
 NORMAL = "INFO: no action. I am (db2), a secondary, and following a leader (db1)"
 REFUSED = 'connection to server at "db5" (10.0.0.5), port 5432 failed: Connection refused'

@@ -5,7 +5,7 @@ import pytest
 from pghalab.drill.commits import CommitLog, measure_outage
 from pghalab.drill.display import draw_strip
 from pghalab.lab.types import CommandResult, LabError, Output
-from tests.fake_lab.lab import FakeLab
+from tests.support.fake_lab.lab import FakeLab
 
 
 def read(*lines):

@@ -8,9 +8,9 @@ import pytest
 
 from pghalab.drill import proxies
 from pghalab.drill.remedies import DRIVERS, NEEDS, list_remedies
-from tests.live.drill_cases import BACK, CASES, DEAD, ENDED, FROZEN, READ_ONLY
-from tests.paths import ROOT
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.live.drill_cases import BACK, CASES, DEAD, ENDED, FROZEN, READ_ONLY
+from tests.support.paths import ROOT
 
 PROOF = re.compile(r"\w+=[\w-]+|\w+\((?:\d+\)|ctx.*|\"error\")|PDO::.*|socket\.SHUT_RDWR")
 FAILURES = {"leader": "switchover", "errors": "switchover", "timeouts": "power-cut", "deadline": "freeze"}

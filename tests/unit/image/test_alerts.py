@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from pghalab.lab.image.sources import IMAGE_FOLDER
-from tests.substitution import substitute
+from tests.support.substitution import substitute
 
 pytestmark = pytest.mark.linux_only("the scripts of the nodes")
 PROGRAM = IMAGE_FOLDER / "rootfs/usr/local/bin/alerts"

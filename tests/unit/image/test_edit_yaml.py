@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from pghalab.lab.image.sources import IMAGE_FOLDER
-from tests.substitution import substitute
+from tests.support.substitution import substitute
 
 PROGRAM = IMAGE_FOLDER / "rootfs/usr/local/bin/edit-yaml"
 GOOD = "postgresql:\n  parameters:\n    max_connections: 100\n"

@@ -16,7 +16,7 @@ from datetime import datetime, timedelta
 import pytest
 
 from pghalab.lab.image.sources import IMAGE_FOLDER
-from tests.paths import DATA
+from tests.support.paths import DATA
 
 PROGRAM = IMAGE_FOLDER / "rootfs/usr/local/bin/failover-report"
 BUILDER = IMAGE_FOLDER.parent.parent / "scripts/build_failover_report.py"

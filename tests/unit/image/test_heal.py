@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from pghalab.lab.image.sources import IMAGE_FOLDER
-from tests.substitution import substitute
+from tests.support.substitution import substitute
 
 pytestmark = pytest.mark.linux_only("the scripts of the nodes")
 HEALTHY = """case "$*" in *2379*) echo '{"health":"true","reason":""}' ;; esac"""

@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 import pytest
 
 from pghalab.image.node_programs.watch_commits import WalReader
-from tests.paths import ROOT
+from tests.support.paths import ROOT
 
 RECORDS = (ROOT / "tests/unit/data/waldump.txt").read_text().splitlines()
 """In database 24578: an insert, a rollback, an update after a savepoint, and ANALYZE. Then an insert in another one."""

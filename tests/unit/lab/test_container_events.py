@@ -4,7 +4,7 @@ import threading
 
 import pytest
 
-from tests.fake_lab.engine import FakeDocker
+from tests.support.fake_lab.engine import FakeDocker
 
 CONTAINER = 64 * "1"
 

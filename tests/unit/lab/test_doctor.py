@@ -17,8 +17,8 @@ from pghalab.lab.host.permissions import suggest_access
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import default_settings, save_settings
 from pghalab.lab.types import LabError
-from tests.fake_lab.engine import FakeDocker
-from tests.host_tools import install_tools
+from tests.support.fake_lab.engine import FakeDocker
+from tests.support.host.tools import install_tools
 
 DEBIAN = {"ID": "debian"}
 

@@ -23,10 +23,10 @@ from pghalab.lab.host.process import ProcessIdentity, this_process
 from pghalab.lab.lab_lock import COURSE, LabLock, fetch_controller
 from pghalab.lab.settings import default_settings
 from pghalab.lab.types import LabError
-from tests.fake_lab.engine import FakeDocker
-from tests.paths import ROOT
-from tests.reported import collect_text
-from tests.waiting import until
+from tests.support.fake_lab.engine import FakeDocker
+from tests.support.paths import ROOT
+from tests.support.reported import collect_text
+from tests.support.waiting import until
 
 HOLD = """
 import sys

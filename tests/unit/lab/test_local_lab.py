@@ -15,8 +15,8 @@ from pghalab.lab.lab_lock import RIGHT_LABEL
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import default_settings, load_settings
 from pghalab.lab.types import Container, LabError, Output
-from tests.fake_lab.engine import FakeDocker, refusal
-from tests.reported import collect_text, output_of
+from tests.support.fake_lab.engine import FakeDocker, refusal
+from tests.support.reported import collect_text, output_of
 
 SETTINGS = replace(default_settings("pgha"), nodes=3, password="secret", origin="file")
 

@@ -5,7 +5,7 @@ import io
 from pghalab.course.running import activity
 from pghalab.lab.types import ProgressLine
 from pghalab.lab.wait import SLOW_PROBLEM, Wait
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 def test_wait_shows_its_time_and_its_last_part():

@@ -10,16 +10,16 @@ from pghalab.course.answers.pages import TESTED_ON, format_page, list_commands
 from pghalab.course.parsing.builtin_answer_lint import ONLY_IF, RESULT
 from tests import answer_reference
 from tests.live import test_procedures
-from tests.live.answers.instructions import (
+from tests.support.course.messages import RECORDING, find_lines, list_messages, read_outputs
+from tests.support.course.shipped import shipped_course
+from tests.support.live.answers.instructions import (
     SHARED_PAGE,
     count_shared_checks,
     is_as_expected,
     read_instructions,
     read_shared_checks,
 )
-from tests.messages import RECORDING, find_lines, list_messages, read_outputs
-from tests.paths import DATA
-from tests.shipped import shipped_course
+from tests.support.paths import DATA
 
 COURSE = shipped_course()
 PROCEDURES = [answer for answer in COURSE.answers if answer.is_procedure]

@@ -9,7 +9,7 @@ from pghalab.course.parsing.course_folder import parse_course
 from pghalab.course.parsing.discovery import GROUP
 from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.loader import load_course
-from tests.paths import ROOT
+from tests.support.paths import ROOT
 
 EXAMPLES = ROOT / "examples"
 PACKAGED = EXAMPLES / "acme-backup" / "src" / "acme_backup"

@@ -7,8 +7,8 @@ import pytest
 from pghalab.course.output_diff.compare import compare_step
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.templating import LabNames
-from tests.live.figures import LOSES_NO_ROWS, LOSES_ROWS, MAY_LOSE_ROWS, WAITS_FOR_THE_LEASE, find_wrong_figures
-from tests.live.subjects import COURSE, EXAMPLES, NIGHT_COURSE
+from tests.support.live.figures import LOSES_NO_ROWS, LOSES_ROWS, MAY_LOSE_ROWS, WAITS_FOR_THE_LEASE, find_wrong_figures
+from tests.support.live.subjects import COURSE, EXAMPLES, NIGHT_COURSE
 
 ERRORS = (
     "ERROR: everything is broken",

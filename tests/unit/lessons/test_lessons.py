@@ -11,9 +11,9 @@ from pghalab.course.running.preparation import find_building_steps
 from pghalab.course.steps import EditStep, QuestionStep, ReadStep, WaitStep
 from pghalab.presenter.pages import MAX_TEXT_ROWS, USUAL_COLUMNS
 from pghalab.widgets.lesson.output_layout import lay_out
-from tests import inherited_files
-from tests.paths import ROOT
-from tests.shipped import shipped_course
+from tests.support.course import inherited_files
+from tests.support.course.shipped import shipped_course
+from tests.support.paths import ROOT
 
 # The released lessons. New ones follow them.
 LESSONS = [
@@ -233,7 +233,7 @@ def test_later_lessons_have_exercises(course):
 
 
 def test_each_exercise_is_tried_in_two_ways(course):
-    attempts = yaml.safe_load((ROOT / "tests/live/attempts.yaml").read_text(encoding="utf-8"))
+    attempts = yaml.safe_load((ROOT / "tests/support/live/attempts.yaml").read_text(encoding="utf-8"))
     for name, attempt in attempts.items():
         if isinstance(attempt["mistake"], list):
             assert attempt["mistake"][0] in course.step(name).kind.target.command, name

@@ -7,7 +7,7 @@ import pytest
 
 from pghalab.course.parsing.discovery import NIGHTS_FOLDER
 from pghalab.course.parsing.loader import load_course
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 # Each limit, and the words of its price.
 PRICES = {

@@ -10,7 +10,7 @@ from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.loader import load_course
 from pghalab.oncall.night import list_nights
 from tests import diagnosis_reference
-from tests.manual_examples import EXAMPLES, PAGE, write_night_course
+from tests.support.course.manual_examples import EXAMPLES, PAGE, write_night_course
 
 
 @pytest.mark.parametrize("number", range(2), ids=["lesson", "repair"])

@@ -6,7 +6,7 @@ from pghalab.course.captured_values import fill_params
 from pghalab.course.checks.output import is_printed
 from pghalab.course.output_diff.compare import compare_step, describe_differences
 from pghalab.course.templating import LabNames
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 MEMBERS = "| pgha2  | pgha2 | Leader  | running   |  2 |\n| pgha4  | pgha4 | Replica | streaming |  2 |\n"
 MEMBER_KEY = "/pgha/pgha_patroni_cluster/members/pgha1\n"

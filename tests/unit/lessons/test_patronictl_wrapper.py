@@ -5,8 +5,8 @@ import subprocess
 import pytest
 
 from pghalab.course.node_files import list_course_files
-from tests.shipped import shipped_course
-from tests.substitution import substitute
+from tests.support.course.shipped import shipped_course
+from tests.support.substitution import substitute
 
 
 @pytest.mark.parametrize(

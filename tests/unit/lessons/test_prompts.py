@@ -7,8 +7,8 @@ import pytest
 
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.presenter.playlist import create_playlist
-from tests.paths import ROOT
-from tests.shipped import shipped_course, shipped_recording
+from tests.support.course.shipped import shipped_course, shipped_recording
+from tests.support.paths import ROOT
 
 MANUAL = (ROOT / "docs" / "presenting.md").read_text(encoding="utf-8")
 TALKS = re.findall(r"^\|.*`pghalab demo ([\d -]+) --minutes \d+`", MANUAL, re.MULTILINE)

@@ -4,8 +4,8 @@ import runpy
 
 import pytest
 
-from tests.paths import ROOT
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.paths import ROOT
 
 PROGRAM = ROOT / "pghalab/lessons/files/usr/local/bin/proxy-routes"
 SERVERS = ("192.168.50.10", "192.168.50.11", "192.168.50.12")

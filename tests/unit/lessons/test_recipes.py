@@ -6,7 +6,7 @@ from functools import cache
 
 import pytest
 
-from tests.paths import ROOT
+from tests.support.paths import ROOT
 
 FOLDERS = ("lessons", "lessons/answers", "nights", "lab/deploy/config_export/templates")
 COPY_SETTINGS = ("-c archive_mode=off", "-c max_logical_replication_workers=0")

@@ -7,9 +7,9 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.running.preparation import find_goal
 from pghalab.course.running.reporting import select_steps
 from pghalab.course.steps import QuestionStep
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.sources import FakeSources
-from tests.paths import DATA
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.sources import FakeSources
+from tests.support.paths import DATA
 
 RELEASED = DATA / "released_steps.txt"
 """Every step id of every release; a release adds its new ones. A question has a digest of its choices beside it."""

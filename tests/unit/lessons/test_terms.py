@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from pghalab.course.steps import EstimateStep, QuestionStep
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 COURSE = shipped_course()
 TERMS = {

@@ -22,11 +22,11 @@ from pghalab.oncall.night import list_nights
 from pghalab.oncall.observation import NightObserver
 from pghalab.oncall.phases import play
 from pghalab.oncall.results import save_if_best
-from tests.fake_lab.lab import FakeLab
-from tests.fake_lab.sources import FakeSources, cluster_of_three
-from tests.fake_lab.wired import Wired
-from tests.substitution import substitute
-from tests.waiting import until
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.sources import FakeSources, cluster_of_three
+from tests.support.fake_lab.wired import Wired
+from tests.support.substitution import substitute
+from tests.support.waiting import until
 
 FRONT = """---
 id: dark

@@ -16,7 +16,7 @@ from pghalab.play.results import describe_cost, describe_leader
 from pghalab.play.settings import Settings
 from pghalab.play.shop import WriteGap, WriterMeasurement
 from pghalab.screens.play.result import draw_bar, draw_result
-from tests.map_states import load_state
+from tests.support.cluster.map_states import load_state
 
 HEALTHY = Observation("a", ("a",), is_selling=True)
 EXPIRING = Observation("a", (), is_selling=False, is_key_expiring=True)

@@ -4,7 +4,7 @@ import pytest
 
 from pghalab.lab.types import LabError
 from pghalab.play.inspection import INSPECT, fetch_failures
-from tests.fake_lab.lab import FakeLab
+from tests.support.fake_lab.lab import FakeLab
 
 
 @pytest.mark.parametrize(

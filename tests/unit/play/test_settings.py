@@ -8,7 +8,7 @@ import pytest
 from pghalab.cluster import etcd
 from pghalab.cluster.patroni import PREFIX
 from pghalab.play.settings import Settings, fetch_settings
-from tests.fake_lab.lab import FakeLab
+from tests.support.fake_lab.lab import FakeLab
 
 CONFIG = {"synchronous_mode": True, "failsafe_mode": "on", "ttl": 20}
 SIGNS = {

@@ -1,8 +1,8 @@
 """A look at another lesson, and at earlier pages."""
 
 from pghalab.presenter.shown_cluster import find_shown_cluster
-from tests.fake_lab.talk import talk
-from tests.ui import views
+from tests.support.cluster import views
+from tests.support.fake_lab.talk import talk
 
 UNFINISHED = "Lesson 4, “Crash”, is unfinished."
 

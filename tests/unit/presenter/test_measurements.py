@@ -5,7 +5,7 @@ import pytest
 from pghalab.course.predictions import has_figures, list_tested_questions
 from pghalab.course.steps import QuestionStep
 from pghalab.presenter.screens.measurement_view import draw_number
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 
 @pytest.mark.parametrize(

@@ -7,8 +7,8 @@ import pytest
 from pghalab.lab.types import CommandResult
 from pghalab.presenter.opening import MAX_LISTED_LESSONS, build_title_page
 from pghalab.presenter.playlist import create_playlist
-from tests.fake_lab.talk import talk
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.talk import talk
 
 READY = "✓ The lab is ready for lesson 4."
 

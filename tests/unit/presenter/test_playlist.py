@@ -11,7 +11,7 @@ from pghalab.lab.types import LabError
 from pghalab.presenter.pages import has_map
 from pghalab.presenter.playlist import create_playlist
 from pghalab.presenter.time_slot import suggest_omissions
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 COURSE = shipped_course()
 

@@ -18,16 +18,16 @@ from pghalab.presenter.status import PresentationChanged
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.session.events import CommandTyped, NoticePosted, QuestionHidden, QuestionShown, VotesCounted
 from pghalab.session.shells.command_tracker import EFFECT_SECONDS
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.board import BECOMES, BashTerminal, FakeBoard
-from tests.fake_lab.course import write_course
-from tests.fake_lab.shell import FakeTerminal
-from tests.shipped import shipped_course
-from tests.substitution import substitute
-from tests.ui import views
+from tests.support.cluster import views
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.board import BECOMES, BashTerminal, FakeBoard
+from tests.support.fake_lab.course import write_course
+from tests.support.fake_lab.shell import FakeTerminal
+from tests.support.substitution import substitute
+from tests.support.waiting import until
 from tests.unit.course.running.test_patronictl_refusals import RESTART, RESTART_FAILED
 from tests.unit.session.test_session import READ, START, opened
-from tests.waiting import until
 
 QUESTION = """id: quorum
 kind: question

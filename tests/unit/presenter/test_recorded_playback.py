@@ -12,7 +12,7 @@ from pghalab.course.run import Run
 from pghalab.presenter import recorded_playback
 from pghalab.presenter.notices import Notices
 from pghalab.presenter.recorded_playback import MAX_SECONDS, SLOW_SECONDS, RecordedPlayback
-from tests.shipped import shipped_course, shipped_recording
+from tests.support.course.shipped import shipped_course, shipped_recording
 
 COURSE = shipped_course()
 BUILD = COURSE.step("image-build")

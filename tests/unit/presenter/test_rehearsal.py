@@ -41,13 +41,13 @@ from pghalab.presenter.setup_checks import (
     count_terminals,
 )
 from pghalab.presenter.typing_simulator import TypingSpeed
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.course import write_course
-from tests.fake_lab.lab import FakeLab
-from tests.fake_lab.node import FakeNode, Piece
-from tests.fake_lab.sources import FakeSources
-from tests.fake_lab.staged_lesson import LESSON, play_on
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.course import write_course
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.node import FakeNode, Piece
+from tests.support.fake_lab.sources import FakeSources
+from tests.support.fake_lab.staged_lesson import LESSON, play_on
 
 START = """id: start-{program}
 kind: command

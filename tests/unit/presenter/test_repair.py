@@ -11,12 +11,12 @@ from pghalab.course.running.service_start import Service
 from pghalab.presenter import findings
 from pghalab.presenter.lab_preparation import NOT_REPEATED
 from pghalab.presenter.warnings import PAUSED
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.board import BashTerminal
-from tests.fake_lab.sources import cluster_of_three
-from tests.fake_lab.talk import talk
-from tests.shipped import shipped_course
-from tests.ui import views
+from tests.support.cluster import views
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.fake_lab.talk import talk
 
 RESUME = "patronictl -c /pgha/config/patroni.yaml resume"
 

@@ -12,10 +12,10 @@ from pghalab.presenter.saved_places import NAME, SavedPlace, SavedPlaces
 from pghalab.presenter.status import PresentationChanged
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.board import BashTerminal
-from tests.fake_lab.staged_lesson import LESSON, play_on
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.staged_lesson import LESSON, play_on
 from tests.unit.presenter.test_presentation import PresentationTester
 from tests.unit.session.test_session import PublishedEvents
 

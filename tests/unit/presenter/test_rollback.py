@@ -4,10 +4,10 @@ import pytest
 
 from pghalab.presenter.rollback import SNAPSHOT, find_first_on_nodes, is_past_start
 from pghalab.session.snapshots import DISABLE_VARIABLE
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.sources import cluster_of_three
-from tests.fake_lab.talk import talk
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.fake_lab.talk import talk
 
 PAST_BUILD = "The lab is past the start of lesson 2, “Build”"
 

@@ -8,9 +8,9 @@ from pghalab.cluster.models import ClusterState, PatroniMember, PatroniView, Rea
 from pghalab.presenter.shown_cluster import is_bootstrapping
 from pghalab.presenter.status import cannot_write, fit_bottom_line
 from pghalab.session.state import SessionState
-from tests.map_states import NAMES, load_state
-from tests.shipped import shipped_course
-from tests.ui import views
+from tests.support.cluster import views
+from tests.support.cluster.map_states import NAMES, load_state
+from tests.support.course.shipped import shipped_course
 
 
 def build_cluster(*, leader, system_id="7573485601442316865", **first_node):

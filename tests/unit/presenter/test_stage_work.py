@@ -12,12 +12,12 @@ from pghalab.presenter.status import describe_setup_step
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.board import BashTerminal
-from tests.fake_lab.shop_lesson import SHOP, write_shop
-from tests.fake_lab.staged_lesson import play_on
-from tests.shipped import shipped_course
-from tests.substitution import substitute
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.shop_lesson import SHOP, write_shop
+from tests.support.fake_lab.staged_lesson import play_on
+from tests.support.substitution import substitute
 from tests.unit.presenter.audience.test_feed import connected, serve_page
 from tests.unit.presenter.test_presentation import PresentationTester
 from tests.unit.session.test_session import PublishedEvents

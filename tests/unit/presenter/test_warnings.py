@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.course.templating import LabNames
 from pghalab.presenter.warnings import find_named_leader, find_text_mismatches
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 NODES = tuple(f"pgha{number}" for number in range(1, 6))
 

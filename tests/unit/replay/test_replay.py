@@ -23,11 +23,11 @@ from pghalab.screens.menu_entries import MENU_ENTRIES, start_entry
 from pghalab.session.events import CommandTyped, RunFinished
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
-from tests.fake_lab.board import FakeBoard
-from tests.fake_lab.recording import RECORDINGS
-from tests.shipped import shipped_recording
+from tests.support.course.shipped import shipped_recording
+from tests.support.fake_lab.board import FakeBoard
+from tests.support.paths import RECORDINGS
+from tests.support.waiting import until
 from tests.unit.session.test_session import PublishedEvents
-from tests.waiting import until
 
 FAST = TypingSpeed(instant=True)
 

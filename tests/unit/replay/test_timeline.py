@@ -12,7 +12,7 @@ from pghalab.replay.lab import PlaybackPosition
 from pghalab.replay.runner import recorded_backend
 from tests.recorders.course import list_recordable
 from tests.recorders.joining import read_lessons
-from tests.shipped import shipped_course, shipped_recording
+from tests.support.course.shipped import shipped_course, shipped_recording
 
 COURSE = shipped_course()
 

@@ -11,10 +11,10 @@ from pghalab.session.events import ClusterUpdated, CourseRead
 from pghalab.session.repair import has_stopped
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.course import write_course
-from tests.fake_lab.sources import cluster_of_three
-from tests.fake_lab.wired import Wired
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.course import write_course
+from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.fake_lab.wired import Wired
 from tests.unit.session.test_session import PublishedEvents
 
 LEADS = """id: leads

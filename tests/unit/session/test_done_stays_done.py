@@ -12,11 +12,11 @@ from pghalab.session.events import StatesChanged
 from pghalab.session.repair import find_repair
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
-from tests.fake_lab.backend import Bench
-from tests.ui import views
+from tests.support.cluster import views
+from tests.support.fake_lab.backend import Bench
+from tests.support.waiting import until
 from tests.unit.session.shells.test_open_shells import ShellTester
 from tests.unit.session.test_session import PublishedEvents
-from tests.waiting import until
 
 LESSON = """\
 ---

@@ -6,10 +6,10 @@ from pghalab.cluster.models import PatroniMember, PatroniView, Reading
 from pghalab.session.repair import Repair, find_repair
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.early_failover import fail_over_early
-from tests.shipped import shipped_course
-from tests.waiting import until
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.early_failover import fail_over_early
+from tests.support.waiting import until
 
 
 @pytest.fixture

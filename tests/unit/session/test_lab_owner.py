@@ -26,7 +26,7 @@ from pghalab.lab.snapshots.store import ABOUT_LABEL, RESTORE_LABEL, CoursePositi
 from pghalab.lab.types import LabError
 from pghalab.oncall.lab import NIGHT_OWNER
 from pghalab.session.scratch_lab import PLAY
-from tests.fake_lab.engine import FakeDocker
+from tests.support.fake_lab.engine import FakeDocker
 
 OWNERS = {owner.purpose: owner for owner in (NIGHT_OWNER, DRILL.owner, PLAY.owner, TRY_OWNER, TEST_OWNER)}
 

@@ -19,8 +19,8 @@ from pghalab.oncall.night import list_nights
 from pghalab.session import lesson_start
 from pghalab.session.lesson_start import LessonStart, return_to_start
 from pghalab.session.overall_progress import OverallProgress
-from tests.fake_lab.lab import FakeLab
-from tests.waiting import until
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.waiting import until
 
 LESSON = """---
 id: {0}

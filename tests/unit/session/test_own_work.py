@@ -6,9 +6,9 @@ from pghalab.course.progress.course_progress import find_own_states, lesson_stat
 from pghalab.course.running.preparation import find_building_steps
 from pghalab.course.running.reporting import SilentReporter, run_steps
 from pghalab.course.steps import ActionStep
-from tests.fake_lab.backend import Bench, runner_on
-from tests.fake_lab.staged_lesson import LESSON, play_on
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import Bench, runner_on
+from tests.support.fake_lab.staged_lesson import LESSON, play_on
 from tests.unit.session.steps.test_stage_work import opened
 from tests.unit.session.test_done_stays_done import learning
 

@@ -4,7 +4,7 @@ import pytest
 
 from pghalab.drill.lab import DRILL
 from pghalab.lab.types import CommandOutput, LabError, report_nothing
-from tests.fake_lab.lab import FakeLab
+from tests.support.fake_lab.lab import FakeLab
 
 
 @pytest.fixture

@@ -25,10 +25,10 @@ from pghalab.session.repair import has_stopped
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from pghalab.session.steps import step_watcher
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.course import write_course
-from tests.ui import views
-from tests.waiting import until
+from tests.support.cluster import views
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.course import write_course
+from tests.support.waiting import until
 
 START = """id: start
 kind: command

@@ -20,13 +20,13 @@ from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 from pghalab.lab.types import CommandResult, LabError, ProgressLine
 from pghalab.session.snapshots import DISABLE_VARIABLE, plan_restart, restore_without_console, save_without_console
 from pghalab.session.steps import step_watcher
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.lab import FakeLab
-from tests.fake_lab.shell import FakeTerminal, mark
-from tests.fake_lab.sources import FakeSources, cluster_of_three
-from tests.paths import ROOT
-from tests.reported import output_of
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.shell import FakeTerminal, mark
+from tests.support.fake_lab.sources import FakeSources, cluster_of_three
+from tests.support.paths import ROOT
+from tests.support.reported import output_of
 from tests.unit.course.running.test_cluster_identity import new_containers
 from tests.unit.course.running.test_preparation import starts, starts_etcd
 from tests.unit.session.shells.test_open_shells import shell_tester

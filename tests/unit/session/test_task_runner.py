@@ -27,10 +27,10 @@ from pghalab.session.state import SessionState
 from pghalab.session.steps import step_watcher
 from pghalab.session.steps.step_watcher import StepWatcher
 from pghalab.session.task_runner import Background
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.course import write_course
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.course import write_course
+from tests.support.waiting import until
 from tests.unit.session.test_session import READ, START, opened
-from tests.waiting import until
 
 
 @pytest.mark.usefixtures("no_garbage")

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from pghalab.terminal.screen import Screen
-from tests.paths import RECORDINGS
+from tests.support.paths import RECORDINGS
 
 FOLDER = RECORDINGS / "terminal"
 NAMES = ("edit-config", "less", "psql", "top", "vim")

@@ -26,8 +26,8 @@ from pghalab.lab.settings import default_settings, load_settings
 from pghalab.lab.snapshots import clone, scripts
 from pghalab.lab.snapshots.store import MAX_AUTOMATIC_SNAPSHOTS, CoursePosition, restore_volume
 from pghalab.lab.types import LabError
-from tests.fake_lab.engine import FakeDocker
-from tests.paths import ROOT
+from tests.support.fake_lab.engine import FakeDocker
+from tests.support.paths import ROOT
 
 SOURCE = replace(default_settings("pgha"), password="secret", origin="file")
 DONE = ("leader-start", "replicas-pgha3")

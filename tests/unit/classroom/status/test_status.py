@@ -16,12 +16,12 @@ from pghalab.lab.types import CommandResult, LabError
 from pghalab.session.events import NoticePosted
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.files import edit_patroni_yaml, put_recorded_logs
-from tests.ui import views
+from tests.support.cluster import views
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.files import edit_patroni_yaml, put_recorded_logs
+from tests.support.waiting import until
 from tests.unit.session.shells.test_open_shells import shell_tester
 from tests.unit.session.test_session import READ, START, finished, opened
-from tests.waiting import until
 
 ASKS = """id: asks
 kind: question

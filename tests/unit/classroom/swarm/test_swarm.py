@@ -27,9 +27,9 @@ from pghalab.codec import to_json
 from pghalab.lab.lab_lock import RIGHT_LABEL
 from pghalab.lab.types import LabError
 from pghalab.presenter.audience.address import open_socket
-from tests.fake_lab.class_labs import FakeLabs
-from tests.shipped import shipped_course
-from tests.waiting import until
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.class_labs import FakeLabs
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.usefixtures("own_state")
 OWN = "127.0.0.1"

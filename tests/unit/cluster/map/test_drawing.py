@@ -11,9 +11,9 @@ from pghalab.cluster.models import ClusterState
 from pghalab.cluster.render.headline import build_headline
 from pghalab.cluster.tables import format_cell
 from pghalab.session.steps.fault_concealment import hide_causes
-from tests.map_states import NAMES, load_state
-from tests.ui import views
-from tests.unit.moments import moment
+from tests.support.cluster import views
+from tests.support.cluster.map_states import NAMES, load_state
+from tests.support.cluster.recorded_states import moment
 
 COLUMN = (45, 16)
 PROJECTOR = (98, 20)

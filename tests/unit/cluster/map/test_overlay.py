@@ -7,8 +7,8 @@ import pytest
 from pghalab.cluster.map.drawing import draw_map, lay_out_map
 from pghalab.cluster.map.overlay import Overlay
 from pghalab.cluster.models import ClusterState
-from tests.map_states import NAMES, load_state
-from tests.ui import views
+from tests.support.cluster import views
+from tests.support.cluster.map_states import NAMES, load_state
 from tests.unit.cluster.map.test_drawing import to_text
 
 SIZES = [(58, 10), (76, 13), (110, 16)]

@@ -5,7 +5,7 @@ import random
 import pytest
 
 from pghalab.cluster.story.log_lines import MAX_LINE_CHARACTERS, LogParser
-from tests.fake_lab.node import format_log_line
+from tests.support.fake_lab.node import format_log_line
 
 START = 1_800_000_000.0
 NOISE = (

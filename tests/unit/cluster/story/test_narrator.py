@@ -10,9 +10,9 @@ from pghalab.cluster.story.entries import StoryEntry
 from pghalab.cluster.story.log_lines import LogLine
 from pghalab.cluster.story.narrator import MAX_UNKNOWN_MESSAGES, Narrator
 from pghalab.redact import Secrets
-from tests.stories import play_failure
-from tests.unit.monitored_lab import MonitoredLab
-from tests.waiting import until
+from tests.support.cluster.monitored_lab import MonitoredLab
+from tests.support.cluster.stories import play_failure
+from tests.support.waiting import until
 
 LEADS = "no action. I am (pgha1), the leader with the lock"
 FOLLOWS = "no action. I am (pgha1), a secondary, and following a leader (pgha2)"

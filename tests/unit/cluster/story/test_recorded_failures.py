@@ -6,7 +6,7 @@ from pghalab.cluster.story.drawing import draw_story, fit_blocks, omit_minor_blo
 from pghalab.cluster.story.entries import list_entries
 from pghalab.cluster.story.situation import explain_situation, is_failing
 from pghalab.cluster.tables import measure_line
-from tests.stories import FAILURES, play_failure
+from tests.support.cluster.stories import FAILURES, play_failure
 
 RETURN = "crash-recovery rewinding starting-replica following"
 

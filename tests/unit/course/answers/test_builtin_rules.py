@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.course.answers.read_only import is_read_only
 from pghalab.course.parsing.answer_lint import check_answers
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 
 def lint_page(name, old, new):

@@ -5,7 +5,7 @@ import pytest
 from pghalab.course.answers.commands import UnknownCommand, find_command, read_former_commands
 from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.loader import load_course
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 LESSON = """---
 id: rules

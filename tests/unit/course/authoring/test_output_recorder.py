@@ -11,7 +11,7 @@ from pghalab.course.parsing.loader import load_course
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.settings import default_settings, save_settings
-from tests.fake_lab.course import write_course
+from tests.support.fake_lab.course import write_course
 
 
 @pytest.mark.parametrize(

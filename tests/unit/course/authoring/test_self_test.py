@@ -6,10 +6,10 @@ from pghalab.course.authoring.self_test import prove_steps, to_tap
 from pghalab.course.running.junit import to_junit
 from pghalab.course.running.reporting import SilentReporter, TextReporter, select_steps
 from pghalab.lab.types import CommandResult, Output
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.course import write_course
-from tests.fake_lab.lab import FakeLab
-from tests.fake_lab.sources import FakeSources
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.course import write_course
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.sources import FakeSources
 
 START = """id: start
 kind: command

@@ -12,9 +12,9 @@ from pghalab.course.events import explain
 from pghalab.course.models import CheckSpec
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandOutput, Container, LabError
-from tests.fake_lab.sources import MOMENT, cluster_of_three
-from tests.paths import ROOT
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.sources import MOMENT, cluster_of_three
+from tests.support.paths import ROOT
 
 PAGE = ROOT / "docs" / "course-reference.md"
 TERM = MOMENT.endpoints["pgha1"].raft_term or 0

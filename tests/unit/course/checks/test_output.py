@@ -7,7 +7,7 @@ import pytest
 from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.output import output
 from pghalab.course.checks.probe import ClusterProbe
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 IDS = {
     "pgha4": (13, "29111f285fc78706"),

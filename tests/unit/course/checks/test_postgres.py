@@ -7,7 +7,7 @@ from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.hba_rules import normalise_rule
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.models import CheckSpec
-from tests.fake_lab.sources import cluster_of_three
+from tests.support.fake_lab.sources import cluster_of_three
 from tests.unit.course.checks.test_checks import failed, look
 
 

@@ -9,8 +9,8 @@ from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.models import CheckSpec
 from pghalab.lab.types import LabError
-from tests.fake_lab.lab import FakeLab
-from tests.fake_lab.sources import cluster_of_three
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.sources import cluster_of_three
 from tests.unit.course.checks.test_checks import failed, look
 
 

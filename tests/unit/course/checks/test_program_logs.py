@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.program_logs import MAX_QUOTE_CHARACTERS, read_exit, read_repeated_error
-from tests.fake_lab.files import FIRST_STARTS, put_logs, put_recorded_logs
+from tests.support.fake_lab.files import FIRST_STARTS, put_logs, put_recorded_logs
 
 
 @pytest.fixture

@@ -2,7 +2,7 @@ import pytest
 
 from pghalab.course.checks.program_logs import find_last_error
 from pghalab.lab.types import LabError
-from tests.fake_lab.sources import cluster_of_three
+from tests.support.fake_lab.sources import cluster_of_three
 from tests.unit.course.checks.test_checks import failed, look
 
 NODE = {"on": ["pgha1"], "user": "postgres"}

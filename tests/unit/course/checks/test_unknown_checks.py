@@ -12,9 +12,9 @@ from pghalab.course.models import CheckSpec
 from pghalab.course.running import evaluator
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import Container, LabError
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.course import write_course
-from tests.fake_lab.sources import FakeSources, cluster_of_three
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.course import write_course
+from tests.support.fake_lab.sources import FakeSources, cluster_of_three
 
 ETCD = ("process", {"on": ["pgha3"], "name": "etcd"})
 

@@ -5,7 +5,7 @@ import yaml
 
 from pghalab.course.config_files.comparison import MAX_FILE_CHARACTERS, compare
 from pghalab.course.config_files.setup_scripts import render_etcd_yaml, render_patroni_yaml
-from tests.wrong_lines import list_wrong_lines
+from tests.support.course.wrong_lines import list_wrong_lines
 
 FILES = {"etcd.yaml": render_etcd_yaml, "patroni.yaml": render_patroni_yaml}
 

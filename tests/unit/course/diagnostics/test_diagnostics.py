@@ -19,10 +19,17 @@ from pghalab.course.diagnostics.setting_sources import HBA_FILE
 from pghalab.course.diagnostics.typed_commands import find_in_output, get_node_role
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandOutput, LabError
-from tests.fake_lab.files import put_file, put_logs
-from tests.fake_lab.sources import cluster_of_three
-from tests.live.mistakes import AFTER_EARLY_FAILOVER, BEFORE, IN_TROUBLES, ON_CLUSTER, ON_LEADER, WITHOUT_SERVICES
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.files import put_file, put_logs
+from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.live.mistakes import (
+    AFTER_EARLY_FAILOVER,
+    BEFORE,
+    IN_TROUBLES,
+    ON_CLUSTER,
+    ON_LEADER,
+    WITHOUT_SERVICES,
+)
 
 NO_CONNECTION = (
     "user=,db=,host= FATAL:  could not connect to the primary server: "

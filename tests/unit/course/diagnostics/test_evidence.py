@@ -15,9 +15,9 @@ from pghalab.course.diagnostics.setting_sources import AUTO_FILE
 from pghalab.course.diagnostics.unapplied_settings import is_same_value
 from pghalab.course.templating import LabNames
 from pghalab.lab.speed import Deadline, SpeedMeter
-from tests.fake_lab.files import edit_patroni_yaml, put_file, put_logs, put_recorded_logs
-from tests.fake_lab.node import format_log_line
-from tests.fake_lab.sources import cluster_of_three
+from tests.support.fake_lab.files import edit_patroni_yaml, put_file, put_logs, put_recorded_logs
+from tests.support.fake_lab.node import format_log_line
+from tests.support.fake_lab.sources import cluster_of_three
 
 PREFIX = "2027-01-02 12:00:00.000 UTC [] [61]: [1-1] user=,db=,host= "
 REFUSED = (

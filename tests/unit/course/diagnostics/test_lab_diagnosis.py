@@ -21,12 +21,12 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.running.runner import Runner
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandOutput, LabError
-from tests.fake_lab.files import put_logs
-from tests.fake_lab.lab import lab_of
-from tests.fake_lab.node import FakeNode
-from tests.fake_lab.sources import FakeSources, cluster_of_three
-from tests.shipped import shipped_course
-from tests.substitution import substitute
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.files import put_logs
+from tests.support.fake_lab.lab import lab_of
+from tests.support.fake_lab.node import FakeNode
+from tests.support.fake_lab.sources import FakeSources, cluster_of_three
+from tests.support.substitution import substitute
 
 LOG = "/var/log/etcd/etcd-standalone.log"
 

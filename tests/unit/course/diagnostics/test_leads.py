@@ -13,9 +13,9 @@ from pghalab.course.config_files.reference import PATRONI_VARS, PATRONI_YAML, SA
 from pghalab.course.diagnostics import file_repair
 from pghalab.course.diagnostics.lab_diagnosis import diagnose_lab, to_findings
 from pghalab.course.templating import LabNames
-from tests.fake_lab.files import edit_patroni_yaml, put_file, put_recorded_logs
-from tests.fake_lab.sources import cluster_of_three
-from tests.ui import views
+from tests.support.cluster import views
+from tests.support.fake_lab.files import edit_patroni_yaml, put_file, put_recorded_logs
+from tests.support.fake_lab.sources import cluster_of_three
 
 
 @pytest.fixture(autouse=True)

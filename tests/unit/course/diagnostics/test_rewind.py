@@ -9,7 +9,14 @@ from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics import diagnose
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import LabError
-from tests.fake_lab.early_failover import ATTEMPTS, PATRONI_LOG, SERVER_LOG, fail_over_early, put_config, read_recording
+from tests.support.fake_lab.early_failover import (
+    ATTEMPTS,
+    PATRONI_LOG,
+    SERVER_LOG,
+    fail_over_early,
+    put_config,
+    read_recording,
+)
 
 OF_A_REPLICA = ("replica-diverged", "server-not-starting", "server-error", "patroni-error", "server-hangs")
 

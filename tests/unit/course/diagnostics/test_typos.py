@@ -4,7 +4,7 @@ import pytest
 
 from pghalab.course.command_lines import split_commands
 from pghalab.course.diagnostics.typos import MAX_SHOWN_CHARACTERS, find_typo, find_uncorrected_typo
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 SETTING = "patronictl edit-config --pg max_connections=150 --force"
 RESTART = "patronictl restart pgha_patroni_cluster pgha2 --force"

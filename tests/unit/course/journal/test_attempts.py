@@ -19,9 +19,9 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.templating import LabNames, fill_placeholders, find_placeholders
 from pghalab.lab.types import CommandResult
-from tests.fake_lab.backend import Bench
-from tests.shipped import shipped_course
-from tests.substitution import substitute
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import Bench
+from tests.support.substitution import substitute
 from tests.unit.classroom.status.test_status import ASKS
 from tests.unit.session.shells.test_open_shells import PRINTS, shell_tester
 from tests.unit.session.test_session import START

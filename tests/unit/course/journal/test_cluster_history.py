@@ -24,8 +24,8 @@ from pghalab.course.journal.cluster_history import (
 from pghalab.course.journal.journal import Versions
 from pghalab.course.journal.reader import History, LabCommandRun
 from pghalab.course.run import Run
-from tests.fake_lab.updates import apply
-from tests.unit.moments import moment
+from tests.support.cluster.recorded_states import moment
+from tests.support.fake_lab.updates import apply
 
 MOMENTS = ("waiting", "silent-leader", "frozen-leader", "read-only", "two-writers")
 

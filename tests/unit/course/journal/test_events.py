@@ -9,8 +9,8 @@ from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
-from tests.fake_lab.backend import Bench, runner_on
-from tests.fake_lab.course import write_course
+from tests.support.fake_lab.backend import Bench, runner_on
+from tests.support.fake_lab.course import write_course
 from tests.unit.session.test_session import PublishedEvents, opened
 
 ASKED = """id: asked

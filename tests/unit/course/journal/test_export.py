@@ -35,10 +35,10 @@ from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.settings import default_settings, save_settings
 from pghalab.lab.types import CommandResult, LabError
-from tests.fake_lab.recording import RECORDINGS
-from tests.fake_lab.updates import apply
-from tests.unit.journal_entries import COURSE, HOSTILE, OWN, START, check, ran, select, typed
-from tests.unit.moments import moment
+from tests.support.cluster.recorded_states import moment
+from tests.support.course.journal_entries import COURSE, HOSTILE, OWN, START, check, ran, select, typed
+from tests.support.fake_lab.updates import apply
+from tests.support.paths import RECORDINGS
 
 
 class Clock:

@@ -8,10 +8,10 @@ from pghalab.course.journal.handout import to_handout
 from pghalab.lab.types import CommandResult
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
-from tests.fake_lab.backend import Bench
-from tests.shipped import shipped_recording
-from tests.unit.journal_entries import COURSE, ran, select
-from tests.waiting import until
+from tests.support.course.journal_entries import COURSE, ran, select
+from tests.support.course.shipped import shipped_recording
+from tests.support.fake_lab.backend import Bench
+from tests.support.waiting import until
 
 REPORT = "confirmed rows  900\nlost rows       794 (1 to 794)\nlongest gap     25.4 s, 10:45:09.3 to 10:45:34.7, a to b"
 

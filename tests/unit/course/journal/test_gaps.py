@@ -9,9 +9,9 @@ from pghalab import cli
 from pghalab.course.journal import Journal
 from pghalab.course.journal.reader import read_history, read_journal
 from pghalab.lab.host.paths import lab_folder
-from tests.fake_lab.updates import apply
+from tests.support.cluster.recorded_states import moment
+from tests.support.fake_lab.updates import apply
 from tests.unit.course.journal.test_export import START, ran, select, typed
-from tests.unit.moments import moment
 
 
 @pytest.fixture

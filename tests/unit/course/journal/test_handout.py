@@ -17,7 +17,7 @@ from pghalab.course.journal.journal import Answered, Estimated
 from pghalab.course.journal.runbook import to_markdown
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.markdown import parse_markdown, to_html
-from tests.unit.journal_entries import COURSE, HOSTILE, OWN, START, ran, select, typed
+from tests.support.course.journal_entries import COURSE, HOSTILE, OWN, START, ran, select, typed
 
 QUESTION = next(step for step in COURSE.steps if isinstance(step.kind, QuestionStep) and step.kind.right)
 ESTIMATE = next(step for step in COURSE.steps if isinstance(step.kind, EstimateStep) and step.kind.unit == "seconds")

@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.course.journal.sheet import format_sheet, to_sheet
 from pghalab.lab.types import LabError
-from tests.unit.journal_entries import COURSE, ran, select
+from tests.support.course.journal_entries import COURSE, ran, select
 
 
 def test_sheet_has_only_the_commands_of_the_learners_lessons(journal):

@@ -18,9 +18,9 @@ from pghalab.course.output_diff.models import summarize
 from pghalab.course.output_diff.rules import MAX_RULES, NONE, TYPES, MatchRules, RuleError, mask_values, read_rules
 from pghalab.course.parsing.lint import find_unused_rules
 from pghalab.course.templating import LabNames
-from tests.paths import RECORDINGS
-from tests.shipped import shipped_course
-from tests.substitution import substitute
+from tests.support.course.shipped import shipped_course
+from tests.support.paths import RECORDINGS
+from tests.support.substitution import substitute
 
 RECORDING = json.loads((RECORDINGS / "printed.json").read_text(encoding="utf-8"))
 PRINTED = RECORDING["printed"]

@@ -14,8 +14,8 @@ from pghalab.course.running.run_options import RunOptions
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandResult, Output
 from pghalab.widgets.lesson.output import LEGEND, MIN_SIDE_BY_SIDE_COLUMNS, format_comparison
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.course import write_course
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.course import write_course
 from tests.unit.course.output_diff.test_compare import STATUS, node
 from tests.unit.course.output_diff.test_compare import node as health
 from tests.unit.session.shells.test_open_shells import shell_tester

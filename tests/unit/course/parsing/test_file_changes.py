@@ -7,8 +7,8 @@ import pytest
 from pghalab.course.captured_values import collect_values, find_values, quote_values
 from pghalab.course.parsing.file_edit_lint import check_file_change, edits_file, read_diff
 from pghalab.course.templating import fill_placeholders
-from tests.fake_lab.course import write_course
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.course import write_course
 
 STEP = "id: a\nkind: {}\nnode: pgha1\ncommand: {}\nchecks: [{}]"
 MAX_DIFF_COLUMNS = 65

@@ -3,7 +3,7 @@ import pytest
 from pghalab import cli
 from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.loader import load_course
-from tests.fake_lab.course import write_course
+from tests.support.fake_lab.course import write_course
 
 COMMAND = "id: a\nkind: command\nnode: pgha1\ncommand: ls\n"
 

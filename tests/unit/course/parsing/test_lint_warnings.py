@@ -8,7 +8,7 @@ from pghalab.course.parsing.discovery import LESSONS_FOLDER, NIGHTS_FOLDER
 from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.lint_warnings import find_warnings
 from pghalab.course.parsing.loader import load_course
-from tests.paths import ROOT
+from tests.support.paths import ROOT
 
 LESSON = """---
 id: one

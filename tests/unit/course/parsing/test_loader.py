@@ -7,7 +7,7 @@ from pghalab.course.parsing.lesson_file import MAX_LESSONS
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.parsing.titles import read_titles
 from pghalab.course.steps import QuestionStep, ReadStep
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 GOOD = """---
 id: one

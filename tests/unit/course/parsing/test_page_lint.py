@@ -9,9 +9,9 @@ from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.parsing.page_lint import check_pages
 from pghalab.course.steps import ReadStep
-from tests.diagrams import fence
-from tests.fake_lab.shop_lesson import SHOP, write_shop
-from tests.shipped import shipped_course
+from tests.support.course.diagrams import fence
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.shop_lesson import SHOP, write_shop
 
 
 def check(**fields):

@@ -4,8 +4,8 @@ import pytest
 
 from pghalab.course.parsing.lint import SSH_LESSONS
 from pghalab.course.parsing.script_detection import LAB_PROGRAMS, find_script_parts
-from tests.paths import ROOT
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.paths import ROOT
 
 
 @pytest.mark.parametrize(

@@ -1,8 +1,8 @@
 import pytest
 
 from pghalab.course.parsing import step_durations
-from tests.fake_lab.course import write_course
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.course import write_course
 
 COMMAND = "id: a\nkind: command\nnode: pgha1\ncommand: ls\nno_check: x\n"
 WORDS = 30 * "word "

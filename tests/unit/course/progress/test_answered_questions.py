@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.course.progress.answered_questions import list_answered_questions
 from pghalab.course.progress.progress import Progress
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 COURSE = shipped_course()
 

@@ -7,7 +7,7 @@ import pytest
 
 from pghalab.course.progress.concealment import Concealment, get_concealment, list_concealing_exercises
 from pghalab.course.progress.progress import Record
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 WITH_FAULT = {"member-second", "trap-repair", "sites-promote", "why-repair", "app-repair"}
 WITH_FAULT |= {f"faults-{number}-repair" for number in range(1, 8)}

@@ -8,8 +8,8 @@ from pghalab.cluster.models import ClusterEvent
 from pghalab.course.models import StepState
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.course_progress import describe_place, lesson_state, next_step, summary
-from tests.shipped import shipped_course
-from tests.ui.console import COURSE
+from tests.support.course.shipped import shipped_course
+from tests.support.ui.console import COURSE
 
 ALL: dict[str, StepState] = dict.fromkeys(
     ("first-read", "first-table", "first-question", "second-start", "second-edit", "second-optional"), "done"

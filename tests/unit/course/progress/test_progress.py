@@ -3,7 +3,7 @@ import pytest
 from pghalab.course.progress.lesson_progress import find_unfinished_lesson
 from pghalab.course.progress.progress import Progress
 from pghalab.lab.types import LabError
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 
 def test_progress_is_saved_and_loaded(tmp_path):

@@ -12,7 +12,7 @@ from pghalab.course.progress.step_status import StepStatus, StepStatuses
 from pghalab.course.running.preparation import find_condition
 from pghalab.session.home.first_failure import has_ready_made_cluster
 from pghalab.session.state import SessionState
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 from tests.unit.course.parsing.test_selection import DEFINITION, write_folder
 
 COURSE = shipped_course()

@@ -9,7 +9,7 @@ from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.running import stall_diagnosis
 from pghalab.course.running.stall_diagnosis import watch_causes
 from pghalab.course.running.waiting import STOPS_LEADER, select_obstacle
-from tests.waiting import until
+from tests.support.waiting import until
 
 LOCK = Diagnosis("server-not-starting", "The lock file is empty.", "Correct the cause.", explains=NO_PATRONI[1:])
 WAITS = Diagnosis("patroni-ended", "Patroni is not running.", "", explains=NO_PATRONI[1:])

@@ -7,9 +7,9 @@ from pghalab.course.running import cluster_identity
 from pghalab.course.running.cluster_identity import KEY_FILE
 from pghalab.course.running.preparation import find_building_steps
 from pghalab.lab.types import Container
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.course import write_course
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.course import write_course
 
 STEPS = (
     "id: build\nkind: action\naction: build\nchecks: [{image: {}}]",

@@ -11,12 +11,12 @@ from pghalab.course.events import ChecksEvaluated
 from pghalab.course.running import reference_update, stall_diagnosis, step_execution
 from pghalab.course.running.reporting import SilentReporter, TextReporter, run_step
 from pghalab.course.running.run_options import RunOptions
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.course import write_course
-from tests.fake_lab.files import edit_patroni_yaml, put_recorded_logs
-from tests.fake_lab.sources import cluster_of_three
-from tests.shipped import shipped_course
-from tests.waiting import until
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.course import write_course
+from tests.support.fake_lab.files import edit_patroni_yaml, put_recorded_logs
+from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.waiting import until
 
 START = """id: start
 kind: command

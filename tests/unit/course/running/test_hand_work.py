@@ -4,7 +4,7 @@ import pytest
 
 from pghalab.course.events import CheckResult
 from pghalab.course.running.manual_completion import ManualCompletion
-from tests.fake_lab.course import write_course
+from tests.support.fake_lab.course import write_course
 
 STEP = """id: move
 kind: command

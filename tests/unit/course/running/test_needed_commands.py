@@ -2,8 +2,8 @@
 
 from pghalab.course.events import StepEnded
 from pghalab.lab.types import CommandResult
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.course import write_course
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.course import write_course
 
 STEP = """id: start
 kind: command

@@ -6,11 +6,11 @@ import pytest
 
 from pghalab.course.events import explain
 from pghalab.lab.types import CommandOutput
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.course import write_course
-from tests.fake_lab.files import edit_patroni_yaml
-from tests.fake_lab.sources import cluster_of_three
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.course import write_course
+from tests.support.fake_lab.files import edit_patroni_yaml
+from tests.support.fake_lab.sources import cluster_of_three
 
 REFUSED = 'psql: error: connection to server at "pgha5" (192.168.50.14), port 6432 failed: FATAL:  '
 BREAK = "id: break\nkind: lab\nnode: pgha1\ncommand: x\nchecks:\n  - process: {name: etcd}\n"

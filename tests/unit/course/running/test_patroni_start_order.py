@@ -13,10 +13,10 @@ from pghalab.course.parsing.lint import lint
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.steps import CommandStep
 from pghalab.lab.types import CommandResult
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.control import CONTROL, at, none
-from tests.fake_lab.control import SYSTEM as ID
-from tests.fake_lab.course import starts_patroni, write_course
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.control import CONTROL, at, none
+from tests.support.fake_lab.control import SYSTEM as ID
+from tests.support.fake_lab.course import starts_patroni, write_course
 
 
 def primary(name, timeline, position, **more):

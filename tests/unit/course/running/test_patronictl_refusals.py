@@ -7,8 +7,8 @@ import pytest
 
 from pghalab.course.events import ChecksEvaluated, CommandStarted, OutputPrinted
 from pghalab.lab.types import CommandResult, Output
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.course import write_course
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.course import write_course
 
 RESTART_FAILED = "Failed: restart for member pgha2, status code=503, (restart failed)"
 NOT_SATISFIED = "Failed: restart for member pgha2, status code=503, (restart conditions are not satisfied)"

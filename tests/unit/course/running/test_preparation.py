@@ -14,13 +14,13 @@ from pghalab.course.running.preparation import Preparation, find_building_steps,
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import CommandResult
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.course import LESSON, write_course
-from tests.fake_lab.lab import FakeLab
-from tests.fake_lab.sources import FakeSources, cluster_of_three
-from tests.paths import ROOT
-from tests.shipped import shipped_course
-from tests.waiting import until
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.course import LESSON, write_course
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.sources import FakeSources, cluster_of_three
+from tests.support.paths import ROOT
+from tests.support.waiting import until
 
 COURSE = shipped_course()
 READ = "id: a\nkind: read"

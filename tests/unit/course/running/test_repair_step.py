@@ -8,8 +8,8 @@ from pghalab.course.progress.step_status import StepStatus, StepStatuses
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import CommandResult
 from pghalab.session.state import SessionState
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.course import write_course
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.course import write_course
 
 BREAK = """id: break
 kind: command

@@ -9,10 +9,10 @@ import pytest
 from pghalab.course.running import cluster_restart
 from pghalab.course.running.reporting import JsonReporter, TextReporter, run_steps, select_steps
 from pghalab.lab.types import LabError
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.lab import FakeLab
-from tests.fake_lab.sources import cluster_of_three
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.sources import cluster_of_three
 
 COURSE = shipped_course()
 

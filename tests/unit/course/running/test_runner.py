@@ -17,11 +17,11 @@ from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.course.steps.types import EDIT
 from pghalab.lab.types import CommandResult, LabError, Output
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.course import write_course
-from tests.fake_lab.lab import FakeLab
-from tests.fake_lab.sources import FakeSources, cluster_of_three
-from tests.waiting import until
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.course import write_course
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.sources import FakeSources, cluster_of_three
+from tests.support.waiting import until
 
 START = """id: start
 kind: command

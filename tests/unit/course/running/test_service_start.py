@@ -9,9 +9,9 @@ from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.course.checks.patroni_start_order import StartDecision
 from pghalab.course.running import evaluator, service_start
 from pghalab.lab.types import CommandOutput, LabError
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.control import SYSTEM, at
-from tests.fake_lab.course import write_course
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.control import SYSTEM, at
+from tests.support.fake_lab.course import write_course
 
 
 @pytest.fixture

@@ -11,9 +11,9 @@ from pghalab.course.running import slow_machine, step_execution
 from pghalab.course.running.reporting import SilentReporter, prepare, run_step
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import CommandResult
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.course import write_course
-from tests.waiting import until
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.course import write_course
+from tests.support.waiting import until
 
 STEP = """id: start
 kind: command

@@ -9,11 +9,11 @@ from pghalab.course.journal import Journal
 from pghalab.course.parsing.lint import lint
 from pghalab.lab.parallel import MAX_BUFFERED_CHUNKS, run_on_all
 from pghalab.lab.types import CommandResult, LabError, Output
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.course import write_course
-from tests.fake_lab.lab import FakeLab
-from tests.fake_lab.node import FakeNode
-from tests.fake_lab.sources import FakeSources
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.course import write_course
+from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.node import FakeNode
+from tests.support.fake_lab.sources import FakeSources
 
 NOTES = "\nnotes: 'Asked: Why? Because.'"
 STEP = """id: hosts

@@ -7,9 +7,9 @@ import pytest
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
 from pghalab.course.running import preparation, waiting
 from pghalab.course.running.preparation import Preparation, find_building_steps
-from tests.fake_lab.backend import runner_on
-from tests.fake_lab.sources import cluster_of_three
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.sources import cluster_of_three
 
 COURSE = shipped_course()
 BUILDING = find_building_steps(COURSE, COURSE.lesson_of("failover-kill"))

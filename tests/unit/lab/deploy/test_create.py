@@ -10,8 +10,8 @@ from pghalab.lab.deploy import create, lifecycle, planning
 from pghalab.lab.deploy.planning import plan_deployment
 from pghalab.lab.settings import NodeLimits, default_settings
 from pghalab.lab.types import LabError, ProgressLine
-from tests.fake_lab.engine import FakeDocker, refusal
-from tests.reported import collect_text
+from tests.support.fake_lab.engine import FakeDocker, refusal
+from tests.support.reported import collect_text
 
 SETTINGS = replace(default_settings("pgha"), nodes=2, password="secret")
 KEY = "ssh-ed25519 AAAA console"

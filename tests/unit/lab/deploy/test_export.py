@@ -12,7 +12,7 @@ from pghalab.lab.deploy import lab_export
 from pghalab.lab.deploy.planning import plan_deployment
 from pghalab.lab.settings import NodeLimits, default_settings
 from pghalab.lab.types import LabError
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 KEY = "ssh-ed25519 AAAAC3Nza console"
 PASSWORDS = ["a$b${c}$$'\"`x`\\#{!}%*&|;<>", "-n", "null"]

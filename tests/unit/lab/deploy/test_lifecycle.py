@@ -14,8 +14,8 @@ from pghalab.lab.docker.client import CALL_TIMEOUT_SECONDS
 from pghalab.lab.settings import default_settings
 from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.types import LabError
-from tests.fake_lab.engine import FakeDocker, refusal
-from tests.reported import collect_text
+from tests.support.fake_lab.engine import FakeDocker, refusal
+from tests.support.reported import collect_text
 
 SETTINGS = replace(default_settings("pgha"), nodes=3, password="secret")
 OTHER = replace(default_settings("b"), nodes=1, subnet="10.9.9")

@@ -9,8 +9,8 @@ from pghalab.lab.deploy import access_control
 from pghalab.lab.deploy.access_control import HOST_KEY, AccessControl
 from pghalab.lab.settings import default_settings
 from pghalab.lab.types import CommandOutput, LabError
-from tests.fake_lab.engine import FakeDocker, refusal
-from tests.fake_lab.node import FakeNode
+from tests.support.fake_lab.engine import FakeDocker, refusal
+from tests.support.fake_lab.node import FakeNode
 
 SETTINGS = replace(default_settings("pgha"), nodes=2, password="secret")
 STATE = "/run/pghalab/filter"

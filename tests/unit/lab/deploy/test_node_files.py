@@ -10,8 +10,8 @@ import pytest
 from pghalab.lab.deploy import lifecycle, node_files
 from pghalab.lab.settings import default_settings
 from pghalab.lab.types import LabError
-from tests.fake_lab.engine import FakeDocker, refusal
-from tests.reported import collect_text
+from tests.support.fake_lab.engine import FakeDocker, refusal
+from tests.support.reported import collect_text
 
 SETTINGS = replace(default_settings("pgha"), nodes=2, password="secret")
 

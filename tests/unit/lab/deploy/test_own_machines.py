@@ -17,7 +17,7 @@ from pghalab.lab.deploy.config_export.passwords import read_passwords as stored_
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.image.sources import IMAGE_FOLDER
 from pghalab.lab.types import LabError
-from tests import inherited_files
+from tests.support.course import inherited_files
 from tests.unit.lessons.test_limit_prices import HARMLESS, LIMIT, PRICES
 
 HOSTS = "db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13"
@@ -169,7 +169,7 @@ def test_patroni_uses_the_settings_of_the_course(files):
 def test_cluster_of_lesson_30_has_the_exported_files():
     for path, text in inherited_files.render().items():
         found = (inherited_files.FOLDER / path).read_text(encoding="utf-8")
-        assert found == text, f"{path} is outdated; run: python -m tests.inherited_files"
+        assert found == text, f"{path} is outdated; run: python -m tests.support.course.inherited_files"
 
 
 def test_patroni_admits_itself_and_replicas(files):

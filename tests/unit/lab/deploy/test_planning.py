@@ -10,7 +10,7 @@ import pytest
 from pghalab.lab.deploy import planning
 from pghalab.lab.settings import default_settings
 from pghalab.lab.types import ErrorKind, LabError
-from tests.fake_lab.engine import FakeDocker
+from tests.support.fake_lab.engine import FakeDocker
 
 SETTINGS = replace(default_settings("pgha"), nodes=3, password="secret", image="pghalab-pg17:latest")
 

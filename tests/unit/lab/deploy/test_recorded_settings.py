@@ -10,7 +10,7 @@ from pghalab.lab.deploy.recorded_settings import from_environment, recover_setti
 from pghalab.lab.docker.resources import FoundVolume
 from pghalab.lab.settings import default_settings
 from pghalab.lab.types import LabError
-from tests.fake_lab.engine import FakeDocker
+from tests.support.fake_lab.engine import FakeDocker
 
 WAS = replace(default_settings("demo"), subnet="10.9.8", nodes=3, password="old", auth_method="md5")
 

@@ -9,7 +9,7 @@ import pytest
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host import engine_address, install
 from pghalab.lab.types import LabError
-from tests.docker_context import write_context
+from tests.support.host.docker_context import write_context
 
 
 @pytest.fixture(autouse=True)

@@ -117,7 +117,7 @@ def test_postgresql_connection_ignores_the_environment(socket_folder):
 
 def test_etcd_connection_ignores_the_environment():
     code = (
-        "import asyncio, os; from pghalab.cluster import etcd; from tests.fake_lab.node import FakeNode\n"
+        "import asyncio, os; from pghalab.cluster import etcd; from tests.support.fake_lab.node import FakeNode\n"
         "os.dup2(1, 2)\n"
         "try: asyncio.run(etcd.get_prefix(FakeNode('pgha1'), '/p/'))\n"
         "except Exception as error: print(error)"

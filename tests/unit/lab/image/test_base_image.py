@@ -21,8 +21,8 @@ from pghalab.lab.docker.tasks import Cancellation
 from pghalab.lab.image import base_image
 from pghalab.lab.image.apt_sources import debian_mirror, list_base_sources, read_sources
 from pghalab.lab.types import LabError
-from tests.host_tools import install_tools
-from tests.processes import is_alive
+from tests.support.host.processes import is_alive
+from tests.support.host.tools import install_tools
 
 
 class Api:

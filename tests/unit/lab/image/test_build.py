@@ -13,7 +13,7 @@ from pghalab.lab.image.build import CA_PLACE, PHASES, ca_bundle, image_files, pa
 from pghalab.lab.image.builder import LAST_LINES, BuildLog, pack, remove_overwritten_text
 from pghalab.lab.image.sources import IMAGE_FOLDER, list_sources
 from pghalab.lab.types import LabError
-from tests.paths import DATA
+from tests.support.paths import DATA
 
 
 def test_build_context_is_reproducible():

@@ -17,8 +17,8 @@ from pghalab.lab.image.build import image_files
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import default_settings
 from pghalab.lab.types import LabError
-from tests.fake_lab.engine import FakeDocker
-from tests.reported import output_of
+from tests.support.fake_lab.engine import FakeDocker
+from tests.support.reported import output_of
 
 SETTINGS = replace(default_settings("pgha"), nodes=3, password="secret")
 OLDER = "0.1.0+000000000000"

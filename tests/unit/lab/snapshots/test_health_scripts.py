@@ -7,7 +7,7 @@ import os
 import pytest
 
 from pghalab.lab.snapshots import scripts
-from tests.substitution import substitute
+from tests.support.substitution import substitute
 
 
 def patroni(state, role):

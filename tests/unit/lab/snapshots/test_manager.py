@@ -27,10 +27,10 @@ from pghalab.lab.snapshots.store import (
     restore_volume,
 )
 from pghalab.lab.types import LabError, ProgressLine
-from tests.fake_lab.engine import FakeDocker, refusal
-from tests.reported import output_of
-from tests.substitution import substitute
-from tests.waiting import until
+from tests.support.fake_lab.engine import FakeDocker, refusal
+from tests.support.reported import output_of
+from tests.support.substitution import substitute
+from tests.support.waiting import until
 
 SETTINGS = replace(default_settings("pgha"), nodes=3, password="secret", origin="file")
 VERSIONS = {"postgresql": "17.6", "etcd": "3.5.16", "patroni": "4.1.0"}

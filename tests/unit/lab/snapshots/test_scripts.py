@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from pghalab.lab.snapshots import scripts
-from tests.substitution import substitute
+from tests.support.substitution import substitute
 
 pytestmark = pytest.mark.linux_only("the scripts of the nodes", gnu=True)
 

@@ -15,7 +15,7 @@ from pghalab.lab.ssh.shell_integration import (
     ShellIntegrationParser,
     StartMark,
 )
-from tests.fake_lab.shell import mark
+from tests.support.fake_lab.shell import mark
 
 ONE = f"{1:016x}"
 TWO = f"{2:016x}"

@@ -17,14 +17,14 @@ from pghalab.presenter.audience.page_state import AudiencePageState
 from pghalab.presenter.audience.redaction import AudienceRedactor
 from pghalab.presenter.status import LEFT_OUT, GoalStatus
 from pghalab.session.events import QuestionHidden, QuestionShown, VotesCounted
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.board import BashTerminal
-from tests.ui import views
+from tests.support.cluster import views
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.board import BashTerminal
+from tests.support.waiting import until
 from tests.unit.presenter.test_presentation import bench as bench_with_shells
 from tests.unit.presenter.test_presentation import presentation
 from tests.unit.session.shells.test_open_shells import PRINTS, shell_tester
 from tests.unit.session.test_session import START, opened
-from tests.waiting import until
 
 __all__ = ["bench_with_shells"]
 

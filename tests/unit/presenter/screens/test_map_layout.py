@@ -6,8 +6,8 @@ import pytest
 
 from pghalab.presenter.pages import has_map
 from pghalab.presenter.screens.map_layout import STRIP_ROWS, RowPlan, StepRows, list_map_heights, plan_rows
-from tests.map_states import load_state
-from tests.shipped import shipped_course
+from tests.support.cluster.map_states import load_state
+from tests.support.course.shipped import shipped_course
 
 HEIGHTS = (11, 14, 17)
 SILENT = StepRows(7, 7, grows=False)

@@ -3,9 +3,9 @@
 import pytest
 
 from pghalab.session.events import NoticePosted
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.sources import cluster_of_three
-from tests.substitution import substitute
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.substitution import substitute
 from tests.unit.course.running.test_patronictl_refusals import NEVER_PASSES, NO_CANDIDATE, SWITCHOVER
 from tests.unit.session.shells.test_open_shells import PRINTS, shell_tester
 from tests.unit.session.test_session import START

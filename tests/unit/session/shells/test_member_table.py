@@ -3,7 +3,7 @@
 import pytest
 
 from pghalab.session.shells.member_table import MemberTableFilter
-from tests.member_tables import HEALTHY, TAGGED
+from tests.support.cluster.member_tables import HEALTHY, TAGGED
 
 RECOVERING = HEALTHY.replace("State    ", "State" + 14 * " ").replace("streaming", "in archive recovery")
 RECOVERING = RECOVERING.replace("running  ", "running" + 12 * " ")

@@ -20,9 +20,9 @@ from pghalab.session.events import (
 from pghalab.session.session import Session
 from pghalab.session.state import DONE_BY_CHECKS, SessionState
 from pghalab.terminal import TerminalEmulator
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.sources import cluster_of_three
-from tests.substitution import substitute
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.substitution import substitute
 from tests.unit.session.test_session import START, opened, starts_etcd
 
 PRINTS = """id: prints

@@ -10,7 +10,7 @@ from pghalab.cluster.render.headline import build_headline
 from pghalab.cluster.render.status import build_tables
 from pghalab.cluster.tables import format_cell
 from pghalab.session.steps.fault_concealment import hide_causes
-from tests.ui import views
+from tests.support.cluster import views
 
 
 def all_texts(cluster):

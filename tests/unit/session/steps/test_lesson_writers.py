@@ -7,7 +7,7 @@ import pytest
 from pghalab.cluster.models import ClusterState, Reading, WriterStatus
 from pghalab.course.progress.progress import Progress
 from pghalab.session.steps.lesson_writers import hide_other_writers
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 COURSE = shipped_course()
 BEGAN = 1000.0

@@ -6,12 +6,12 @@ import pytest
 
 from pghalab.course.events import CheckResult
 from pghalab.session.steps import step_watcher
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.sources import cluster_of_three
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.waiting import until
 from tests.unit.course.running.test_cluster_identity import new_containers
 from tests.unit.course.running.test_preparation import READ, starts
 from tests.unit.session.test_session import opened
-from tests.waiting import until
 
 
 @pytest.fixture

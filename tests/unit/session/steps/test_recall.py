@@ -9,7 +9,7 @@ from pghalab.course.run import Run
 from pghalab.session.state import SessionState
 from pghalab.session.steps.recall import ask_for_known, save_typed
 from pghalab.session.steps.step_command import StepCommand
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 START = "sudo systemctl start patroni"
 RESTART = "patronictl restart pgha_patroni_cluster"

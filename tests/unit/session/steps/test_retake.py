@@ -10,8 +10,8 @@ from pghalab.lab.types import CommandResult
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from pghalab.session.steps.retake import offer_retakes
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.course import write_course
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.course import write_course
 from tests.unit.course.running.test_repair_step import BREAK, REPAIR
 from tests.unit.session.shells.test_open_shells import ShellTester
 from tests.unit.session.test_session import PublishedEvents

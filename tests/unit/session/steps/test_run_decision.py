@@ -6,9 +6,9 @@ from pghalab.session.live_run import LiveRun
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from pghalab.session.steps.run_decision import decide_run
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.course import write_course
-from tests.substitution import substitute
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.course import write_course
+from tests.support.substitution import substitute
 from tests.unit.session.steps.test_retake import obey, write_lesson
 
 

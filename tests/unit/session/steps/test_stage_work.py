@@ -9,11 +9,11 @@ from pghalab.lab.types import LabError
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from pghalab.session.steps.setup_steps import ENTER_PAUSE_SECONDS, SetupStepQueue
-from tests.fake_lab.backend import Bench
-from tests.fake_lab.shop_lesson import SHOP, write_shop
-from tests.fake_lab.staged_lesson import play_on
-from tests.substitution import substitute
-from tests.waiting import until
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.shop_lesson import SHOP, write_shop
+from tests.support.fake_lab.staged_lesson import play_on
+from tests.support.substitution import substitute
+from tests.support.waiting import until
 
 NEXT = """\
 ---

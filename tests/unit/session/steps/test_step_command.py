@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.session.state import SessionState
 from pghalab.session.steps.step_command import find_command
-from tests.fake_lab.course import write_course
+from tests.support.fake_lab.course import write_course
 
 STEP = """id: some
 kind: command

@@ -9,10 +9,10 @@ from pghalab.course.running import evaluator, step_execution
 from pghalab.lab import polling
 from pghalab.session.events import ClusterUpdated
 from pghalab.session.steps import step_watcher
-from tests.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import Bench
+from tests.support.waiting import until
 from tests.unit.session.shells.test_open_shells import shell_tester
 from tests.unit.session.test_session import READ, opened
-from tests.waiting import until
 
 START = """id: start
 kind: command

@@ -15,9 +15,9 @@ from pghalab.session.state import SessionState
 from pghalab.session.steps.fault_concealment import hide_causes
 from pghalab.session.steps.story_visibility import is_story_secret
 from pghalab.suggested_commands import NIGHT_LAB
-from tests.fake_lab.backend import Bench
-from tests.shipped import shipped_course
-from tests.stories import find_state, list_updates, play_failure
+from tests.support.cluster.stories import find_state, list_updates, play_failure
+from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.backend import Bench
 from tests.unit.classroom.status.test_status import ASKS, reporting
 from tests.unit.presenter.audience.test_feed import following
 from tests.unit.session.test_session import READ, opened

@@ -7,7 +7,7 @@ from rich.console import Console
 from rich.markdown import Markdown
 
 from pghalab.widgets.lesson.output_layout import Mention, OutputWords, find_output_words, lay_out, wrap_line
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 MEMBERS = """\
 + Cluster: billing (7722044045530162115) --+---------+-----------+----+------------------+

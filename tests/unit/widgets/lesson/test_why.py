@@ -1,7 +1,7 @@
 """The questions and answers in a presenter's notes."""
 
 from pghalab.widgets.lesson.why import find_reasons
-from tests.shipped import shipped_course
+from tests.support.course.shipped import shipped_course
 
 
 def test_only_asked_paragraphs_are_reasons():

@@ -10,7 +10,7 @@ import pytest
 
 from pghalab.terminal import TerminalEmulator
 from pghalab.widgets.shell.terminal import LONG_FRAME_SECONDS, MIN_FRAME_SECONDS, SMALL_OUTPUT_BYTES, OutputThrottle
-from tests.waiting import until
+from tests.support.waiting import until
 
 
 @pytest.fixture

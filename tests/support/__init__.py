@@ -1,0 +1,1 @@
+"""Code that tests share. Tests import from here, and never from each other."""

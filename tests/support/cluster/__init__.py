@@ -1,0 +1,1 @@
+"""Recorded and sample states of a cluster, and a monitor that reads them."""

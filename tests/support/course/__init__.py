@@ -1,0 +1,1 @@
+"""The built-in course, and sample steps, journals and mistakes."""

@@ -1,0 +1,112 @@
+"""A course for talks on a lab in memory: a lesson to read, one that builds, and two that put everything back."""
+
+from contextlib import asynccontextmanager
+
+from pghalab.lab.types import CommandResult
+from pghalab.session.session import Session
+from pghalab.session.state import SessionState
+from tests.support.fake_lab.board import BashTerminal
+from tests.unit.presenter.test_presentation import PresentationTester
+from tests.unit.session.test_session import PublishedEvents
+
+_HEAD = "---\nid: {id}\ntitle: {title}\nminutes: 2\ncredit: Test of pghalab\n{more}---\n"
+
+
+def _read(step):
+    return f'\n## Read {step}\n\nText.\n\n```yaml step\nid: {step}\nkind: read\nnotes: "Say: {step}."\n```\n'
+
+
+def _command(step, verb, program, more=""):
+    running = "true" if verb == "start" else "false"
+    return f"""
+## Do {step}
+
+Text.
+
+```yaml step
+id: {step}
+kind: command
+node: pgha1
+command: {verb} {program}
+silent: true
+{more}checks:
+  - process: {{on: [pgha1], name: {program}, running: {running}}}
+    within: 0.2
+    goal: {step} is done
+```
+"""
+
+
+def _lesson(name, more, *steps):
+    return _HEAD.format(id=name, title=name.capitalize(), more=more) + "".join(steps)
+
+
+LESSONS = (
+    _lesson("intro", "", _read("hello")),
+    _lesson("build", "begins_with: nodes\n", _read("plan"), _command("install", "start", "haproxy")),
+    _lesson(
+        "switch",
+        "needs: [build]\nend: unswitch\n",
+        _read("why"),
+        _command("move", "start", "cron"),
+        _command("unswitch", "stop", "cron"),
+    ),
+    _lesson(
+        "crash",
+        "needs: [build]\nend: clean\n",
+        _read("predict"),
+        _command("kill", "start", "pgbouncer", "drill: true\nneeded_until: clean\n"),
+        _read("explain"),
+        _command("recover", "start", "rsync"),
+        _command("clean", "stop", "pgbouncer"),
+    ),
+)
+
+
+def obey_commands(lab, monkeypatch):
+    """Let pgha1 start and stop the programs of the course, in its shells and for the console."""
+    node = lab.nodes["pgha1"]
+
+    def obeys(line):
+        verb, _, program = line.strip().partition(" ")
+        if verb == "start":
+            node.processes[program] = "postgres"
+        elif verb == "stop":
+            node.processes.pop(program, None)
+        return ""
+
+    def script(_, command):
+        obeys(command)
+        return [CommandResult("exited", 0, 0.1)]
+
+    monkeypatch.setattr(BashTerminal, "obeys", staticmethod(obeys))
+    monkeypatch.setattr(BashTerminal, "slow", False)
+    node.opens = BashTerminal
+    node.script = script
+
+
+def write_lessons(folder):
+    """Write the course, and return its folder."""
+    folder.mkdir(exist_ok=True)
+    for number, text in enumerate(LESSONS, 1):
+        (folder / f"{number:02}-{text.split()[2]}.md").write_text(text)
+    return folder
+
+
+@asynccontextmanager
+async def talk(bench, *lessons, **options):
+    """Present some lessons of the course."""
+    session = Session(SessionState("pgha"), connect=bench.connect, lessons=write_lessons(bench.folder.parent / "talk"))
+    published = PublishedEvents(session)
+    await session.open()
+    try:
+        await published.until(lambda: bench.opened)
+        assert not session.state.course.problems
+        tester = PresentationTester(bench, session, published, lessons=lessons, **options)
+        tester.show.open()
+        try:
+            yield tester
+        finally:
+            tester.show.close()
+    finally:
+        await session.close()

@@ -1,0 +1,1 @@
+"""Processes, programs and servers on the machine that runs the tests."""

@@ -1,0 +1,1 @@
+"""A reader who follows the pages of `pghalab ask` on real machines."""

@@ -1,0 +1,329 @@
+"""Commands that make the common mistakes on a real lab, and undo them."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from dataclasses import dataclass
+
+from tests.support.live.cluster import START_ETCD, START_PATRONI
+
+CTL = "patronictl -c /pgha/config/patroni.yaml"
+SCOPE = "pgha_patroni_cluster"
+LOG = "/var/log/etcd/etcd-standalone.log"
+END_ETCD = "pkill -x etcd; while pgrep -x etcd; do sleep 0.1; done; true"
+END_PATRONI = "pkill -f [b]in/patroni; while pgrep -f [b]in/patroni || pgrep -x postgres; do sleep 0.1; done; true"
+LATER = "true"
+"""The undo command of a mistake that the next one builds on."""
+FIX = "<the printed fix>"
+_PRINTED = re.compile(r"[Rr]un this as (root|postgres) on ([^:,]+)[^:]*:(.*(?:\n  .*)*)")
+STREAMS = '$ until curl -s localhost:8008/patroni | grep -q \'"replication_state": "streaming\'; do sleep 0.3; done'
+LEADS = "$ until curl -sf localhost:8008/primary; do sleep 0.3; done"
+IS_MEMBER = "$ until etcdctl endpoint health --cluster; do sleep 0.3; done"
+EDITOR = "/tmp/editor"
+"""Stands in for the user, if a printed command opens an editor."""
+
+
+def list_printed_commands(fix):
+    """Return the user, the node and the text of each command in a fix."""
+    blocks = _PRINTED.findall(fix)
+    return [(user, node, line.strip()) for user, node, lines in blocks for line in lines.splitlines() if line]
+
+
+def in_editor(script):
+    """Return a command that makes the editor apply a script of sed."""
+    program = f'#!/bin/sh\nsed -i {shlex.quote(script)} "$1"'
+    return f"printf '%s\\n' {shlex.quote(program)} > {EDITOR}; chmod 755 {EDITOR}"
+
+
+def shows(name, value):
+    """Return a command that waits until the server is using a value."""
+    return f"$ until psql -Atc 'show {name}' | grep -x '{value}'; do sleep 0.3; done"
+
+
+def move(path):
+    """Return commands that move a file away and back."""
+    return f"mv {path} {path}.away", f"mv {path}.away {path}"
+
+
+def edit(path, script):
+    """Return commands that edit a file and restore it."""
+    return f"cp -p {path} {path}.kept && sed -i {shlex.quote(script)} {path}", f"mv {path}.kept {path}"
+
+
+def drop_lines(path, words):
+    """Return a command that removes lines from a file, which may be a mount."""
+    return f"sed '/{words}/d' {path} > /tmp/lines && cat /tmp/lines > {path}"
+
+
+@dataclass(frozen=True, slots=True)
+class Mistake:
+    """A mistake on the third node. Its commands run as root, or as postgres after `$ `."""
+
+    name: str
+    words: str
+    """Part of the diagnosis."""
+    make: str
+    undo: str
+    """`LATER` if the next mistake builds on this one. `FIX` stands for the commands that the diagnosis prints."""
+    other: tuple[str, ...] = ()
+    """Mistakes that must not be reported instead."""
+    cause: str = ""
+    """The mistake from which this one follows, if the one before it was not undone."""
+    beside: tuple[str, ...] = ()
+    """The problems that it causes on the other nodes."""
+
+
+ETCD_YAML = "/pgha/config/etcd.yaml"
+VARS = "/pgha/config/patroniVars"
+YAML = "/pgha/config/patroni.yaml"
+HOSTS = "/etc/hosts"
+PROFILE = "/var/lib/postgresql/.profile"
+ETCD_DB = "/pgha/data/etcd/member/snap/db"
+ROLES = "/pgha/config/createRoles.sh"
+VOLUMES = (ETCD_YAML, "/pgha/data/etcd/member", "/pgdata/17/data")
+FILES = (
+    Mistake("folders-missing", "Missing directories on {third}: /var/log/patroni", *move("/var/log/patroni")),
+    Mistake("folders-owner", "/var/log/patroni (root)", "chown root /var/log/patroni",
+            "chown postgres /var/log/patroni"),
+    Mistake("folders-mode", "/var/log/patroni (mode 755)", "chmod 755 /var/log/patroni",
+            "chmod 700 /var/log/patroni"),
+    Mistake("hosts-other", "{first} is 192.0.2.1", "echo '192.0.2.1 {first}' >> /etc/hosts",
+            drop_lines(HOSTS, "192.0.2.1")),
+    Mistake("hosts-some", "The etcd aliases are in /etc/hosts on", "echo '{address} etcd3' >> /etc/hosts",
+            drop_lines(HOSTS, "etcd3")),
+    Mistake("endpoints-missing", "does not set ENDPOINTS", *move(PROFILE)),
+    Mistake("endpoints-port", "uses port 2380", *edit(PROFILE, "s/2379/2380/g")),
+    Mistake("etcd-plain-only", "ran without -y", f"touch /pgha/config/etcd.conf; {move(ETCD_YAML)[0]}",
+            f"rm /pgha/config/etcd.conf; {move(ETCD_YAML)[1]}"),
+    Mistake("etcd-yaml-missing", "etcd.yaml is missing", *move(ETCD_YAML)),
+    Mistake("etcd-yaml-broken", "line 2: a tab", *edit(ETCD_YAML, r"2s/^/\t/")),
+    Mistake("etcd-yaml-short", "lists only 1 of 3", *edit(ETCD_YAML, r's/^\(initial-cluster: "[^,]*\),.*"/\1"/')),
+    Mistake("etcd-yaml-other", "is the file of {first}", *edit(ETCD_YAML, "s/^name: .*/name: {first}/")),
+    Mistake("etcd-yaml-owner", "Wrong owner", f"chown root {ETCD_YAML}", f"chown postgres {ETCD_YAML}"),
+    Mistake("vars-missing", "patroniVars is missing", *move(VARS)),
+    Mistake("vars-other", "is the file of {first}", *edit(VARS, 's/^NODE_NAME=.*/NODE_NAME="{first}"/')),
+    Mistake("vars-short", "1 of 3 etcd nodes", *edit(VARS, 's/^ETCD_NODES=.*/ETCD_NODES="a:2379"/')),
+    Mistake("patroni-yaml-missing", "patroni.yaml is missing", *move(YAML)),
+    Mistake("patroni-yaml-other", "is the file of {first}", *edit(YAML, "s/^name: .*/name: {first}/")),
+    Mistake("patroni-yaml-broken", "line 2: a tab", *edit(YAML, r"2s/^/\t/")),
+    Mistake("patroni-yaml-address", "postgresql.connect_address is 127.0.0.1:5432",
+            *edit(YAML, "s/connect_address: .*:5432/connect_address: 127.0.0.1:5432/")),
+    Mistake("packets-blocked", "OUTPUT -d 192.0.2.1/32 -j DROP", "iptables -A OUTPUT -d 192.0.2.1 -j DROP",
+            "firewall-rules remove"),
+    Mistake("filter-broken", "`iptables` does not work on {third}", *move("/usr/sbin/iptables")),
+    Mistake("patroni-yaml-owner", "Wrong owner", f"chown root {YAML}", f"chown postgres {YAML}"),
+    Mistake("roles-missing", "createRoles.sh is missing", *move(ROLES)),
+    Mistake("roles-mode", "its mode is 644", f"chmod 644 {ROLES}", f"chmod 755 {ROLES}"),
+)  # fmt: skip
+ETCD = (
+    Mistake("etcd-twice", "was started twice", f"$ {START_ETCD}", f"{END_ETCD}; $ {START_ETCD}"),
+    Mistake("etcd-ended", "etcd is not running on", END_ETCD, f"$ {START_ETCD}"),
+    Mistake("etcd-file-name", "there is no file /pgha/config/etcd.yml",
+            f"{END_ETCD}; $ {START_ETCD.replace('etcd.yaml', 'etcd.yml')}", FIX + IS_MEMBER),
+    Mistake("etcd-exited", 'unexpected clusterState "newer"',
+            f"{END_ETCD}; {edit(ETCD_YAML, 's/: new$/: newer/')[0]}; $ {START_ETCD}",
+            f"{edit(ETCD_YAML, '')[1]}; $ {START_ETCD}"),
+    Mistake("etcd-error", "cluster ID mismatch",
+            f"{END_ETCD}; {edit(ETCD_YAML, 's/pgha-token/other/; s,/pgha/data/etcd,/tmp/other,')[0]}; $ {START_ETCD}",
+            f"{END_ETCD}; {edit(ETCD_YAML, '')[1]}; $ {START_ETCD}", cause="etcd-stranger"),
+    Mistake("port-taken", "port 2379 of etcd is used by python3",
+            f"{END_ETCD}; $ nohup python3 -m http.server 2379 > /dev/null 2>&1 &",
+            f"pkill -f [h]ttp.server; $ {START_ETCD}"),
+    Mistake("etcd-root", "etcd is running as root", f"{END_ETCD}; {START_ETCD}", FIX + IS_MEMBER),
+    Mistake("etcd-log-owner", "cannot write etcd's log", f"{END_ETCD}; chown root {LOG}", FIX + IS_MEMBER),
+    Mistake("etcd-member-owner", "member belongs to root", f"{END_ETCD}; chown root /pgha/data/etcd/member",
+            FIX + IS_MEMBER),
+    Mistake("etcd-bootstrapped", "has lost its data",
+            f"{END_ETCD}; rm -r /pgha/data/etcd/member; $ {START_ETCD}", FIX + IS_MEMBER),
+    Mistake("node-empty", "The data and the configuration are gone on {third}",
+            f"{END_ETCD}; {END_PATRONI}; " + "; ".join(move(path)[0] for path in VOLUMES),
+            "; ".join(move(path)[1] for path in VOLUMES) + f"; $ {START_ETCD} {START_PATRONI} {IS_MEMBER}{STREAMS}"),
+    Mistake("etcd-damaged", "its data is damaged (invalid database)",
+            f"{END_ETCD}; dd if=/dev/zero of={ETCD_DB} bs=4096 count=2 conv=notrunc;"
+            f" $ {START_ETCD}",
+            FIX + IS_MEMBER),
+    # Right after a start etcd refuses to change the list of its members: it is not yet sure of them.
+    Mistake("etcd-removed", "was removed from the cluster",
+            "$ until etcdctl --endpoints={first}:2379 member remove"
+            " $(etcdctl member list | awk -F', ' '$3 == \"{third}\" { print $1 }'); do sleep 0.3; done;"
+            " while pgrep -x etcd; do sleep 0.1; done; true",
+            FIX + IS_MEMBER),
+    Mistake("etcd-not-joined", "is waiting for members that do not answer",
+            f"{END_ETCD}; {move('/pgha/data/etcd/member')[0]}; "
+            + edit(ETCD_YAML, 's|^initial-cluster-state: .*|initial-cluster-state: new|; s|^initial-cluster: .*|'
+                              'initial-cluster: {third}=http://{address}:2380,test=http://{address}:12380|')[0]
+            + f"; $ {START_ETCD}",
+            f"{END_ETCD}; rm -rf /pgha/data/etcd/member; {move('/pgha/data/etcd/member')[1]}; {edit(ETCD_YAML, '')[1]};"
+            f" $ {START_ETCD}",
+            cause="etcd-yaml-short"),
+    Mistake("etcd-no-space", "alarm NOSPACE",
+            f"{END_ETCD}; cp -p {ETCD_YAML} {ETCD_YAML}.kept; echo 'quota-backend-bytes: 10000' >> {ETCD_YAML};"
+            f" $ {START_ETCD} until etcdctl put full x 2>&1 | grep 'space exceeded'; do sleep 0.3; done",
+            f"{END_ETCD}; mv {ETCD_YAML}.kept {ETCD_YAML}; $ {START_ETCD} until etcdctl endpoint status; do sleep 0.3;"
+            f" done; {FIX}$ etcdctl put full x"),
+    Mistake("etcd-stranger", "in a separate cluster",
+            f"{END_ETCD}; $ nohup etcd --name stranger --data-dir /tmp/stranger --listen-peer-urls http://localhost:2390"
+            " --listen-client-urls http://{address}:2379,http://localhost:2379 --advertise-client-urls"
+            " http://{address}:2379 --initial-cluster stranger=http://localhost:2390 --initial-advertise-peer-urls"
+            " http://localhost:2390 > /dev/null 2>&1 &",
+            FIX + IS_MEMBER),
+    Mistake("etcd-stranger", "in a separate cluster",
+            f"{END_ETCD}; rm -r /pgha/data/etcd/member; mv /tmp/stranger/member /pgha/data/etcd; $ {START_ETCD}",
+            FIX + IS_MEMBER),
+)  # fmt: skip
+FORGET = "etcdctl del --prefix /pgha/pgha_patroni_cluster/"
+START_OVER = f"{END_PATRONI}; $ {FORGET}; rm -rf /pgdata/17/data /var/log/patroni/*"
+# Before the first leader: the node has its files and the data directory of the image.
+FIRST = (
+    Mistake("patroni-no-password", "cannot log in to PostgreSQL",
+            f"$ cp -p /createRoles.sh {ROLES}; /patroniSetup.sh && {{ {START_PATRONI} }}", LATER,
+            other=("replicator-password", "superuser-password")),
+    Mistake("patroni-given-up", "`initialize` key is still in etcd", END_PATRONI, FIX + LEADS,
+            other=("patroni-led-last",)),
+    Mistake("patroni-no-password", "it did not create that data directory",
+            f"{START_OVER}; mv /pgdata/17/data.old /pgdata/17/data; {START_PATRONI}", FIX + LEADS),
+    Mistake("patroni-took-over", "Patroni used an existing data directory",
+            f"{START_OVER}; initdb -A trust -D /pgdata/17/data; {START_PATRONI}", FIX + LEADS),
+    Mistake("patroni-given-up", "it gave up on {third}", f"{START_OVER}; {move(ROLES)[0]}; {START_PATRONI}",
+            move(ROLES)[1] + FIX + LEADS, other=("patroni-led-last",)),
+)  # fmt: skip
+BUBBA = "psql -X -q -h {first} -U bubba -d postgres"
+"""The only superuser that pg_hba.conf accepts from another node."""
+HBA = "/pgdata/17/data/pg_hba.conf"
+WAL = "/pgdata/17/data/pg_wal"
+# The server may still be starting after the mistake before.
+RELOAD = "until psql -c 'select pg_reload_conf()'; do sleep 0.3; done"
+SET = f"{CTL} edit-config --force -q"
+KEY = "/pgdata/17/data/server.key"
+OPEN_KEY = (
+    f"$ openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=test -keyout {KEY} -out /pgdata/17/data/server.crt; "
+    f"chmod 644 {KEY}; psql -c 'alter system set ssl = on'"
+)
+SLOW_COPY = r"s/checkpoint: fast/&\n    max-rate: 32k/"
+PATRONI = (
+    Mistake("patroni-root", "was started as root", f"{END_PATRONI}; {START_PATRONI}", FIX + STREAMS),
+    Mistake("patroni-file-name", "found no configuration",
+            f"{END_PATRONI}; $ {START_PATRONI.replace('patroni.yaml', 'patroni.yml')}", FIX + STREAMS),
+    Mistake("patroni-exited", "KeyError: 'data_dir'",
+            f"{END_PATRONI}; {edit(YAML, 's/data_dir/data-dir/')[0]}; $ {START_PATRONI}",
+            f"{edit(YAML, '')[1]}; $ {START_PATRONI}"),
+    Mistake("patroni-error", "404 page not found",
+            f"{END_PATRONI}; {edit(YAML, 's/^etcd3/etcd/')[0]}; $ {START_PATRONI}",
+            f"{END_PATRONI}; {edit(YAML, '')[1]}; $ {START_PATRONI}"),
+    Mistake("disk-full", "The disk is full on {third}: /dev/shm",
+            f"{END_PATRONI}; mkdir /dev/shm/full; mv {WAL} {WAL}.away; ln -s /dev/shm/full {WAL};"
+            " dd if=/dev/zero of=/dev/shm/full/file bs=1M; true",
+            f"rm -r /dev/shm/full {WAL}; mv {WAL}.away {WAL}; $ {START_PATRONI}"),
+    Mistake("data-unprepared", "a database that Patroni did not create",
+            f"{END_PATRONI}; rm -r /pgdata/17/data; $ /usr/pgsql-17/bin/initdb -D /pgdata/17/data",
+            LATER),
+    Mistake("patroni-other-system", "belongs to another cluster", f"$ {START_PATRONI}", FIX + STREAMS,
+            cause="data-unprepared"),
+    Mistake("replicator-password", "rejected the password of replicator",
+            f"{END_PATRONI}; {edit(YAML, '/username: replicator/{n;s/password: .*/password: wrong/}')[0]};"
+            f" $ {START_PATRONI}",
+            f"{END_PATRONI}; {edit(YAML, '')[1]}; rm -f /var/lib/postgresql/patroni.pgpass; $ {START_PATRONI}"),
+    # The replica's slot would keep the WAL, and the leader's Patroni may recreate the slot.
+    Mistake("replica-behind", "no longer has the required WAL",
+            f"{END_PATRONI}; $ {BUBBA} -c 'alter system set wal_keep_size = 0' -c 'select pg_reload_conf()';"
+            f" last=$({BUBBA} -Atc 'select pg_walfile_name(pg_current_wal_lsn())'); until {BUBBA} -c \"select"
+            " pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = '{third}'"
+            " and not active\""
+            " -c \"select pg_logical_emit_message(false, '', ''), pg_switch_wal()\" -c checkpoint;"
+            # A base backup leaves a note of its own among the segments.
+            f" {BUBBA} -Atc \"select count(*) from pg_ls_waldir() where name <= '$last' and name not like '%.backup'\""
+            f" | grep -qx 0; do sleep 0.2; done; {START_PATRONI}",
+            f"$ {BUBBA} -c 'alter system reset wal_keep_size' -c 'select pg_reload_conf()';"
+            + FIX + STREAMS),
+    Mistake("server-hangs", "a signal has paused it",
+            "$ until psql -c ''; do sleep 0.3; done; pkill -STOP -x postgres", "pkill -CONT -x postgres"),
+    Mistake("paused", "in maintenance mode", f"$ {CTL} pause --wait", FIX),
+    Mistake("two-writers", "is a primary, and so is {first}; changed rows: lost (1 in postgres)",
+            # Patroni itself would end it within a minute.
+            f"$ {CTL} pause --wait && pkill -STOP -f [b]in/patroni && /usr/pgsql-17/bin/pg_ctl promote"
+            " -D /pgdata/17/data && psql -c 'create table lost (i int)' -c 'insert into lost values (1)'",
+            f"pkill -CONT -f [b]in/patroni; {FIX}", other=("paused",)),
+    # Without the rules of lesson 12, pg_rewind cannot log in.
+    Mistake("replica-diverged", "changes that the leader does not have", "", FIX + STREAMS),
+    Mistake("server-not-starting", 'could not access file "missing"',
+            f"{END_PATRONI}; $ {CTL} edit-config --force -q --pg shared_preload_libraries=missing; {START_PATRONI}",
+            FIX + STREAMS),
+    Mistake("reload-failed", 'invalid value for parameter "TimeZone"', f"$ {SET} -p timezone=Mars", LATER),
+    Mistake("server-not-starting", 'invalid value for parameter "TimeZone"', "$ pg_ctl stop", FIX + STREAMS,
+            beside=("reload-failed",)),
+    Mistake("reload-failed", "SSL configuration was not reloaded", OPEN_KEY + "; pg_ctl reload", FIX),
+    Mistake("server-not-starting", "has group or world access", f"$ chmod 644 {KEY}; pg_ctl stop",
+            f"{FIX}{STREAMS}; psql -c 'alter system reset ssl'; pg_ctl reload"),
+    Mistake("server-busy", "is copying the data of another server",
+            f"{END_PATRONI}; rm -r /pgdata/17/data; {edit(YAML, SLOW_COPY)[0]}; $ {START_PATRONI}",
+            f"{END_PATRONI}; rm -rf /pgdata/17/data; {edit(YAML, '')[1]}; $ {START_PATRONI} {STREAMS}",
+            other=("server-error", "server-not-starting", "patroni-error", "hba-old")),
+    Mistake("server-listen", "only on 127.0.0.1",
+            f"{END_PATRONI}; {edit(YAML, 's/0.0.0.0:5432/127.0.0.1:5432/')[0]}; $ {START_PATRONI}",
+            edit(YAML, "")[1] + FIX + STREAMS),
+    Mistake("patroni-yaml-cluster", "has scope other instead of",
+            edit(YAML, r"s/^scope: .*/scope: other/; s/^tags:/tags: \&tags/")[0], edit(YAML, "")[1] + FIX + STREAMS),
+    Mistake("watchdog-missing", "cannot use /dev/watchdog", edit(YAML, "$a watchdog: {mode: required}")[0],
+            edit(YAML, "")[1] + FIX + STREAMS),
+    # A change of the dynamic configuration logs a reload too, but does not read the file.
+    Mistake("file-not-loaded", "patroni.yaml on {third} has changed",
+            f"touch {YAML}; $ {SET} -p work_mem=5MB; {shows('work_mem', '5MB')}", "systemctl reload patroni"),
+    Mistake("server-not-starting", "has invalid permissions",
+            "chmod 755 /pgdata/17/data; pkill -9 -x postgres; true", FIX + STREAMS),
+    Mistake("application-refused", "no pg_hba.conf entry",
+            f"{edit(HBA, '/bubba/d')[0]}; $ {RELOAD}", f"{edit(HBA, '')[1]}; $ {RELOAD}"),
+    Mistake("slot-unused", "for a client that does not connect",
+            f"$ {CTL} edit-config --force -q -s slots.unused.type=physical; until {BUBBA} -Atc"
+            " \"select slot_name from pg_replication_slots\" | grep unused; do sleep 0.2; done; for i in 1 2 3; do"
+            f" {BUBBA} -c \"select pg_logical_emit_message(false, '', '')\" -c 'select pg_switch_wal()'; done",
+            f"$ {CTL} edit-config --force -q -s slots=null"),
+    Mistake("failsafe-mode", "failsafe_mode is on", f"$ {SET} -s failsafe_mode=true", FIX),
+    Mistake("tls", "TLS is on for Patroni", *edit(YAML, "s/^restapi:/&\\n  certfile: none/")),
+    Mistake("postgres-setting-misplaced", "work_mem has no effect at the top level", f"$ {SET} -s work_mem=8MB",
+            FIX + shows("work_mem", "8MB")),
+    Mistake("postgres-setting-misplaced", "work_mem has no effect under parameters",
+            f"$ {SET} -s parameters.work_mem=64MB", FIX + shows("work_mem", "64MB")),
+    Mistake("postgres-setting-misplaced", "max_connections has no effect under postgresql.",
+            f"$ {SET} -s postgresql.max_connections=300",
+            f"{FIX}$ until curl -s localhost:8008/patroni | grep pending_restart; do sleep 0.3; done"),
+    Mistake("max-connections", "max_connections is 300", "", FIX, other=("setting-ignored", "reload-failed")),
+    Mistake("patroni-setting-misplaced", "ttl has no effect", f"$ {SET} -p ttl=40",
+            f"{FIX}$ {CTL} show-config | grep -x 'ttl: 40' && {SET} -s ttl=30"),
+    Mistake("patroni-setting-misplaced", "synchronous_mode has no effect under postgresql.",
+            f"$ {SET} -s postgresql.synchronous_mode=true", FIX),
+    Mistake("synchronous-mode", "synchronous_mode is on", "", FIX),
+    Mistake("setting-unknown", "Did you mean shared_buffers?", f"$ {SET} -p shared_bufers=256MB", FIX),
+    Mistake("setting-ignored", "wal_keep_size=2G failed validation", f"$ {SET} -p wal_keep_size=2G",
+            in_editor("s/2G/2GB/") + FIX + shows("wal_keep_size", "2GB")),
+    Mistake("setting-ignored", "invalid value=‘ddl’", f"$ {SET} -p log_statement=‘ddl’",
+            in_editor("s/log_statement.*/log_statement: ddl/") + FIX + shows("log_statement", "ddl")),
+    Mistake("setting-ignored", "Adjusting loop_wait from 25 to 10", f"$ {SET} -s loop_wait=25",
+            in_editor("s/^loop_wait.*/loop_wait: 2/") + FIX),
+    Mistake("hba-top-level", "no effect at the top level", f"$ {SET} -s pg_hba=x", in_editor("/^pg_hba/d") + FIX),
+)  # fmt: skip
+BY_HAND = {
+    "nodelist-lost", "endpoints-old-shell", "node-stopped", "superuser-password", "replicator-rule",
+    "hba-no-localhost", "hba-old", "hba-error", "etcd-waits", "patroni-no-majority", "nobody-writes",
+    "patroni-led-last", "patroni-ended", "etcd-unstarted", "etcd-added-too-early", "archiving-failed", "nofailover",
+    "read-only-default",
+}  # fmt: skip
+"""Mistakes in a cluster that have functions of their own."""
+FIRST_BY_HAND = {
+    "etcd-started-elsewhere",
+    "patroni-started-elsewhere",
+    "writer-missing",
+    "writer-elsewhere",
+    "etcd-elsewhere",
+}
+"""Mistakes before the first leader that have functions of their own."""
+ON_CLUSTER = frozenset(mistake.name for mistake in (*FILES, *ETCD, *PATRONI)) | BY_HAND
+BEFORE = frozenset(mistake.name for mistake in FIRST) | FIRST_BY_HAND
+ON_LEADER = frozenset({"read-only-default", "standby-missing", "hba-no-clients", "connections-used", "restore-hangs"})
+"""Mistakes that stop all writes. `test_no_writes.py` makes them."""
+WITHOUT_SERVICES = frozenset({"out-of-memory"})
+"""Mistakes that are made on a node where nothing else runs."""
+AFTER_EARLY_FAILOVER = frozenset({"rewind-refused"})
+"""Mistakes that `test_early_failover.py` causes."""
+IN_TROUBLES = frozenset({"etcd-forced", "replica-ring", "server-error"})
+"""Mistakes that `troubles.py` makes."""

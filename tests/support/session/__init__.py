@@ -1,0 +1,1 @@
+"""Sessions on the lab in memory, with their shells and presentations, but without a screen."""

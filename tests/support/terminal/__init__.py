@@ -1,0 +1,1 @@
+"""Programs in a real pseudo-terminal, and simulated learners who type into them."""

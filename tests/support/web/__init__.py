@@ -1,0 +1,1 @@
+"""A real browser, and the servers and clients of the web pages."""
