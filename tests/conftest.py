@@ -11,12 +11,11 @@ import pytest
 from pghalab.lab.host.environment import prepare_grpc
 from pghalab.lab.host.ipc import create_socket_folder
 from tests.support.course.shipped import cache_shipped_courses
+from tests.support.live.limits import MAX_LABS
 from tests.support.paths import ROOT
 
 LIVE = ROOT / "tests" / "live"
 MAX_NAME_CHARACTERS = 200
-MAX_LABS = 3
-"""With more labs at once, two cores are so busy that the leases of Patroni expire."""
 
 
 def pytest_configure():

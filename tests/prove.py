@@ -12,7 +12,7 @@ from collections import Counter, defaultdict
 
 import pytest
 
-from tests.conftest import MAX_LABS
+from tests.support.live.limits import MAX_LABS
 from tests.support.live.subjects import EXAMPLES, LATER_LESSONS, NIGHTS, TUTORIAL
 from tests.support.paths import ROOT
 from tests.support.results import Outcome, Result, append_results, describe_commit, read_results, summarize

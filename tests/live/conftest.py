@@ -8,34 +8,26 @@ import fcntl
 import os
 import random
 import secrets
-from dataclasses import replace
 from pathlib import Path
-from typing import get_args
 
 import pytest
 
-from pghalab.classroom.labs import clones
-from pghalab.lab.deploy import lifecycle, planning, subnets
 from pghalab.lab.docker.client import Engine
-from pghalab.lab.lab_lock import RIGHT_LABEL, Right
 from pghalab.lab.local_lab import LocalLab
-from pghalab.lab.settings import DEFAULT_IMAGE, LabSettings, default_settings, load_settings, save_settings
+from pghalab.lab.settings import DEFAULT_IMAGE, LabSettings, load_settings
 from pghalab.lab.types import LabError
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from pghalab.suggested_commands import DEFAULT_LAB
-from tests.support.live.course_lab import CourseLab
 from tests.support.live.engine_proxy import Gate
+from tests.support.live.labs import (
+    free_settings,
+    remove_lab,
+    restore_cluster,
+)
+from tests.support.live.limits import MAX_PROOF_SECONDS, MAX_SOAK_SECONDS
 from tests.support.live.production import Past, add_past
 from tests.support.live.setup_retry import retry_set_up
 from tests.support.live.snapshot_source import SnapshotSource
-
-# Of the processes that test side by side: which one this is, and how many there are.
-WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
-WORKERS = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
-
-MAX_PROOF_SECONDS = 30 * 60
-"""This includes the fixtures, and the first proof also builds the image and the snapshot of the cluster."""
-MAX_SOAK_SECONDS = 6 * 3600
 
 # Each of these builds images and lists the builds of the engine, so they run one after the other.
 BUILDING = ("test_recovery", "test_faults_console", "test_image")
@@ -129,24 +121,6 @@ def state(tmp_path, monkeypatch):
     assert load_settings(DEFAULT_LAB).origin != "file", f"the test has created the lab {DEFAULT_LAB}"
 
 
-async def free_settings(engine, image, nodes, others=()):
-    """The settings of a lab with a name of its own, on a subnet that is free now and not for one of the others.
-
-    Each of the processes that test side by side has subnets of its own.
-    """
-    name = f"t{secrets.token_hex(4)}x"
-    world = await planning.survey_engine(engine)
-    start = replace(default_settings(name), nodes=nodes, image=image, subnet="192.168.90")
-    holders = subnets.find_address_holders(name, world.containers, world.networks, world.routes)
-    taken = {one.subnet for one in others}
-    subnet = next(
-        candidate
-        for candidate in (f"192.168.{90 + WORKERS * secrets.randbelow(160 // WORKERS) + WORKER}" for _ in range(1000))
-        if subnets.find_conflict(replace(start, subnet=candidate), holders) is None and candidate not in taken
-    )
-    return replace(start, subnet=subnet)
-
-
 @pytest.fixture
 def chance():
     """A random generator with a printed seed."""
@@ -167,12 +141,6 @@ async def make_settings(engine, image):
     yield make
     for settings in made:
         await remove_lab(engine, settings)
-
-
-async def remove_lab(engine, settings):
-    """Remove a lab with its data and its locks."""
-    await lifecycle.down(engine, settings, print, volumes=True)
-    await asyncio.to_thread(_remove_claims, engine, settings.name)
 
 
 @pytest.fixture(scope="session")
@@ -204,15 +172,6 @@ async def cluster(cluster_snapshot, make_settings, engine):
     return await restore_cluster(engine, await make_settings(5), cluster_snapshot)
 
 
-async def restore_cluster(engine, settings, snapshot):
-    """Return a new lab with the cluster of another lab's snapshot."""
-    # The nodes keep the names that they have in the snapshot.
-    save_settings(replace(settings, containers=settings.prefix))
-    async with clones.open_lab(settings.name) as opened:
-        await retry_set_up(clones.restore_lab, opened, snapshot, print)
-    return CourseLab(load_settings(settings.name), engine)
-
-
 @pytest.fixture
 async def runner(cluster):
     """A runner of the course on that lab."""
@@ -226,14 +185,6 @@ async def past(runner):
     cluster = Past(runner)
     await add_past(cluster)
     return cluster
-
-
-def _remove_claims(engine, lab):
-    # The next console would remove the locks of a killed one, but there is no next one.
-    for right in get_args(Right):
-        found = engine.api.volumes(filters={"label": f"{RIGHT_LABEL}={lab}/{right}"})["Volumes"] or []
-        for volume in found:
-            engine.api.remove_volume(volume["Name"])
 
 
 @pytest.fixture
@@ -258,16 +209,3 @@ async def gate(engine, tmp_path, monkeypatch):
     yield made
     with contextlib.suppress(AssertionError):
         await made.shut()
-
-
-async def objects(engine, lab):
-    """Return the names of all objects with the lab's label."""
-    world = await planning.survey_engine(engine)
-    names = {one.name for one in world.containers if one.lab == lab}
-    names |= {one.name for one in world.networks if one.lab == lab}
-    return names | {one.name for one in world.volumes if one.lab == lab}
-
-
-async def ids(engine, settings):
-    """Return the IDs of the lab's containers by node name."""
-    return {name: found.id for name, found in (await lifecycle.fetch_nodes(engine, settings)).items()}

@@ -25,7 +25,7 @@ from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import save_settings
 from pghalab.session.repair import find_repair
-from tests.live.test_soak import Shell, check_rows, find_leader
+from tests.support.live.container_shell import Shell, check_rows, find_leader
 from tests.support.live.course_lab import PGHALAB, ROOT, CourseLab
 from tests.support.live.learner import complete, open_step, prepare, say
 from tests.support.waiting import until

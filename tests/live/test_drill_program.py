@@ -14,7 +14,7 @@ from pghalab.drill.packet_filter import admit
 from pghalab.drill.program import check_program, find_obstacle, open_program, remove_leftovers
 from pghalab.drill.program_spec import ProgramSpec
 from pghalab.lab.types import LabError
-from tests.live.conftest import objects
+from tests.support.live.labs import objects
 
 ADMITTED = 5432
 OTHER = 8008

@@ -15,7 +15,7 @@ from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import save_settings
 from pghalab.lab.ssh.keys import ensure_console_key
-from tests.live.conftest import ids, objects
+from tests.support.live.labs import ids, objects
 
 RELEASED = Path(__file__).parents[1] / "recordings/release-1/lab.sh"
 needs_docker = pytest.mark.skipif(shutil.which("docker") is None, reason="the docker command is not installed")

@@ -5,7 +5,7 @@ import pytest
 from pghalab.cluster import firewall
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import LabError
-from tests.live.conftest import ids
+from tests.support.live.labs import ids
 from tests.support.waiting import until
 
 HOOK = "type filter hook input priority 0"

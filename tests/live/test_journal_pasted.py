@@ -16,10 +16,10 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import save_settings
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
-from tests.live.test_shells import ShellTester
+from tests.support.course.asciicast import require_asciicast
 from tests.support.live.course_lab import CourseLab
+from tests.support.live.shells import ShellTester
 from tests.support.waiting import until
-from tests.unit.course.journal.test_export import require_asciicast
 
 ETCD = "patroni-config"
 """The lesson before which etcd runs, and no database."""

@@ -21,7 +21,7 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import load_settings, save_settings
 from pghalab.lab.ssh.keys import KEY_NAME
 from pghalab.lab.types import Container, LabError
-from tests.live.conftest import ids, objects
+from tests.support.live.labs import ids, objects
 from tests.support.reported import output_of
 from tests.support.waiting import until
 

@@ -11,9 +11,10 @@ from pathlib import Path
 import pytest
 
 from pghalab.course.running.preparation import RECOVERY_SECONDS
-from tests.live.conftest import MAX_PROOF_SECONDS, free_settings, remove_lab, restore_cluster
 from tests.support.live.course_lab import CourseLab
 from tests.support.live.figures import assert_figures
+from tests.support.live.labs import free_settings, remove_lab, restore_cluster
+from tests.support.live.limits import MAX_PROOF_SECONDS
 from tests.support.live.lost_files import find_lost_files
 from tests.support.live.subjects import LATER_LESSONS
 

@@ -11,7 +11,7 @@ from pghalab.lab import doctor
 from pghalab.lab.deploy.access_control import FILTER, STATE_FILE
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import load_settings
-from tests.live.conftest import ids
+from tests.support.live.labs import ids
 from tests.support.reported import output_of
 from tests.support.waiting import until
 

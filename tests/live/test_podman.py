@@ -16,7 +16,7 @@ from pghalab.lab.image.base_image import BASE_TAG, import_base
 from pghalab.lab.image.build import image_files
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import Container, LinkChanged
-from tests.live.conftest import free_settings, objects
+from tests.support.live.labs import free_settings, objects
 from tests.support.reported import output_of
 from tests.support.waiting import until
 

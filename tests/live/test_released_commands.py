@@ -18,9 +18,9 @@ from pghalab.course.progress.progress import Progress
 from pghalab.lab.deploy import planning, subnets
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.settings import load_settings, save_settings
-from tests.live.conftest import WORKER, WORKERS
 from tests.released_commands import User
 from tests.support.live.course_lab import CourseLab, wait
+from tests.support.live.labs import WORKER, WORKERS
 from tests.support.paths import ROOT
 
 # Exit statuses of `pghalab status`.

@@ -5,7 +5,7 @@ import pytest
 from pghalab.course.running.runner import Runner
 from pghalab.lab.snapshots import scripts
 from pghalab.session.lab_tasks import prepare_lab
-from tests.live.conftest import ids
+from tests.support.live.labs import ids
 from tests.support.reported import collect_text
 from tests.support.waiting import until
 

@@ -21,8 +21,8 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import save_settings
 from pghalab.screens.lesson.shells import ShellArea
 from pghalab.session.events import CommandTyped, NoticePosted
-from tests.live.conftest import MAX_PROOF_SECONDS
 from tests.support.live.cluster import START_PATRONI, start_cluster
+from tests.support.live.limits import MAX_PROOF_SECONDS
 from tests.support.waiting import until
 
 MINUTES = float(os.environ.get("PGHALAB_SOAK_MINUTES", "60"))

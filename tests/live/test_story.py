@@ -8,7 +8,7 @@ import pytest
 from pghalab.cluster.health import judge_health
 from pghalab.cluster.monitor import Monitor
 from pghalab.cluster.story.log_watch import LOG_PATH
-from tests.live.test_cluster import MonitorLog
+from tests.support.live.monitor_log import MonitorLog
 
 
 @pytest.mark.nodes(5)

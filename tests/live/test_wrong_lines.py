@@ -9,7 +9,7 @@ from pghalab.course.config_files.reference import PATHS
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.snapshots import store
-from tests.live.conftest import restore_cluster
+from tests.support.live.labs import restore_cluster
 from tests.support.live.wrong_line_trial import RENDER, Case, WrongLineTrial, list_mistakes
 
 WITH_DEFAULTS = {"log", "tags", "dcs", "pgpass", "basebackup", "create_replica_methods"}

@@ -18,13 +18,12 @@ from cryptography.x509.oid import NameOID
 from playwright.async_api import async_playwright, expect
 
 from tests.support.paths import ROOT
-from tests.support.web.browser import Browser, chromium
+from tests.support.web.browser import LAPTOP, Browser, chromium
 from tests.support.web.recorded_class import BOARD, JOIN, RecordedClass
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
 APP = (sys.executable, str(ROOT / "tests/support/fake_lab/browser_app.py"))
-LAPTOP = {"width": 1280, "height": 800}
 TABLET = {"width": 820, "height": 1180}
 
 

@@ -8,9 +8,8 @@ from pghalab.course.templating import LabNames
 from pghalab.markdown import parse_markdown, to_html
 from pghalab.presenter.audience.entries import PageEntry
 from pghalab.presenter.audience.feed import PageStatus
-from tests.pages.test_page_in_browser import LAPTOP, PHONE, served  # noqa: F401
 from tests.support.course.diagrams import PREFIXES, fence, list_course_diagrams, list_joints
-from tests.support.web.browser import chromium
+from tests.support.web.browser import LAPTOP, PHONE, chromium
 
 READ_PICTURES = """() => [...document.querySelectorAll(".diagram svg")].map((svg) => {
   const cells = [];
@@ -54,7 +53,7 @@ def list_cells(markdown):
     return [[y, x] for y, row in enumerate(diagram.rows) for x, letter in enumerate(row) if letter != " "]
 
 
-async def test_diagrams_of_the_course_are_whole_in_a_browser(served):  # noqa: F811
+async def test_diagrams_of_the_course_are_whole_in_a_browser(served):
     content, _, url = served
     texts = []
     for place in list_course_diagrams():

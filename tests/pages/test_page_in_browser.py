@@ -25,12 +25,10 @@ from pghalab.presenter.audience.redaction import AudienceRedactor
 from pghalab.presenter.audience.server import PageServer
 from tests.support.cluster import views
 from tests.support.terminal.program import Terminal
-from tests.support.web.browser import chromium
+from tests.support.web.browser import LAPTOP, PHONE, chromium
 
 ROOT = Path(__file__).parents[2]
 CONSOLE = [sys.executable, "-m", "tests.support.fake_lab.console"]
-PHONE = {"width": 390, "height": 844}
-LAPTOP = {"width": 1280, "height": 800}
 
 
 @pytest.fixture
@@ -111,18 +109,6 @@ def test_audience_follows_copies_and_votes(console, url):
         expect(phone.locator("article[aria-current] h2")).to_be_in_viewport()
         browser.close()
         assert errors == []
-
-
-@pytest.fixture
-async def served():
-    """The page's content, its ballot and its address."""
-    content = AudiencePageState()
-    ballot = Ballot()
-    page_server = PageServer(content, ballot, "abcd2345")
-    listening = open_socket("127.0.0.1", 0)
-    await page_server.start(listening)
-    yield content, ballot, f"http://127.0.0.1:{listening.getsockname()[1]}/abcd2345/"
-    await page_server.stop()
 
 
 async def test_map_stays_large_beside_the_current_step(served):

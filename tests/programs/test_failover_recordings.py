@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from tests.unit.image.test_failover_report import (
+from tests.support.cluster.failover_report import (
     DIED,
     HANGS,
     MAY_HAVE_DIED,

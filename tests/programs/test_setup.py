@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 from packaging.specifiers import SpecifierSet
 
-from tests.programs.test_wheels import NEXT_PYTHON, PYTHONS
 from tests.support.host.docker_context import write_context
+from tests.support.host.python_versions import NEXT_PYTHON, PYTHONS
 
 ROOT = Path(__file__).parents[2]
 TOOLS = (

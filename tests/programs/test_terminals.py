@@ -17,7 +17,7 @@ from pghalab import cli
 from pghalab.lab.host.paths import lab_folder
 from tests.support.session.notes_host import notes_host
 from tests.support.terminal.program import Terminal
-from tests.ui.test_presenter_notes import STATUS
+from tests.support.ui.presenter_notes import STATUS
 
 ROOT = Path(__file__).parents[2]
 

@@ -10,13 +10,9 @@ from packaging.requirements import Requirement
 from packaging.tags import compatible_tags, cpython_tags, mac_platforms, parse_tag
 
 from scripts.wheel_tags import HOST_LOCKS, IMAGE_LOCKS, IMAGE_PYTHON, read_pins, read_record
+from tests.support.host.python_versions import NEXT_PYTHON, PYTHONS
 from tests.support.paths import ROOT
 
-MINOR_VERSIONS = dict(re.findall(r"(?m)^(\w+)_PYTHON=3\.(\d+)$", (ROOT / "scripts/common.sh").read_text()))
-*PYTHONS, NEXT_PYTHON = (
-    f"3.{minor}" for minor in range(int(MINOR_VERSIONS["OLDEST"]), int(MINOR_VERSIONS["NEWEST"]) + 2)
-)
-"""The versions that `make lab` accepts, and the first one that is too new."""
 GLIBC = 28
 MACOS = 13
 """The oldest systems that are checked: glibc 2.28, and the first macOS on which scripts/pins.py keeps pyghostty."""

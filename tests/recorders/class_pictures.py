@@ -17,10 +17,10 @@ from tests.recorders.drawing import WIDTH, open_browser, shrink, to_png
 from tests.recorders.labs import run_pghalab
 from tests.recorders.screens import MAX_WAIT_SECONDS, settle
 from tests.support.course.shipped import shipped_course
+from tests.support.ui.class_board import ADDRESS, board_app, served
 from tests.support.ui.night import see
 from tests.support.web.browser import Browser
 from tests.support.web.recorded_class import BOARD, JOIN, RecordedClass
-from tests.ui.test_class_board import ADDRESS, board_app, served
 
 BOARD_SIZE = (120, 20)
 NOW = 10_000.0

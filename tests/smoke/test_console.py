@@ -18,7 +18,7 @@ from pghalab.suggested_commands import REPLAY_LAB
 from pghalab.widgets.lesson.output import OutputView
 from tests.support.course.shipped import shipped_course, shipped_recording
 from tests.support.ui.console import until
-from tests.ui.test_history import text
+from tests.support.ui.screen_text import text
 
 pytestmark = pytest.mark.usefixtures("no_engine", "own_state")
 LESSON = shipped_course().lesson_of("leader-start")

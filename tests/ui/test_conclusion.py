@@ -6,43 +6,29 @@ from textual.selection import SELECT_ALL
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.screens.course_end import CourseEndScreen
 from pghalab.session.events import VotesCounted
-from pghalab.session.snapshots import DISABLE_VARIABLE
 from pghalab.widgets.lesson.conclusion import ConclusionView
-from tests.support.fake_lab.board import BashTerminal
-from tests.support.fake_lab.experiment_lesson import LAST_PAGE, NOTED, REPORT, RULE, URL, print_report, write_experiment
-from tests.support.ui.console import Console, at_step, notified, offered, painted, shown, until
-from tests.ui.test_going_on import GO_ON, open_shell
-from tests.ui.test_presentation import presentation
-from tests.ui.test_shell_pane import post
+from tests.support.fake_lab.experiment_lesson import (
+    ANSWER,
+    LAST_PAGE,
+    NOTED,
+    RULE,
+    URL,
+)
+from tests.support.ui.console import at_step, notified, offered, painted, shown, until
+from tests.support.ui.presentation import presentation
+from tests.support.ui.shell_pane import GO_ON, open_shell, post
 
 SMALL = (80, 24)
-ANSWER = "That is the lease."
 FIGURE = "The leader crashes: 27.2 s outage, 0 rows lost"
 LONG_TEXT = "\n" + "\n\n".join(f"Paragraph {number}." for number in range(12))
-
-
-@pytest.fixture
-def create_console(folder, tmp_path, monkeypatch):
-    monkeypatch.setenv(DISABLE_VARIABLE, "1")
-    monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: REPORT))
-    monkeypatch.setattr(BashTerminal, "slow", False)
-
-    def create(changes=None):
-        console = Console(folder, lessons=write_experiment(tmp_path / "lessons", changes))
-        for node in console.lab.nodes.values():
-            node.opens = BashTerminal
-            node.script = print_report
-        return console
-
-    return create
 
 
 def has_whole_frame(screen):
     return "╭─ Remember" in screen and RULE in screen and "╰──" in screen.partition(RULE)[2]
 
 
-async def test_prediction_keeps_its_answer_until_the_experiment(create_console):
-    console = create_console()
+async def test_prediction_keeps_its_answer_until_the_experiment(create_experiment_console):
+    console = create_experiment_console()
     async with console.app.run_test(size=SMALL) as pilot:
         screen = await at_step(console, pilot, "own/predict")
         await pilot.press("a")
@@ -64,8 +50,8 @@ async def test_prediction_keeps_its_answer_until_the_experiment(create_console):
         assert console.app.session.progress_actions.get_answer("own/predict") == 0, "it is too late to change it"
 
 
-async def test_skipped_experiment_reveals_the_answer(create_console):
-    console = create_console({"id: measure\n": "id: measure\noptional: true\n"})
+async def test_skipped_experiment_reveals_the_answer(create_experiment_console):
+    console = create_experiment_console({"id: measure\n": "id: measure\noptional: true\n"})
     async with console.app.run_test(size=SMALL) as pilot:
         screen = await at_step(console, pilot, "own/predict")
         await pilot.press("b")
@@ -79,8 +65,8 @@ async def test_skipped_experiment_reveals_the_answer(create_console):
         await until(pilot, lambda: f"✓ Right. {ANSWER}" in shown(console))
 
 
-async def test_enter_shows_the_conclusion_before_it_leaves_the_lesson(create_console):
-    console = create_console({LAST_PAGE: LONG_TEXT})
+async def test_enter_shows_the_conclusion_before_it_leaves_the_lesson(create_experiment_console):
+    console = create_experiment_console({LAST_PAGE: LONG_TEXT})
     async with console.app.run_test(size=SMALL) as pilot:
         screen = await at_step(console, pilot, "own/measure")
         assert RULE not in shown(console)
@@ -102,8 +88,8 @@ async def test_enter_shows_the_conclusion_before_it_leaves_the_lesson(create_con
 
 
 @pytest.mark.parametrize("size", [SMALL, (120, 40)], ids=str)
-async def test_key_of_the_shell_shows_the_conclusion_before_it_leaves_the_lesson(create_console, size):
-    console = create_console({LAST_PAGE: ""})
+async def test_key_of_the_shell_shows_the_conclusion_before_it_leaves_the_lesson(create_experiment_console, size):
+    console = create_experiment_console({LAST_PAGE: ""})
     async with console.app.run_test(size=size) as pilot:
         screen = await at_step(console, pilot, "own/measure")
         await open_shell(console, pilot)
@@ -118,10 +104,10 @@ async def test_key_of_the_shell_shows_the_conclusion_before_it_leaves_the_lesson
         assert has_whole_frame(seen[-1]) and FIGURE in seen[-1]
 
 
-async def test_skipping_the_last_page_shows_the_conclusion_first(create_console):
+async def test_skipping_the_last_page_shows_the_conclusion_first(create_experiment_console):
     question = "question: {text: Sure?, choices: [{text: A, explain: B, right: true}, {text: C, explain: D}]}"
     last_page = f"{LAST_PAGE}\n```yaml step\nid: last\nkind: question\noptional: true\n{question}\n```\n"
-    console = create_console({LAST_PAGE: last_page})
+    console = create_experiment_console({LAST_PAGE: last_page})
     async with console.app.run_test(size=SMALL) as pilot:
         screen = await at_step(console, pilot, "own/last")
         assert RULE not in shown(console)
@@ -131,16 +117,16 @@ async def test_skipping_the_last_page_shows_the_conclusion_first(create_console)
         await until(pilot, lambda: isinstance(console.app.screen, CourseEndScreen))
 
 
-async def test_lesson_without_rule_and_link_has_no_frame(create_console):
-    console = create_console({f"remember: {RULE}\nmanual: {URL}\n": ""})
+async def test_lesson_without_rule_and_link_has_no_frame(create_experiment_console):
+    console = create_experiment_console({f"remember: {RULE}\nmanual: {URL}\n": ""})
     async with console.app.run_test(size=SMALL) as pilot:
         screen = await at_step(console, pilot, "own/crash-at-work")
         assert not screen.query_one(ConclusionView).display
 
 
 @pytest.mark.parametrize("size", [SMALL, (100, 28)], ids=str)
-async def test_projector_shows_vote_experiment_answer_conclusion_and_rules(create_console, size):
-    async with presentation(create_console(), size) as tester:
+async def test_projector_shows_vote_experiment_answer_conclusion_and_rules(create_experiment_console, size):
+    async with presentation(create_experiment_console(), size) as tester:
         for _ in ("rehearsal", "talk"):
             await tester.wait_for("say", "own/predict")
             tester.show.session.bus.publish(VotesCounted("own/predict", (7, 2)))
@@ -166,15 +152,15 @@ async def test_projector_shows_vote_experiment_answer_conclusion_and_rules(creat
             await tester.press("R")
 
 
-async def test_projector_answers_a_prediction_whose_experiment_was_skipped(create_console):
-    async with presentation(create_console(), SMALL) as tester:
+async def test_projector_answers_a_prediction_whose_experiment_was_skipped(create_experiment_console):
+    async with presentation(create_experiment_console(), SMALL) as tester:
         await tester.skip_to("own/crash-at-work")
         await tester.wait_for_text("Answer: Half a minute.", ANSWER, RULE)
 
 
-async def test_projector_never_shows_a_part_of_the_frame(create_console):
+async def test_projector_never_shows_a_part_of_the_frame(create_experiment_console):
     text = "\n\n".join(f"Paragraph {number}." for number in range(8))
-    console = create_console({"Plan for this outage.": text, "answered_by: measure\n": ""})
+    console = create_experiment_console({"Plan for this outage.": text, "answered_by: measure\n": ""})
     async with presentation(console, SMALL) as tester:
         await tester.skip_to("own/crash-at-work")
         await tester.until(lambda: "Paragraph 7." in tester.text and "Remember" not in tester.text)
@@ -182,8 +168,8 @@ async def test_projector_never_shows_a_part_of_the_frame(create_console):
         await tester.until(lambda: has_whole_frame(tester.text))
 
 
-async def test_rules_of_many_lessons_have_pages_that_fit(create_console):
-    console = create_console()
+async def test_rules_of_many_lessons_have_pages_that_fit(create_experiment_console):
+    console = create_experiment_console()
     rules = [f"Rule {number} " + "has many words. " * (number % 11) + f"End {number}." for number in range(2, 42)]
     for number, rule in enumerate(rules, 2):
         lesson = f"---\nid: l{number}\ntitle: Lesson {number}\nremember: {rule}\n---\n## Read\n\nText.\n"
@@ -204,7 +190,7 @@ async def test_rules_of_many_lessons_have_pages_that_fit(create_console):
 
 
 @pytest.mark.parametrize("loop", [False, True])
-async def test_automatic_presentation_passes_the_rules(create_console, loop):
-    async with presentation(create_console(), SMALL, TypingSpeed(speed=8.0), auto=True, loop=loop) as tester:
+async def test_automatic_presentation_passes_the_rules(create_experiment_console, loop):
+    async with presentation(create_experiment_console(), SMALL, TypingSpeed(speed=8.0), auto=True, loop=loop) as tester:
         await tester.wait_for("recap")
         await tester.wait_for("say" if loop else "over")

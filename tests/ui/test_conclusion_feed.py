@@ -6,11 +6,8 @@ from pghalab.presenter.audience.entries import RECAP
 from pghalab.presenter.audience.feed import PageFeed
 from pghalab.presenter.audience.page_state import AudiencePageState
 from pghalab.presenter.status import build_status
-from tests.support.fake_lab.experiment_lesson import NOTED, RULE, URL
-from tests.ui.test_conclusion import ANSWER, create_console
-from tests.ui.test_presentation import presentation
-
-__all__ = ["create_console"]
+from tests.support.fake_lab.experiment_lesson import ANSWER, NOTED, RULE, URL
+from tests.support.ui.presentation import presentation
 
 
 def read_stream(feed):
@@ -22,8 +19,8 @@ def read_stream(feed):
     return page.changes_since(0)[1].decode()
 
 
-async def test_page_gets_the_answer_with_the_experiment(create_console):
-    async with presentation(create_console()) as tester:
+async def test_page_gets_the_answer_with_the_experiment(create_experiment_console):
+    async with presentation(create_experiment_console()) as tester:
         feed = PageFeed(tester.show.session)
         feed.presentation = tester.show
         await tester.wait_for("say", "own/predict")

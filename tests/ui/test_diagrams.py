@@ -17,7 +17,7 @@ from tests.support.course.diagrams import PREFIXES, fence, list_course_diagrams,
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.fake_lab.shop_lesson import write_shop
 from tests.support.ui.console import Console, at_step, opened, painted, until
-from tests.ui.test_presentation import present
+from tests.support.ui.presentation import present
 
 INNER = MAX_COLUMNS - 2
 LARGEST = [f"╭{'─' * INNER}╮", *(f"│{f' row {row}':{INNER}}│" for row in range(MAX_ROWS - 2)), f"╰{'─' * INNER}╯"]

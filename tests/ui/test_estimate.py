@@ -14,9 +14,7 @@ from pghalab.widgets.lesson.estimate import EstimateCard
 from pghalab.widgets.lesson.step import StepView
 from tests.support.fake_lab.board import BashTerminal
 from tests.support.ui.console import Console, at_step, offered, shown, until
-from tests.ui.test_presentation import console, presentation
-
-__all__ = ["console"]
+from tests.support.ui.presentation import presentation
 
 LESSON = """\
 ---

@@ -10,9 +10,9 @@ from pghalab.course.progress.step_status import StepStatus
 from pghalab.lab.types import CommandResult
 from pghalab.widgets.lesson.checks import ChecksView
 from pghalab.widgets.lesson.output import OutputView
+from tests.support.course.goals import DEAD, LEADS, STEP, results
 from tests.support.ui.console import Console, at_step, offered, painted, shown, until
-from tests.ui.test_shell_pane import entered
-from tests.unit.course.test_goals import DEAD, LEADS, STEP, results
+from tests.support.ui.shell_pane import entered
 
 LESSON = """\
 ---

@@ -4,23 +4,12 @@ import pytest
 from textual import events
 
 from pghalab.widgets.shell.terminal import TerminalView
+from tests.support.course.sample_steps import READ, START_ON_NODE, START_ON_PGHA1
 from tests.support.fake_lab.board import BECOMES, BashTerminal
-from tests.support.fake_lab.course import write_course
-from tests.support.ui.console import Console, alerts, at_step, notified, offered, shown, until
-from tests.ui.test_shell_pane import LEAVE, area, post
+from tests.support.ui.console import alerts, at_step, notified, offered, shown, until
+from tests.support.ui.shell_pane import GO_ON, LEAVE, area, open_shell, post, wait_for_prompt
 
-GO_ON = "ctrl+o"
-START = """id: start-{node}
-kind: command
-node: {node}
-command: start etcd
-silent: true
-checks:
-  - process: {{on: [{node}], name: etcd}}
-    within: 0.2"""
-FIRST = START.format(node="pgha1")
-SECOND = START.format(node="pgha2")
-READ = "id: read\nkind: read"
+SECOND = START_ON_NODE.format(node="pgha2")
 QUESTION = """id: asks
 kind: question
 question:
@@ -30,46 +19,13 @@ question:
     - {text: Two, right: true, explain: Both run.}"""
 
 
-@pytest.fixture
-def create_console(folder, tmp_path, monkeypatch):
-    def create(*steps):
-        write_course(tmp_path / "lessons", *steps)
-        console = Console(folder, lessons=tmp_path / "lessons")
-        for node in console.lab.nodes.values():
-            node.opens = BashTerminal
-
-        def obey(command):
-            if command == "start etcd":
-                console.start_etcd(area(console).shell.node)
-            return ""
-
-        monkeypatch.setattr(BashTerminal, "obeys", staticmethod(obey))
-        return console
-
-    return create
-
-
-async def open_shell(console, pilot, node="pgha1"):
-    await pilot.press("s")
-    await wait_for_prompt(console, pilot, node)
-    return console.lab.nodes[node].shells[-1]
-
-
-async def wait_for_prompt(console, pilot, node):
-    def is_ready():
-        shell = area(console).shell
-        return shell is not None and shell.location == (node, "postgres") and shell.is_idle
-
-    await until(pilot, lambda: is_ready() and console.app.focused is area(console).view)
-
-
 async def finish_step(console, pilot):
     post(console, "start etcd\r")
     await until(pilot, lambda: "Ctrl+O: continue" in offered(console))
 
 
-async def test_key_opens_the_next_page_and_the_shell_of_its_node(create_console):
-    console = create_console(FIRST, SECOND, READ)
+async def test_key_opens_the_next_page_and_the_shell_of_its_node(create_shell_console):
+    console = create_shell_console(START_ON_PGHA1, SECOND, READ)
     async with console.app.run_test(size=(120, 50)) as pilot:
         screen = await at_step(console, pilot, "start-pgha1")
         first = await open_shell(console, pilot)
@@ -86,8 +42,8 @@ async def test_key_opens_the_next_page_and_the_shell_of_its_node(create_console)
         assert not isinstance(console.app.focused, TerminalView)
 
 
-async def test_key_does_not_leave_a_step_that_is_not_done(create_console):
-    console = create_console(FIRST, SECOND)
+async def test_key_does_not_leave_a_step_that_is_not_done(create_shell_console):
+    console = create_shell_console(START_ON_PGHA1, SECOND)
     async with console.app.run_test(size=(120, 50)) as pilot:
         screen = await at_step(console, pilot, "start-pgha1")
         terminal = await open_shell(console, pilot)
@@ -104,8 +60,8 @@ async def test_key_does_not_leave_a_step_that_is_not_done(create_console):
         ("asks", "b", "Wait for the instructor's answer."),
     ],
 )
-async def test_key_knows_that_a_question_was_answered(create_console, presented, choice, notice):
-    console = create_console(QUESTION, READ)
+async def test_key_knows_that_a_question_was_answered(create_shell_console, presented, choice, notice):
+    console = create_shell_console(QUESTION, READ)
     async with console.app.run_test(size=(80, 24)) as pilot:
         screen = await at_step(console, pilot, "asks")
         state = console.app.session.state
@@ -119,8 +75,8 @@ async def test_key_knows_that_a_question_was_answered(create_console, presented,
         assert screen.step.id == "asks"
 
 
-async def test_key_waits_for_an_empty_prompt(create_console):
-    console = create_console(FIRST, SECOND)
+async def test_key_waits_for_an_empty_prompt(create_shell_console):
+    console = create_shell_console(START_ON_PGHA1, SECOND)
     async with console.app.run_test(size=(120, 50)) as pilot:
         screen = await at_step(console, pilot, "start-pgha1")
         terminal = await open_shell(console, pilot)
@@ -131,8 +87,8 @@ async def test_key_waits_for_an_empty_prompt(create_console):
         assert terminal.typed.endswith(b"rm")
 
 
-async def test_running_program_gets_the_key(create_console, monkeypatch):
-    console = create_console(FIRST, SECOND)
+async def test_running_program_gets_the_key(create_shell_console, monkeypatch):
+    console = create_shell_console(START_ON_PGHA1, SECOND)
     async with console.app.run_test(size=(120, 50)) as pilot:
         screen = await at_step(console, pilot, "start-pgha1")
         terminal = await open_shell(console, pilot)
@@ -145,8 +101,8 @@ async def test_running_program_gets_the_key(create_console, monkeypatch):
         assert screen.step.id == "start-pgha1"
 
 
-async def test_key_leads_from_a_wrong_shell_to_the_right_one(create_console):
-    console = create_console(FIRST, SECOND)
+async def test_key_leads_from_a_wrong_shell_to_the_right_one(create_shell_console):
+    console = create_shell_console(START_ON_PGHA1, SECOND)
     async with console.app.run_test(size=(120, 50)) as pilot:
         screen = await at_step(console, pilot, "start-pgha1")
         await open_shell(console, pilot)
@@ -158,8 +114,8 @@ async def test_key_leads_from_a_wrong_shell_to_the_right_one(create_console):
         await wait_for_prompt(console, pilot, "pgha2")
 
 
-async def test_keys_typed_ahead_wait_for_the_shell_with_roots_variables(create_console):
-    console = create_console(f"{FIRST}\ndiagnoses: [nodelist-lost]")
+async def test_keys_typed_ahead_wait_for_the_shell_with_roots_variables(create_shell_console):
+    console = create_shell_console(f"{START_ON_PGHA1}\ndiagnoses: [nodelist-lost]")
     async with console.app.run_test(size=(120, 50)) as pilot:
         await at_step(console, pilot, "start-pgha1")
         post(console, "sstart etcd\r")
@@ -168,8 +124,8 @@ async def test_keys_typed_ahead_wait_for_the_shell_with_roots_variables(create_c
         assert terminal.typed == f"{BECOMES}\rstart etcd\r".encode()
 
 
-async def test_key_that_is_on_its_way_to_the_placeholder_reaches_the_shell(create_console):
-    console = create_console(FIRST)
+async def test_key_that_is_on_its_way_to_the_placeholder_reaches_the_shell(create_shell_console):
+    console = create_shell_console(START_ON_PGHA1)
     async with console.app.run_test(size=(120, 50)) as pilot:
         await at_step(console, pilot, "start-pgha1")
         terminal = await open_shell(console, pilot)
@@ -184,8 +140,8 @@ async def test_key_that_is_on_its_way_to_the_placeholder_reaches_the_shell(creat
         assert terminal.typed == b"abc"
 
 
-async def test_small_terminal_shows_each_page_before_the_shell_covers_it(create_console):
-    console = create_console(FIRST, SECOND)
+async def test_small_terminal_shows_each_page_before_the_shell_covers_it(create_shell_console):
+    console = create_shell_console(START_ON_PGHA1, SECOND)
     async with console.app.run_test(size=(80, 24)) as pilot:
         screen = await at_step(console, pilot, "start-pgha1")
         await open_shell(console, pilot)
@@ -207,8 +163,10 @@ async def test_small_terminal_shows_each_page_before_the_shell_covers_it(create_
         assert console.lab.nodes["pgha2"].shells[0].typed == b"l"
 
 
-async def test_last_line_of_the_shell_is_about_the_open_step(create_console):
-    console = create_console(FIRST, START.format(node="pgha1").replace("start-pgha1", "more").replace("etcd}", "vi}"))
+async def test_last_line_of_the_shell_is_about_the_open_step(create_shell_console):
+    console = create_shell_console(
+        START_ON_PGHA1, START_ON_NODE.format(node="pgha1").replace("start-pgha1", "more").replace("etcd}", "vi}")
+    )
     async with console.app.run_test(size=(120, 50)) as pilot:
         await at_step(console, pilot, "start-pgha1")
         await open_shell(console, pilot)

@@ -26,19 +26,11 @@ from pghalab.suggested_commands import REPLAY_LAB
 from pghalab.widgets.banner import RecordedMark
 from pghalab.widgets.live_pane import EtcdPane
 from tests.support.cluster import views
+from tests.support.course.journal_entries import ran
 from tests.support.course.shipped import shipped_recording
 from tests.support.fake_lab.updates import apply
 from tests.support.ui.console import Console, at_step, until
-from tests.unit.course.journal.test_export import ran
-
-
-def lines(app):
-    """Return the rows of the screen."""
-    return ["".join(segment.text for segment in strip) for strip in app.screen._compositor.render_strips()]
-
-
-def text(app):
-    return "\n".join(lines(app))
+from tests.support.ui.screen_text import lines, text
 
 
 def record_history(journal, monkeypatch):

@@ -28,11 +28,10 @@ from pghalab.session.session import Session
 from pghalab.theme import LIGHT
 from pghalab.widgets.home_list import HomeList, Preview
 from pghalab.widgets.outline import Outline
-from tests.support.course.shipped import shipped_course
+from tests.support.course.shipped import list_step_ids, shipped_course
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.ui.console import COURSE, Console, at_step, held_back, notified, opened, shown, until
-
-CONFIGURED = '{"postgresql": {"parameters": {"max_connections": 200}}}'
+from tests.support.ui.home import continue_label, list_lines, select
 
 
 def two_writers():
@@ -43,29 +42,8 @@ def two_writers():
     return "nodes", Reading(rows, None, time.monotonic())
 
 
-def list_lines(console):
-    """Return the lines of the home screen, without the cursor, the empty ones and the padding."""
-    options = console.app.screen.query_one(HomeList).options
-    return [" ".join(str(option.prompt)[3:].split()) for option in options if not option.disabled]
-
-
-def continue_label(console):
-    return list_lines(console)[0]
-
-
 def preview(console):
     return str(console.app.screen.query_one(Preview).render())
-
-
-async def select(console, pilot, title):
-    """Move the cursor to the first line with this text."""
-    await until(pilot, lambda: any(title in line for line in list_lines(console)))
-    at = next(index for index, line in enumerate(list_lines(console)) if title in line)
-    await pilot.press("g", *["j"] * at)
-
-
-def list_step_ids(*lessons):
-    return [step.id for lesson in shipped_course().lessons if lesson.id in lessons for step in lesson.steps]
 
 
 async def test_continue_waits_until_the_lab_is_open(folder):

@@ -25,9 +25,8 @@ from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.question import QuorumTable
 from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.lesson.step_card import LIVE_LINES, StepCard
-from pghalab.widgets.live_pane import PaneColumn
-from pghalab.widgets.outline import Outline
 from tests.support.cluster import views
+from tests.support.course.sample_steps import CONFIGURED
 from tests.support.fake_lab.backend import Ran
 from tests.support.fake_lab.control import SYSTEM, at
 from tests.support.fake_lab.course import write_course
@@ -35,7 +34,7 @@ from tests.support.fake_lab.files import edit_patroni_yaml, put_recorded_logs
 from tests.support.fake_lab.sources import cluster_of_three
 from tests.support.substitution import substitute
 from tests.support.ui.console import COURSE, Console, at_step, notified, offered, opened, painted, shown, until
-from tests.ui.test_home import CONFIGURED
+from tests.support.ui.lesson_layout import areas
 
 THIRD = """\
 ---
@@ -116,10 +115,6 @@ def lessons(tmp_path):
     shutil.copytree(COURSE, folder)
     (folder / "03-third.md").write_text(THIRD)
     return folder
-
-
-def areas(screen):
-    return [kind.__name__ for kind in (Outline, StepView, PaneColumn) if screen.query_one(kind).size.width]
 
 
 def state_of(console, step):

@@ -7,10 +7,8 @@ from pghalab.cluster.map.summary import draw_changes, draw_summary
 from pghalab.cluster.tables import format_cell
 from tests.support.cluster.map_states import NAMES, load_state
 from tests.support.ui.console import Console, at_step, until
-from tests.ui.test_history import lines
-from tests.ui.test_presentation import console, present
-
-__all__ = ["console"]
+from tests.support.ui.presentation import present
+from tests.support.ui.screen_text import lines
 
 
 async def show_states(console, pilot, draw):

@@ -5,7 +5,7 @@ import pytest
 from pghalab.screens.dialogs import HelpScreen
 from pghalab.widgets.common import KeyScroll
 from tests.support.ui.console import Console, at_step, offered, shown, until
-from tests.ui.test_shell_pane import entered
+from tests.support.ui.shell_pane import entered
 
 
 def find_text(console, text):

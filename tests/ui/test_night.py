@@ -26,8 +26,8 @@ from tests.support import waiting
 from tests.support.cluster.member_tables import HEALTHY
 from tests.support.fake_lab.shell import FakeTerminal
 from tests.support.ui.console import Console, notified, opened, until
+from tests.support.ui.home import select
 from tests.support.ui.night import MINUTES, Player, read_screen, see
-from tests.ui.test_home import select
 
 SELLING = WriterStatus("writer", True, 0.0, 20, server="pgha1", per_second=(20,) * 30)
 CLOSED = replace(SELLING, silent=12.0, error="password authentication failed", per_second=(20,) * 30 + (0,) * 12)

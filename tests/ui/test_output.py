@@ -20,7 +20,7 @@ from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.step import StepView
 from tests.support.cluster import views
 from tests.support.ui.console import Console, at_step, opened, shown, until
-from tests.unit.widgets.lesson.test_output_layout import WIDTHS
+from tests.support.ui.output_widths import WIDTHS
 
 
 async def test_output_is_shown_as_text_and_its_log_is_whole(folder):

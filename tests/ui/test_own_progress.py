@@ -10,10 +10,10 @@ from pghalab.lab.snapshots.store import CoursePosition
 from pghalab.screens.dialogs import Choose, Confirm
 from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.session import lab_tasks
-from tests.support.course.shipped import shipped_course
+from tests.support.course.shipped import list_step_ids, shipped_course
 from tests.support.ui.console import Console, at_step, open_first_hit, opened, shown, until
+from tests.support.ui.home import continue_label, list_lines, select
 from tests.support.ui.night import see
-from tests.ui.test_home import continue_label, list_lines, list_step_ids, select
 
 COURSE = shipped_course()
 EVENING = [lesson.id for lesson in COURSE.find_route("evening")]

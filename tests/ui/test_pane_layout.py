@@ -20,8 +20,8 @@ from pghalab.widgets.live_pane import LivePane, PaneColumn
 from pghalab.widgets.outline import Outline
 from tests.support.cluster import views
 from tests.support.ui.console import Console, at_step, notified, opened, painted, shown, until
-from tests.ui.test_lesson import areas
-from tests.ui.test_shell_pane import area, drawn, entered
+from tests.support.ui.lesson_layout import areas
+from tests.support.ui.shell_pane import area, drawn, entered
 
 KEYS = {"0": "map", "2": "nodes", "5": "etcd", "6": "patroni", "7": "events"}
 LARGE = (120, 40)

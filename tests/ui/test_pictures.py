@@ -17,11 +17,9 @@ from pghalab.widgets.shell.shell_pane import Tab
 from tests.support.cluster import views
 from tests.support.session.notes_host import notes_host
 from tests.support.ui.console import Console, offered, opened, shown, until
-from tests.ui.test_presentation import console, present
-from tests.ui.test_presenter_notes import STATUS
-from tests.ui.test_presenter_notes import shown as notes_shown
-
-__all__ = ["console"]
+from tests.support.ui.presentation import present
+from tests.support.ui.presenter_notes import STATUS
+from tests.support.ui.presenter_notes import shown as notes_shown
 
 
 def scene(folder):

@@ -14,9 +14,9 @@ from pghalab.presenter.presentation import AWAY
 from pghalab.screens.next_app import OpenPlayground
 from pghalab.suggested_commands import NIGHT_LAB
 from tests.support.ui.console import Console, opened, until
+from tests.support.ui.home import select
 from tests.support.ui.night import read_screen, see
-from tests.ui.test_home import select
-from tests.ui.test_presentation import present
+from tests.support.ui.presentation import present
 
 WAITS_FOR_THE_END = "os.read(socket, 1)"
 

@@ -6,7 +6,6 @@ import asyncio
 import json
 import re
 import socket
-from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -23,7 +22,6 @@ from pghalab.course.run import Run
 from pghalab.lab.types import CommandResult, Output
 from pghalab.presenter import lab_preparation, recorded_playback, step_player
 from pghalab.presenter.confirmation import Confirmation
-from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.screens.audience_widgets import AudienceCard, AudiencePage
 from pghalab.presenter.screens.presentation import PresentationScreen
 from pghalab.presenter.typing_simulator import TypingSpeed
@@ -43,99 +41,10 @@ from tests.support.fake_lab.shell import FakeTerminal
 from tests.support.fake_lab.shop_lesson import SHOP, write_shop
 from tests.support.fake_lab.staged_lesson import play_on
 from tests.support.substitution import substitute
-from tests.support.ui.console import Console, at_step, opened, painted, until
-from tests.ui.test_home import CONFIGURED
+from tests.support.ui.console import Console, at_step, painted, until
+from tests.support.ui.presentation import presentation
 
 START = "nohup etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 &"
-FAST = TypingSpeed(instant=True)
-
-
-@pytest.fixture
-def console(folder, monkeypatch):
-    """A console on a lab whose shells run commands, and whose leader is pgha1."""
-    monkeypatch.setenv(DISABLE_VARIABLE, "1")
-    made = Console(folder)
-    made.sources.dcs["leader"] = "pgha1"
-
-    def obeys(line):
-        if "etcd --config-file" in line:
-            made.start_etcd()
-        if "edit-config" in line:
-            made.sources.dcs["config"] = CONFIGURED
-        return "started\n" if "etcd" in line else ""
-
-    monkeypatch.setattr(BashTerminal, "obeys", staticmethod(obeys))
-    monkeypatch.setattr(BashTerminal, "slow", False)
-    for node in made.lab.nodes.values():
-        node.opens = BashTerminal
-    return made
-
-
-class PresentationTester:
-    """A presentation on the screen."""
-
-    def __init__(self, console, pilot, screen):
-        self.console = console
-        self.pilot = pilot
-        self.screen = screen
-        self.show = screen.presentation
-        self.press = pilot.press
-
-    async def until(self, condition):
-        await until(self.pilot, condition)
-
-    async def wait_for(self, phase, step=""):
-        """Wait for a phase, of any step or of this one."""
-        try:
-            await self.until(lambda: self.show.phase == phase and step in ("", self.show.step.id))
-        except TimeoutError:
-            at = (self.show.phase, self.show.step.id, self.show.warnings, self.text)
-            raise AssertionError(f"not at {phase} of {step}: {at}") from None
-
-    async def skip_to(self, step):
-        """Skip to a step."""
-        await self.wait_for("say")
-        while self.show.step.id != step:
-            await self.press("S")
-        state = self.show.session.state
-        is_first = self.show.playlist.begins_lesson(self.show.step) and self.screen.lesson.intro
-        await self.wait_for_text(state.text(self.screen.lesson.intro[:20] if is_first else self.show.step.title))
-
-    async def type_command(self, step="second-start"):
-        """Wait until the command of a step is typed at the prompt."""
-        await self.skip_to(step)
-        await self.press("pagedown")
-        await self.wait_for("ready")
-
-    @property
-    def text(self):
-        """The text on the screen."""
-        strips = self.console.app.screen._compositor.render_strips(self.console.app.size)
-        return "\n".join(strip.text for strip in strips)
-
-    async def wait_for_text(self, *words):
-        await self.until(lambda: all(word in self.text for word in words))
-
-    @property
-    def shell(self):
-        """The shell that was opened last."""
-        return [shell for node in self.console.lab.nodes.values() for shell in node.shells][-1]
-
-
-async def present(console, pilot, tempo=FAST, **options):
-    """Present the tests' course."""
-    await opened(console, pilot)
-    console.feed(views.nodes(), views.etcd(), views.patroni())
-    course = console.app.session.state.course
-    console.app.present(Playlist(course, course.lessons), tempo, **options)
-    await until(pilot, lambda: isinstance(console.app.screen, PresentationScreen) and console.app.presentation)
-    return PresentationTester(console, pilot, console.app.screen)
-
-
-@asynccontextmanager
-async def presentation(console, size=(120, 40), tempo=FAST, **options):
-    async with console.app.run_test(size=size) as pilot:
-        yield await present(console, pilot, tempo, **options)
 
 
 async def test_keys_of_a_remote_are_enough(console):

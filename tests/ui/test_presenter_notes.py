@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 from dataclasses import replace
 
 import pytest
-from textual.widgets import Digits, Static
+from textual.widgets import Static
 
 from pghalab.lab.host import json_lines
 from pghalab.lab.host.paths import user_settings_file
@@ -15,43 +15,12 @@ from pghalab.presenter.findings import FindingStatus
 from pghalab.presenter.notes_server import ORDERS, NotesUpdate
 from pghalab.presenter.screens import notes
 from pghalab.presenter.screens.notes import NO_PRESENTATION, NotesApp
-from pghalab.presenter.status import CheckStatus, CommandStatus, PresentationStatus, QuestionStatus, SlotStatus
+from pghalab.presenter.status import CheckStatus, CommandStatus, QuestionStatus, SlotStatus
 from pghalab.presenter.time_slot import Omission
 from pghalab.presenter.waits import WaitStatus
 from tests.support.session.notes_host import notes_host
 from tests.support.ui.console import painted, until
-
-NOTES = (
-    "Say: one Patroni is started.\n\nAsked: Why two log files? Patroni writes `patroni.log` itself.\n\n"
-    "Point at: the Patroni pane."
-)
-STATUS = PresentationStatus(
-    lesson="leader",
-    number=10,
-    lesson_title="The first leader",
-    step="leader-start",
-    title="Start Patroni on pgha1",
-    at=2,
-    of=9,
-    phase="ready",
-    does="Enter",
-    command=CommandStatus("leader-start", "postgres@pgha1", "nohup patroni /pgha/config/patroni.yaml &"),
-    next_step="leader-data",
-    next_title="The data directory is made",
-    next_command=CommandStatus("leader-data", "", "Waits until the checks below hold."),
-    elapsed=3725.0,
-    planned=7200.0,
-    remaining=3600.0,
-    for_step=60.0,
-    headline="lab pgha · ● 5 of 5 nodes up · ★ pgha1 leads, timeline 1, 2 streaming",
-    checks=(
-        CheckStatus("etcd runs as postgres", True, True, "the server runs", "pgha1"),
-        CheckStatus("Patroni runs as postgres", False, True, "it does not run", "pgha1"),
-        CheckStatus("the login works", False, False, "nobody could look", "pgha2"),
-    ),
-    warnings=("The leader is pgha3, but the text of the next step names pgha1.",),
-    notes=NOTES,
-)
+from tests.support.ui.presenter_notes import STATUS, shown
 
 
 @asynccontextmanager
@@ -64,12 +33,6 @@ async def reading(folder, size=(80, 24)):
 @pytest.fixture(autouse=True)
 def quick_reconnection(monkeypatch):
     monkeypatch.setattr(json_lines, "RECONNECT_SECONDS", 0.02)
-
-
-def shown(app):
-    """Return all text on the screen."""
-    parts = [str(part.content) for part in app.screen.query(Static) if part.display]
-    return "\n".join([*parts, app.screen.query_one("#elapsed", Digits).value])
 
 
 async def test_notes_show_the_step_and_control_the_presentation(folder):

@@ -5,172 +5,22 @@ from __future__ import annotations
 import pytest
 
 from pghalab.course.steps import ReadStep
-from pghalab.lab.types import CommandResult, Output
 from pghalab.presenter.playlist import create_playlist
 from pghalab.presenter.screens.measurement_view import draw_number
 from pghalab.session.events import EstimatesReceived, VotesCounted
-from pghalab.session.snapshots import DISABLE_VARIABLE
 from tests.support.cluster.map_states import load_state
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.board import BashTerminal
-from tests.support.fake_lab.shop_lesson import write_shop
+from tests.support.fake_lab.crash_lesson import CRASH_LESSON
 from tests.support.substitution import substitute
-from tests.support.ui.console import Console
-from tests.ui.test_presentation import presentation
+from tests.support.ui.presentation import kill_leader, presentation
 
-LESSON = """\
----
-id: crash
-title: A crash
-minutes: 2
-credit: Test of pghalab
----
-## Guess
-
-```yaml step
-id: guess
-kind: estimate
-estimate:
-  text: How long will it take?
-  unit: seconds
-  measured_by: measure-again
-  pattern: 'longest gap +([\\d.]+) s'
-  explain: The lease had to expire.
-hints: [Any number will do.]
-```
-
-## Predict the outage
-
-```yaml step
-id: predict
-kind: question
-repeats: guess
-question:
-  text: How long will no server accept writes?
-  choices:
-    - {text: A moment., explain: The key must expire.}
-    - {text: Half a minute., explain: That is the lease., right: true}
-```
-
-## Kill the leader
-
-Watch the map.
-
-```yaml step
-id: kill
-kind: command
-watch: [patroni, etcd]
-drill: true
-node: pgha1
-command: killall patroni
-silent: true
-checks:
-  - process: {on: [pgha1], name: haproxy}
-    goal: The old leader is dead
-  - process: {on: [pgha1], name: haproxy}
-    goal: Another server leads
-  - process: {on: [pgha1], name: haproxy}
-    goal: The shop is selling
-```
-
-## Measure the outage
-
-```yaml step
-id: measure
-kind: lab
-node: pgha4
-command: writer report
-expect: |
-  confirmed rows  3
-  lost rows       0
-  longest gap     24.5 s
-checks:
-  - output: {contains: [confirmed]}
-```
-
-The longest gap is the outage.
-
-## Pull the cable
-
-```yaml step
-id: cable
-kind: lab
-drill: true
-node: pgha4
-command: pull
-expect: pulled
-checks:
-  - output: {contains: [pulled]}
-    goal: The leader is cut off
-```
-
-## Measure again
-
-```yaml step
-id: measure-again
-kind: lab
-node: pgha4
-command: writer report
-expect: |
-  confirmed rows  3
-  lost rows       0
-  longest gap     24.5 s
-checks:
-  - output: {contains: [confirmed]}
-```
-
-## Repair it
-
-Bring the pool back.
-
-```yaml step
-id: repair
-kind: repair
-node: pgha1
-command: start pgbouncer
-silent: true
-checks:
-  - process: {on: [pgha1], name: pgbouncer}
-    goal: The pool is running
-hints: [Start it.]
-```
-"""
 SIZES = [(80, 24), (100, 28), (120, 40), (200, 50)]
-
-
-@pytest.fixture
-def crash(folder, tmp_path, monkeypatch):
-    """A console with the lesson. `report` is the output of its measuring steps, and `ran` has its stage work."""
-    monkeypatch.setenv(DISABLE_VARIABLE, "1")
-    console = Console(folder, lessons=write_shop(tmp_path / "crash", LESSON))
-    console.report = "confirmed rows  411\nlost rows       794\nlongest gap     27.2 s\n"
-    console.ran = []
-
-    def script(node, command):
-        console.ran.append(command)
-        return [Output("stdout", "pulled\n" if command == "pull" else console.report), CommandResult("exited", 0, 0.1)]
-
-    def obeys(line):
-        console.lab.nodes["pgha1"].processes["haproxy" if "killall" in line else "pgbouncer"] = "postgres"
-        return ""
-
-    monkeypatch.setattr(BashTerminal, "obeys", staticmethod(obeys))
-    monkeypatch.setattr(BashTerminal, "slow", False)
-    for node in console.lab.nodes.values():
-        node.opens = BashTerminal
-        node.script = script
-    return console
 
 
 def change_lesson(tmp_path, changes):
     (path,) = (tmp_path / "crash").glob("*.md")
-    path.write_text(substitute(LESSON, changes), encoding="utf-8")
-
-
-async def kill_leader(tester):
-    await tester.type_command("kill")
-    await tester.press("pagedown")
-    await tester.wait_for("seen", "kill")
+    path.write_text(substitute(CRASH_LESSON, changes), encoding="utf-8")
 
 
 @pytest.mark.parametrize("size", SIZES, ids=str)

@@ -9,8 +9,8 @@ from pghalab.session.events import CommandTyped
 from pghalab.widgets.lesson.command import CommandView
 from tests.support.fake_lab.staged_lesson import play_on
 from tests.support.ui.console import Console, at_step, offered, until
-from tests.ui.test_presentation import present
-from tests.ui.test_shell_pane import entered, leave
+from tests.support.ui.presentation import present
+from tests.support.ui.shell_pane import entered, leave
 
 DEFINITION = "id: own\ntitle: Ours\ncredit: Test of pghalab\nby_heart:\n  start haproxy: run the proxy\n"
 STEP = """

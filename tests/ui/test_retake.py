@@ -11,9 +11,9 @@ from pghalab.app import PghalabApp
 from pghalab.classroom.screens.participant import ParticipantApp
 from pghalab.screens.dialogs import Confirm
 from pghalab.screens.home import HomeScreen
+from tests.support.fake_lab.retake_lesson import obey, write_lesson
 from tests.support.ui.console import Console, opened, shown, until
-from tests.ui.test_home import list_lines, select
-from tests.unit.session.steps.test_retake import obey, write_lesson
+from tests.support.ui.home import list_lines, select
 
 OFFER = "Try it alone › 1 exercise needed the solution"
 

@@ -10,11 +10,9 @@ from dataclasses import replace
 
 import pytest
 from textual import events
-from textual.keys import _character_to_key
 
 from pghalab.lab.types import LabError, LinkChanged
 from pghalab.screens.home import HomeScreen
-from pghalab.screens.lesson.shells import ShellArea
 from pghalab.widgets.live_pane import MapPane
 from pghalab.widgets.shell.shell_pane import Tab
 from pghalab.widgets.shell.terminal import TerminalView
@@ -23,43 +21,7 @@ from tests.support.fake_lab.board import BECOMES, BashTerminal
 from tests.support.fake_lab.shop_lesson import SHOP, write_shop
 from tests.support.substitution import substitute
 from tests.support.ui.console import COURSE, Console, alerts, at_step, held_back, notified, offered, shown, until
-
-READY = b"\x1b[?2004h"
-"""bash reads its line and accepts bracketed pastes."""
-LEAVE = "ctrl+right_square_bracket"
-
-
-def area(console):
-    return console.app.screen.query_one(ShellArea)
-
-
-def drawn(console):
-    """Return the text of the terminal in front."""
-    view = area(console).view
-    return "\n".join(view.render_line(y).text for y in range(view.content_size.height)) if view is not None else ""
-
-
-async def entered(console, pilot, key="s"):
-    """Press a key that opens the first shell, and return its terminal."""
-    await pilot.press(key)
-    await until(pilot, lambda: any(tab.shell.state == "open" for tab in area(console).query(Tab)))
-    (terminal,) = [one for node in console.lab.nodes.values() for one in node.shells]
-    terminal.prompt()
-    terminal.say(READY)
-    await until(pilot, lambda: any(view.accepts_pastes for view in area(console).query(TerminalView)))
-    return terminal
-
-
-async def leave(console, pilot):
-    await pilot.press(LEAVE)
-    await until(pilot, lambda: not area(console).has_focus_within)
-
-
-def post(console, text):
-    """Post keys at once, as a terminal does with what was typed while the console was busy."""
-    for character in text:
-        key = "enter" if character == "\r" else _character_to_key(character)
-        console.app.post_message(events.Key(key, character))
+from tests.support.ui.shell_pane import LEAVE, area, drawn, entered, leave, post
 
 
 async def test_shell_gets_every_key_except_leave(folder):

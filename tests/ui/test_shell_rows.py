@@ -6,7 +6,7 @@ from pghalab.session.shells.screen_programs import LIST_PROCESSES
 from tests.support.fake_lab.course import write_course
 from tests.support.ui.console import Console, at_step, notified, offered, until
 from tests.support.ui.night import read_screen, see
-from tests.ui.test_shell_pane import area, drawn, entered, leave
+from tests.support.ui.shell_pane import area, drawn, entered, leave
 
 OPEN = b"\x1b[?1049h"
 CLOSE = b"\x1b[?1049l"

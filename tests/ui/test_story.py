@@ -10,12 +10,8 @@ from pghalab.widgets.live_pane import EventsPane
 from pghalab.widgets.story import StoryView
 from tests.support.cluster.stories import find_state, list_updates, play_failure
 from tests.support.ui.console import at_step, opened, until
-from tests.ui.test_exercise import console
-from tests.ui.test_history import lines, text
-from tests.ui.test_presentation import presentation
-from tests.ui.test_projector import crash, kill_leader
-
-__all__ = ["console", "crash"]
+from tests.support.ui.presentation import kill_leader, presentation
+from tests.support.ui.screen_text import lines, text
 
 
 class StoryApp(App):
@@ -70,12 +66,12 @@ async def test_lesson_and_cluster_view_tell_a_failure_until_a_question_opens(cra
         assert "are waiting" not in text(app) and "no action" not in text(app)
 
 
-async def test_exercise_has_no_story_in_the_lesson_the_events_or_the_history(console):
-    app = console.app
-    console.done = ["third-break"]
+async def test_exercise_has_no_story_in_the_lesson_the_events_or_the_history(exercise_console):
+    app = exercise_console.app
+    exercise_console.done = ["third-break"]
     async with app.run_test(size=(200, 50)) as pilot:
-        await at_step(console, pilot, "third-repair")
-        console.feed(*list_updates(find_state("cut-etcd-and-replicas", "behind")))
+        await at_step(exercise_console, pilot, "third-repair")
+        exercise_console.feed(*list_updates(find_state("cut-etcd-and-replicas", "behind")))
         await pilot.press("7")
         await until(pilot, lambda: "no longer holds" in text(app))
         assert "WAL" not in text(app) and "DCS" not in text(app)

@@ -17,7 +17,7 @@ from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.board import BashTerminal
 from tests.support.terminal.lesson_screen import squeeze
 from tests.support.ui.console import Console, at_step, offered, opened, painted, until
-from tests.ui.test_shell_pane import area, post
+from tests.support.ui.shell_pane import area, post
 
 SCROLLING = {"build": [], "evening": ["backup-restore"]}
 """The steps whose task does not fit beside the reason for a failure."""

@@ -4,106 +4,19 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from typing import Any
 
-from textual.app import App, ComposeResult
-from textual.pilot import Pilot
 from textual.widgets import Input
 
 from pghalab.terminal import engine
 from pghalab.widgets.shell import terminal
-from pghalab.widgets.shell.terminal import MAX_BACKLOG_BYTES, TerminalView
+from pghalab.widgets.shell.terminal import MAX_BACKLOG_BYTES
 from tests.support.ui.console import until
-
-COLUMNS = 40
-ROWS = 8
-
-
-class Alone(App[None]):
-    """A terminal beside another widget. The terminal's messages are recorded."""
-
-    CSS = "TerminalView { height: 1fr; } #other { dock: bottom; height: 1; border: none; }"
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.view = TerminalView(self.take_typed)
-        self.said: list[Any] = []
-        self.typed = b""
-
-    def compose(self) -> ComposeResult:
-        yield self.view
-        yield Input(id="other")
-
-    def take_typed(self, _: TerminalView, data: bytes) -> None:
-        self.typed += data
-
-    def on_terminal_view_resized(self, event: TerminalView.Resized) -> None:
-        self.said.append(("size", event.columns, event.rows))
-
-    def on_terminal_view_left(self) -> None:
-        self.said.append("left")
-        self.query_one("#other").focus()
-
-    def on_terminal_view_copied(self, event: TerminalView.Copied) -> None:
-        self.said.append(("copied", event.text))
-
-    def on_terminal_view_moved(self, event: TerminalView.Moved) -> None:
-        self.said.append(("below", event.below))
-
-    def on_terminal_view_full_screen_requested(self) -> None:
-        self.said.append("full screen")
-
-    def took(self) -> bytes:
-        """Return the input since the last call."""
-        typed = self.typed
-        self.typed = b""
-        return typed
-
-
-@asynccontextmanager
-async def alone(
-    size: tuple[int, int] = (COLUMNS, ROWS + 1), *, bordered: bool = False
-) -> AsyncIterator[tuple[Alone, Pilot[None]]]:
-    """Open a focused terminal that fills this size except for one row."""
-    app = Alone()
-    if bordered:
-        app.view.styles.border = ("round", "red")
-        app.view.styles.padding = (0, 1)
-    async with app.run_test(size=size) as pilot:
-        app.view.focus()
-        await until(pilot, lambda: app.view.terminal or app.view.missing)
-        await pilot.pause()
-        yield app, pilot
-
-
-async def drawn(app: Alone, pilot: Pilot[None], data: str | bytes) -> None:
-    """Feed output, and wait until it is drawn."""
-    app.view.feed(data if isinstance(data, bytes) else data.encode())
-    await until(pilot, lambda: app.view.backlog == 0)
-    await pilot.pause()
-
-
-def shown(app: Alone) -> list[str]:
-    """Return the painted rows without trailing blanks."""
-    return [app.view.render_line(y).text.rstrip() for y in range(app.view.content_size.height)]
-
-
-def reversed_cells(app: Alone, y: int) -> list[int]:
-    """Return the reversed columns of a row."""
-    columns: list[int] = []
-    x = 0
-    for segment in app.view.render_line(y):
-        width = segment.cell_length
-        if segment.style is not None and segment.style.reverse:
-            columns += range(x, x + width)
-        x += width
-    return columns
+from tests.support.ui.terminal_widget import COLUMNS, ROWS, TerminalApp, drawn, open_terminal, reversed_cells, shown
 
 
 async def test_output_is_drawn():
-    async with alone() as (app, pilot):
+    async with open_terminal() as (app, pilot):
         assert app.said[0] == ("size", COLUMNS, ROWS)
         await drawn(app, pilot, "$ echo \x1b[1;32mhi\x1b[m\r\nhi\r\n$ ")
         assert shown(app)[:3] == ["$ echo hi", "hi", "$"]
@@ -119,7 +32,7 @@ async def test_output_is_drawn():
 
 
 async def test_only_changed_rows_are_painted(monkeypatch):
-    async with alone() as (app, pilot):
+    async with open_terminal() as (app, pilot):
         await drawn(app, pilot, "one\r\ntwo\r\nthree")
         painted: list[int] = []
         monkeypatch.setattr(app.view, "refresh", lambda *regions: painted.extend(region.y for region in regions))
@@ -128,7 +41,7 @@ async def test_only_changed_rows_are_painted(monkeypatch):
 
 
 async def test_program_gets_every_key_except_leave():
-    async with alone() as (app, pilot):
+    async with open_terminal() as (app, pilot):
         await pilot.press("l", "s", "space", "A", "$", "tab", "up", "ctrl+c", "ctrl+d", "escape", "enter", "f1", "?")
         await pilot.press("backspace", "ctrl+a", "ctrl+backslash", "ctrl+underscore", "alt+b", "shift+tab", "ctrl+left")
         assert app.took() == (b"ls A$\t\x1b[A\x03\x04\x1b\r\x1bOP?" + b"\x7f\x01\x1c\x1f\x1bb\x1b[Z\x1b[1;5D")
@@ -146,7 +59,7 @@ async def test_keys_before_the_engine_is_loaded_are_sent(monkeypatch):
         assert gate.wait(20)
 
     monkeypatch.setattr(terminal, "warm_up", slow)
-    app = Alone()
+    app = TerminalApp()
     async with app.run_test(size=(COLUMNS, ROWS + 1)) as pilot:
         app.view.focus()
         app.view.feed(b"early")
@@ -162,7 +75,7 @@ async def test_missing_engine_is_reported(monkeypatch):
         raise engine.NoEngineError("this machine has no terminal engine (musl)")
 
     monkeypatch.setattr(terminal, "warm_up", none)
-    async with alone((120, 9)) as (app, pilot):
+    async with open_terminal((120, 9)) as (app, pilot):
         app.view.feed(b"x")
         await pilot.press("l", "enter")
         assert shown(app)[0] == (
@@ -175,7 +88,7 @@ async def test_missing_engine_is_reported(monkeypatch):
 
 
 async def test_scrolling_by_keys():
-    async with alone() as (app, pilot):
+    async with open_terminal() as (app, pilot):
         await drawn(app, pilot, "\r\n".join(f"line {number}" for number in range(100)))
         await pilot.press("shift+pageup")
         assert shown(app)[0] == "line 85"
@@ -190,7 +103,7 @@ async def test_scrolling_by_keys():
 
 
 async def test_mouse_wheel():
-    async with alone() as (app, pilot):
+    async with open_terminal() as (app, pilot):
         await drawn(app, pilot, "\r\n".join(f"line {number}" for number in range(100)))
         await pilot._post_mouse_events([wheel_up()], widget=app.view, button=0)
         await pilot.pause()
@@ -210,7 +123,7 @@ def wheel_up() -> Any:
 
 
 async def test_drag_selects_and_copies():
-    async with alone() as (app, pilot):
+    async with open_terminal() as (app, pilot):
         await drawn(app, pilot, "one two three\r\nfour")
         await pilot.mouse_down(app.view, offset=(4, 0))
         await pilot.hover(app.view, offset=(2, 1))
@@ -228,7 +141,7 @@ async def test_drag_selects_and_copies():
 
 
 async def test_shift_selects_while_the_program_has_the_mouse():
-    async with alone() as (app, pilot):
+    async with open_terminal() as (app, pilot):
         await drawn(app, pilot, "\x1b[?1002h\x1b[?1006hhello")
         await pilot.mouse_down(app.view, offset=(1, 0))
         await pilot.hover(app.view, offset=(3, 0))
@@ -242,7 +155,7 @@ async def test_shift_selects_while_the_program_has_the_mouse():
 
 
 async def test_search():
-    async with alone() as (app, pilot):
+    async with open_terminal() as (app, pilot):
         await drawn(app, pilot, "needle 1\r\n" + "x\r\n" * 40 + "needle 2\r\n" + "x\r\n" * 40)
         await pilot.press("f3", *"Needle", "enter")
         assert "needle 2" in shown(app)
@@ -263,7 +176,7 @@ async def test_search():
 
 
 async def test_resize():
-    async with alone() as (app, pilot):
+    async with open_terminal() as (app, pilot):
         await drawn(app, pilot, "0123456789" * 5)
         assert shown(app)[1] == "0123456789"
         await pilot.resize_terminal(60, 12)
@@ -276,7 +189,7 @@ async def test_resize():
 
 
 async def test_replies_are_limited():
-    async with alone() as (app, pilot):
+    async with open_terminal() as (app, pilot):
         await drawn(app, pilot, "ab\x1b[6n")
         assert app.took() == b"\x1b[1;3R"
         await drawn(app, pilot, "\x1b[6n" * 200_000)
@@ -284,7 +197,7 @@ async def test_replies_are_limited():
 
 
 async def test_ambiguous_characters_keep_the_columns():
-    async with alone() as (app, pilot):
+    async with open_terminal() as (app, pilot):
         await drawn(app, pilot, "中|\r\n👩‍💻|\r\n🇩🇪|\r\n☁️|\r\ne\u0301|\r\n\u0e33|")
         for y in range(6):
             strip = app.view.render_line(y)
@@ -294,7 +207,7 @@ async def test_ambiguous_characters_keep_the_columns():
 
 async def test_reader_waits_for_a_large_backlog(monkeypatch):
     data = b"".join(b"%d\r\n" % number for number in range(100_000))
-    async with alone((120, 41)) as (app, pilot):
+    async with open_terminal((120, 41)) as (app, pilot):
         most = 0
 
         async def read() -> None:
@@ -320,7 +233,7 @@ async def test_reader_waits_for_a_large_backlog(monkeypatch):
 
 async def test_keys_are_answered_during_large_output():
     """Keys must not wait until 2 MB are drawn."""
-    async with alone((120, 41)) as (app, pilot):
+    async with open_terminal((120, 41)) as (app, pilot):
         app.view.feed(b"".join(b"%d\r\n" % number for number in range(300_000)))
         answered = 0
         while app.view.backlog:

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 from textual.pilot import Pilot
 
+from tests.support.terminal.recordings import recording
 from tests.support.ui.console import until
-from tests.ui.test_terminal import Alone, alone, drawn, reversed_cells, shown
-from tests.unit.terminal.test_recordings import recording
+from tests.support.ui.terminal_widget import TerminalApp, drawn, open_terminal, reversed_cells, shown
 
 
 def data(moment: dict[str, Any]) -> bytes:
@@ -21,14 +21,14 @@ def data(moment: dict[str, Any]) -> bytes:
 @pytest.mark.parametrize("name", ["psql", "vim"])
 async def test_recording_is_painted(name):
     recorded = recording(name)
-    async with alone((recorded["columns"], recorded["rows"] + 1)) as (app, pilot):
+    async with open_terminal((recorded["columns"], recorded["rows"] + 1)) as (app, pilot):
         for moment in recorded["moments"]:
             await drawn(app, pilot, data(moment))
             painted = [strip.text.rstrip() for strip in app.screen._compositor.render_strips()[: recorded["rows"]]]
             assert painted == shown(app) == moment["rows"], moment["typed"]
 
 
-async def at(app: Alone, pilot: Pilot[None], name: str, typed: str) -> None:
+async def at(app: TerminalApp, pilot: Pilot[None], name: str, typed: str) -> None:
     """Draw a recording up to the moment after this input."""
     for moment in recording(name)["moments"]:
         await drawn(app, pilot, data(moment))
@@ -38,7 +38,7 @@ async def at(app: Alone, pilot: Pilot[None], name: str, typed: str) -> None:
 
 
 async def test_matches_in_less_are_reversed():
-    async with alone((80, 25)) as (app, pilot):
+    async with open_terminal((80, 25)) as (app, pilot):
         await at(app, pilot, "less", "/tcp\r")
         for y in range(23):
             found = [x for x in range(78) if shown(app)[y][x : x + 3] == "tcp"]
@@ -54,7 +54,7 @@ def up_to(name: str, typed: str) -> Callable[[Pilot[Any]], Awaitable[None]]:
 
     async def run(pilot: Pilot[Any]) -> None:
         app = pilot.app
-        assert isinstance(app, Alone)
+        assert isinstance(app, TerminalApp)
         app.view.focus()
         await until(pilot, lambda: app.view.terminal)
         await at(app, pilot, name, typed)
@@ -65,6 +65,6 @@ def up_to(name: str, typed: str) -> Callable[[Pilot[Any]], Awaitable[None]]:
 @pytest.mark.parametrize("theme", ["textual-dark"])
 @pytest.mark.parametrize(("name", "typed"), [("vim", ":set number\r"), ("top", "1")], ids=["vim", "top"])
 def test_picture(snap_compare, name, typed, theme):
-    app = Alone()
+    app = TerminalApp()
     app.theme = theme
     assert snap_compare(app, terminal_size=(80, 25), run_before=up_to(name, typed))

@@ -8,12 +8,11 @@ from pghalab.session.snapshots import DISABLE_VARIABLE
 from pghalab.widgets.shell.shell_pane import Tab
 from tests.support.cluster import views
 from tests.support.cluster.member_tables import HEALTHY
+from tests.support.course.sample_steps import READ, START_ON_PGHA1
 from tests.support.fake_lab.board import BashTerminal
 from tests.support.ui.console import alerts, at_step, held_back, offered, painted, until
-from tests.ui.test_going_on import FIRST, GO_ON, READ, create_console, open_shell
-from tests.ui.test_shell_pane import area, drawn, leave, post
+from tests.support.ui.shell_pane import GO_ON, area, drawn, leave, open_shell, post
 
-__all__ = ["create_console"]
 SIZES = [(80, 24), (120, 40), (200, 50)]
 LIST = """id: list
 kind: command
@@ -36,8 +35,8 @@ def list_heavy_edges(console):
 
 
 @pytest.mark.parametrize("size", SIZES, ids=str)
-async def test_only_the_pane_that_gets_the_keys_is_marked_and_offers_any(create_console, size):
-    console = create_console(LIST)
+async def test_only_the_pane_that_gets_the_keys_is_marked_and_offers_any(create_shell_console, size):
+    console = create_shell_console(LIST)
     async with console.app.run_test(size=size) as pilot:
         screen = await at_step(console, pilot, "list")
         console.feed(views.nodes(), views.etcd(), views.patroni())
@@ -53,8 +52,8 @@ async def test_only_the_pane_that_gets_the_keys_is_marked_and_offers_any(create_
         assert screen.step.title in edge
 
 
-async def test_click_moves_the_mark_with_the_keys(create_console):
-    console = create_console(LIST)
+async def test_click_moves_the_mark_with_the_keys(create_shell_console):
+    console = create_shell_console(LIST)
     async with console.app.run_test(size=(120, 40)) as pilot:
         await at_step(console, pilot, "list")
         await open_shell(console, pilot)
@@ -65,8 +64,8 @@ async def test_click_moves_the_mark_with_the_keys(create_console):
         await until(pilot, lambda: "Enter: run" in offered(console))
 
 
-async def test_marked_shell_gets_the_keys_after_losing_the_focus(create_console):
-    console = create_console(LIST)
+async def test_marked_shell_gets_the_keys_after_losing_the_focus(create_shell_console):
+    console = create_shell_console(LIST)
     async with console.app.run_test(size=(80, 24)) as pilot:
         screen = await at_step(console, pilot, "list")
         terminal = await open_shell(console, pilot)
@@ -76,8 +75,8 @@ async def test_marked_shell_gets_the_keys_after_losing_the_focus(create_console)
         assert console.app.screen is screen
 
 
-async def test_answer_is_not_called_wrong_before_it_is_checked(create_console, monkeypatch):
-    console = create_console(LIST)
+async def test_answer_is_not_called_wrong_before_it_is_checked(create_shell_console, monkeypatch):
+    console = create_shell_console(LIST)
     async with console.app.run_test(size=(80, 24)) as pilot:
         await at_step(console, pilot, "list")
         await open_shell(console, pilot)
@@ -93,8 +92,8 @@ async def test_answer_is_not_called_wrong_before_it_is_checked(create_console, m
 
 
 @pytest.mark.parametrize("size", SIZES[:2], ids=str)
-async def test_failure_that_the_step_asks_for_is_shown_once_and_without_a_repair(create_console, size):
-    console = create_console(f"{FIRST}\ndrill: true")
+async def test_failure_that_the_step_asks_for_is_shown_once_and_without_a_repair(create_shell_console, size):
+    console = create_shell_console(f"{START_ON_PGHA1}\ndrill: true")
     async with console.app.run_test(size=size) as pilot:
         await at_step(console, pilot, "start-pgha1")
         console.feed(views.nodes(), views.etcd(), views.patroni())
@@ -105,8 +104,8 @@ async def test_failure_that_the_step_asks_for_is_shown_once_and_without_a_repair
         assert not alerts(console)
 
 
-async def test_other_failure_names_the_keys_that_work_from_the_shell(create_console):
-    console = create_console(FIRST)
+async def test_other_failure_names_the_keys_that_work_from_the_shell(create_shell_console):
+    console = create_shell_console(START_ON_PGHA1)
     async with console.app.run_test(size=(80, 24)) as pilot:
         await at_step(console, pilot, "start-pgha1")
         await open_shell(console, pilot)
@@ -114,8 +113,8 @@ async def test_other_failure_names_the_keys_that_work_from_the_shell(create_cons
         await until(pilot, lambda: "Press Ctrl-], then B to start" in alerts(console))
 
 
-async def test_notice_stands_once_and_leaves_the_keys_visible(create_console):
-    console = create_console(FIRST)
+async def test_notice_stands_once_and_leaves_the_keys_visible(create_shell_console):
+    console = create_shell_console(START_ON_PGHA1)
     async with console.app.run_test(size=(80, 24), notifications=True) as pilot:
         await at_step(console, pilot, "start-pgha1")
         await open_shell(console, pilot)
@@ -126,8 +125,8 @@ async def test_notice_stands_once_and_leaves_the_keys_visible(create_console):
         assert painted(console).count("A notice") == 1
 
 
-async def test_member_table_fits_the_narrow_shell(create_console):
-    console = create_console(FIRST)
+async def test_member_table_fits_the_narrow_shell(create_shell_console):
+    console = create_shell_console(START_ON_PGHA1)
     async with console.app.run_test(size=(80, 24)) as pilot:
         await at_step(console, pilot, "start-pgha1")
         terminal = await open_shell(console, pilot)
@@ -135,8 +134,8 @@ async def test_member_table_fits_the_narrow_shell(create_console):
         await until(pilot, lambda: re.search(r"\| Member \| Role .* Replay LSN \| Lag \|", drawn(console)))
 
 
-async def test_tabs_have_different_names_and_the_current_one_is_visible(create_console):
-    console = create_console(FIRST)
+async def test_tabs_have_different_names_and_the_current_one_is_visible(create_shell_console):
+    console = create_shell_console(START_ON_PGHA1)
     async with console.app.run_test(size=(80, 24)) as pilot:
         screen = await at_step(console, pilot, "start-pgha1")
         await open_shell(console, pilot)
@@ -148,9 +147,9 @@ async def test_tabs_have_different_names_and_the_current_one_is_visible(create_c
         await until(pilot, lambda: "━ postgres@pgha1 ━" in painted(console))
 
 
-async def test_key_that_continues_runs_a_page_with_nothing_to_type(create_console):
-    work = FIRST.replace("kind: command", "kind: lab").replace("silent: true", "expect: started")
-    console = create_console(work.replace("start etcd", "etcd --config-file etcd.yaml"), READ)
+async def test_key_that_continues_runs_a_page_with_nothing_to_type(create_shell_console):
+    work = START_ON_PGHA1.replace("kind: command", "kind: lab").replace("silent: true", "expect: started")
+    console = create_shell_console(work.replace("start etcd", "etcd --config-file etcd.yaml"), READ)
     async with console.app.run_test(size=(80, 24)) as pilot:
         await at_step(console, pilot, "start-pgha1")
         await pilot.press(GO_ON)

@@ -6,7 +6,7 @@ from tests.support.cluster.map_states import load_state
 from tests.support.fake_lab.board import BashTerminal
 from tests.support.fake_lab.shop_lesson import write_shop
 from tests.support.ui.console import Console, at_step, opened, painted, until
-from tests.ui.test_presentation import presentation
+from tests.support.ui.presentation import presentation
 
 LONG = "\n\n".join(f"Paragraph {number}." for number in range(12))
 LESSON = f"""\

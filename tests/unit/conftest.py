@@ -8,6 +8,8 @@ import pytest
 
 from pghalab.course.journal import Journal
 from tests.support.cluster.monitored_lab import MonitoredLab
+from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.board import BashTerminal
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.fake_lab.sources import FakeSources
 
@@ -47,3 +49,26 @@ def alone(no_engine: None) -> None:
 def monitored(monkeypatch: pytest.MonkeyPatch) -> MonitoredLab:
     """A lab of three nodes with a monitor."""
     return MonitoredLab(monkeypatch)
+
+
+@pytest.fixture
+def bench_with_shells(tmp_path, lab, sources, monkeypatch):
+    """A harness whose nodes have shells that run commands."""
+    made = Bench(tmp_path / "state", lab, sources)
+
+    def obeys(line):
+        if "start etcd" in line:
+            lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        return "1\n2\n" if "echo" in line else ""
+
+    monkeypatch.setattr(BashTerminal, "obeys", staticmethod(obeys))
+    monkeypatch.setattr(BashTerminal, "slow", False)
+    for node in lab.nodes.values():
+        node.opens = BashTerminal
+    return made
+
+
+@pytest.fixture
+def bench(tmp_path, lab, sources):
+    """A harness for sessions on the lab in memory."""
+    return Bench(tmp_path / "state", lab, sources)

@@ -31,3 +31,7 @@ def shipped_course():
 def shipped_recording():
     """Return the recording of the shipped course."""
     return read_recording(SHIPPED)
+
+
+def list_step_ids(*lessons):
+    return [step.id for lesson in shipped_course().lessons if lesson.id in lessons for step in lesson.steps]

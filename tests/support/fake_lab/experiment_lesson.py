@@ -54,6 +54,7 @@ checks:
     within: 0.1
 ```
 {LAST_PAGE}"""
+ANSWER = "That is the lease."
 
 
 def write_experiment(folder, changes=None):

@@ -6,8 +6,8 @@ from pghalab.lab.types import CommandResult
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.support.fake_lab.board import BashTerminal
-from tests.unit.presenter.test_presentation import PresentationTester
-from tests.unit.session.test_session import PublishedEvents
+from tests.support.session.lifecycle import PublishedEvents
+from tests.support.session.presentation import PresentationTester
 
 _HEAD = "---\nid: {id}\ntitle: {title}\nminutes: 2\ncredit: Test of pghalab\n{more}---\n"
 

@@ -16,7 +16,7 @@ from pghalab.terminal import TerminalEmulator
 from pghalab.terminal.keys import Modifiers
 from pghalab.terminal.selection import Unit
 from pghalab.widgets.shell.terminal_render import render_row
-from tests.unit.terminal.test_recordings import NAMES, recording
+from tests.support.terminal.recordings import NAMES, recording
 
 PIECES = [
     *(b"\x1b[?%dh" % mode for mode in (3, 5, 6, 7, 69, 1003, 1006, 1049, 2004, 2026, 2027)),

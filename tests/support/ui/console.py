@@ -15,6 +15,7 @@ from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.widgets.lesson.key_hints import KeyHints
 from tests.support import waiting
 from tests.support.fake_lab.backend import Bench
+from tests.support.ui import screen_text
 
 COURSE = Path(__file__).parent / "course"
 DATA_NODES = ("pgha1", "pgha2", "pgha3")
@@ -83,7 +84,7 @@ def shown(console):
 
 def painted(console):
     """Return the text that the terminal shows."""
-    return "\n".join(strip.text for strip in console.app.screen._compositor.render_strips())
+    return screen_text.text(console.app)
 
 
 def offered(console):

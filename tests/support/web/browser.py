@@ -8,6 +8,8 @@ import pytest
 from tests.support.web.console_view import ConsoleView
 
 NAMES = ("chromium-headless-shell", "chromium", "google-chrome", "chromium-browser")
+PHONE = {"width": 390, "height": 844}
+LAPTOP = {"width": 1280, "height": 800}
 
 
 def chromium():

@@ -12,11 +12,10 @@ from pghalab.classroom.audience import ClassAudience
 from pghalab.classroom.status.messages import ParticipantAnswer, ParticipantStatus
 from pghalab.lab.host import json_lines
 from pghalab.session.events import EstimatesReceived, QuestionHidden, QuestionShown, VotesCounted
+from tests.support.course.sample_steps import ASKS, GUESS, MEASURES
 from tests.support.fake_lab.backend import Bench
-from tests.unit.classroom.status.test_status import ASKS
-from tests.unit.course.test_estimates import GUESS, MEASURES
-from tests.unit.presenter.audience.test_feed import serve_page
-from tests.unit.session.test_session import opened
+from tests.support.session.lifecycle import opened
+from tests.support.session.page_feed import serve_page
 
 
 @pytest.fixture

@@ -29,11 +29,11 @@ from pghalab.image.node_programs.ledger import Row
 from pghalab.image.node_programs.writer import describe_gaps
 from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.text import to_ascii
+from tests.support.cluster.healthy import HEALTHY_ETCD, HEALTHY_NODES, HEALTHY_PATRONI
 from tests.support.cluster.monitored_lab import MonitoredLab
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.paths import RECORDINGS
 from tests.support.waiting import until
-from tests.unit.commands.test_status import HEALTHY, WELL, WRITES
 
 CHECKS = (RECORDINGS / "writer.txt").read_text().split("\n\n")
 """The output of the command on pgha4 before, during and after the crash of lesson 18, and after `writer stop`."""
@@ -218,11 +218,13 @@ async def test_status_shows_the_writers():
     lab.nodes["pgha4"].answers["writer"] = CHECKS[2]
     seen = await fetch_writers(lab.nodes, 3)
     assert seen.value == AFTER
-    text = status.format_tables(ClusterState(nodes=WRITES, etcd=HEALTHY, patroni=WELL, writes=seen))
+    text = status.format_tables(
+        ClusterState(nodes=HEALTHY_NODES, etcd=HEALTHY_ETCD, patroni=HEALTHY_PATRONI, writes=seen)
+    )
     assert "\n".join(["", "Writes", *shown(AFTER)]) in text
     assert status.format_tables(
-        ClusterState(nodes=WRITES, etcd=HEALTHY, patroni=WELL, writes=Reading((), None, 0.0))
-    ) == status.format_tables(ClusterState(nodes=WRITES, etcd=HEALTHY, patroni=WELL))
+        ClusterState(nodes=HEALTHY_NODES, etcd=HEALTHY_ETCD, patroni=HEALTHY_PATRONI, writes=Reading((), None, 0.0))
+    ) == status.format_tables(ClusterState(nodes=HEALTHY_NODES, etcd=HEALTHY_ETCD, patroni=HEALTHY_PATRONI))
     assert (await fetch_writers(FakeLab(3).nodes, 3)).value == ()
     written = json.loads(json.dumps(change_to_json(ClusterState(writes=seen), "writes")))
     assert from_json(tuple[WriterStatus, ...], written["writes"]["value"]) == AFTER

@@ -25,7 +25,7 @@ from pghalab.commands import lab_context, status
 from pghalab.lab import doctor
 from pghalab.lab.types import LabError
 from pghalab.text import to_ascii
-from tests.support.cluster import views
+from tests.support.cluster.healthy import HEALTHY_ETCD, HEALTHY_NODES, HEALTHY_PATRONI
 from tests.support.cluster.recorded_states import parse_readings
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.fake_lab.recording import recording
@@ -94,29 +94,31 @@ def test_outdated_state_shows_its_age_and_the_reason(monkeypatch):
     assert "★ Leader" not in text
 
 
-HEALTHY = views.etcd()[1]
-WELL = views.patroni()[1]
-WRITES = views.nodes()[1]
 UNKNOWN: Reading[Any] = Reading(None, None, 0.0)
 
 
 def _nodes(**changes):
-    assert WRITES.value is not None
-    first, *others = WRITES.value
-    return replace(WRITES, value=(replace(first, **changes), *others))
+    assert HEALTHY_NODES.value is not None
+    first, *others = HEALTHY_NODES.value
+    return replace(HEALTHY_NODES, value=(replace(first, **changes), *others))
 
 
 @pytest.mark.parametrize(
     ("nodes", "etcd", "patroni", "expected"),
     [
-        (WRITES, HEALTHY, WELL, 0),
-        (_nodes(ssh="down"), HEALTHY, WELL, status.DEGRADED),
-        (_nodes(archive_problem="every attempt fails"), HEALTHY, WELL, status.DEGRADED),
-        (WRITES, ETCD, WELL, status.BROKEN),
-        (_nodes(writes=False), HEALTHY, WELL, status.BROKEN),
-        (replace(WRITES, error="no engine"), HEALTHY, WELL, status.UNKNOWN),
-        (WRITES, HEALTHY, replace(WELL, error="cannot read Patroni's keys in etcd"), status.UNKNOWN),
-        (WRITES, UNKNOWN, UNKNOWN, status.EMPTY),
+        (HEALTHY_NODES, HEALTHY_ETCD, HEALTHY_PATRONI, 0),
+        (_nodes(ssh="down"), HEALTHY_ETCD, HEALTHY_PATRONI, status.DEGRADED),
+        (_nodes(archive_problem="every attempt fails"), HEALTHY_ETCD, HEALTHY_PATRONI, status.DEGRADED),
+        (HEALTHY_NODES, ETCD, HEALTHY_PATRONI, status.BROKEN),
+        (_nodes(writes=False), HEALTHY_ETCD, HEALTHY_PATRONI, status.BROKEN),
+        (replace(HEALTHY_NODES, error="no engine"), HEALTHY_ETCD, HEALTHY_PATRONI, status.UNKNOWN),
+        (
+            HEALTHY_NODES,
+            HEALTHY_ETCD,
+            replace(HEALTHY_PATRONI, error="cannot read Patroni's keys in etcd"),
+            status.UNKNOWN,
+        ),
+        (HEALTHY_NODES, UNKNOWN, UNKNOWN, status.EMPTY),
         (Reading((), None, 0.0), UNKNOWN, UNKNOWN, status.EMPTY),
     ],
 )
@@ -131,7 +133,7 @@ class FakeMonitor:
         self.publish = publish
 
     async def poll_once(self):
-        return ClusterState(WRITES, HEALTHY, WELL, Reading((), None, 0.0))
+        return ClusterState(HEALTHY_NODES, HEALTHY_ETCD, HEALTHY_PATRONI, Reading((), None, 0.0))
 
     async def run(self):
         self.publish(ClusterState(NODES), "nodes")
@@ -179,7 +181,7 @@ def test_status_with_diagnoses(lab, as_json, capsys, tmp_path):
         told = json.loads(shown.out)
         assert (told["lab"], told["status"], told["troubles"]) == ("demo", 0, [])
         assert (told["etcd"]["value"]["majority"], told["etcd"]["value"]["can_lose"]) == (3, 2)
-        assert parse_readings(told)["patroni"].value == WELL.value
+        assert parse_readings(told)["patroni"].value == HEALTHY_PATRONI.value
         stopped, found = told["why"]["found"]
         assert (stopped["name"], stopped["nodes"]) == ("node-stopped", ["pgha3"])
         assert (found["name"], found["nodes"], found["severity"]) == ("etcd-root", ["pgha2"], "warning")

@@ -4,9 +4,8 @@ from dataclasses import replace
 
 from pghalab.course.asides import split_text
 from pghalab.course.parsing.lint import lint
+from tests.support.course.sample_steps import QUESTION, START
 from tests.support.fake_lab.course import write_course
-from tests.unit.presenter.test_presentation import QUESTION
-from tests.unit.session.test_session import START
 
 
 def test_only_whole_paragraphs_are_side_remarks(tmp_path):

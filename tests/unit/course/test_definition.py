@@ -23,8 +23,8 @@ from pghalab.course.yaml_lines import YamlError, parse_yaml
 from pghalab.lab.image.build import add_packages
 from pghalab.lab.settings import default_settings, load_settings, save_settings
 from pghalab.lab.types import CommandOutput, LinkChanged
+from tests.support.course.checks import failed, run_check
 from tests.support.fake_lab.backend import runner_on
-from tests.unit.course.checks.test_checks import failed, look
 
 DEFINITION = """id: acme
 title: Ours
@@ -68,10 +68,10 @@ async def test_command_check(lab, sources):
     node = lab.nodes["pgha2"]
     node.answers = {"count pgha2 192.168.50.11": "3 rows\n", "broken": CommandOutput(2, "no\nway\n", "", 0.0)}
     how = {"on": "pgha2", "command": "count {{node}} {{address}}"}
-    (result,) = await look(lab, sources, "command", how, prints="3 rows", words="three rows")
+    (result,) = await run_check(lab, sources, "command", how, prints="3 rows", words="three rows")
     assert (result.ok, result.check, result.actual) == (True, "three rows", "printed `3 rows`")
-    assert failed(await look(lab, sources, "command", how, prints="4")) == "the check printed `3 rows`, not `4`"
-    assert failed(await look(lab, sources, "command", on="pgha2", command="broken")) == (
+    assert failed(await run_check(lab, sources, "command", how, prints="4")) == "the check printed `3 rows`, not `4`"
+    assert failed(await run_check(lab, sources, "command", on="pgha2", command="broken")) == (
         "the check fails with `no way`"
     )
 

@@ -20,32 +20,13 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.lab.types import CommandResult, Output
 from pghalab.session.events import EstimatesReceived, QuestionHidden, QuestionShown
+from tests.support.course.sample_steps import GUESS, MEASURES, READ
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import Bench, runner_on
 from tests.support.fake_lab.course import write_course
-from tests.unit.presenter.audience.test_feed import following
-from tests.unit.presenter.test_presentation import bench as bench_with_shells
-from tests.unit.presenter.test_presentation import presentation
-from tests.unit.session.test_session import READ, opened
-
-__all__ = ["bench_with_shells"]
-
-GUESS = """id: guess
-kind: estimate
-estimate:
-  text: How long is the outage?
-  unit: seconds
-  measured_by: measures
-  pattern: '^gap ([\\d:.]+)'
-  explain: That is the lease."""
-MEASURES = """id: measures
-kind: command
-node: pgha1
-command: measure
-expect: gap 00:00:30.6
-checks:
-  - output: {contains: [gap]}
-    within: 0.1"""
+from tests.support.session.lifecycle import opened
+from tests.support.session.page_feed import following
+from tests.support.session.presentation import presentation
 
 
 def predict(runner):

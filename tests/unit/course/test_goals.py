@@ -5,23 +5,8 @@ from __future__ import annotations
 from pghalab.codec import from_json
 from pghalab.course.events import CheckResult
 from pghalab.course.goals import Goal, list_goals, list_other_failures
-from pghalab.course.models import CheckSpec, Step
 from pghalab.course.progress.step_status import StepStatus
-from pghalab.course.steps import ReadStep
-
-DEAD = "Patroni and PostgreSQL are dead"
-LEADS = "Another server leads"
-STEP = Step(
-    "kill",
-    "Kill",
-    ReadStep(),
-    "",
-    checks=tuple(CheckSpec("x", {}, 1, 1, goal=goal) for goal in (DEAD, "", LEADS, DEAD)),
-)
-
-
-def results(*passes):
-    return tuple(CheckResult("x", ok, "saw", "wanted", number=number) for number, ok in enumerate(passes, 1))
+from tests.support.course.goals import DEAD, LEADS, STEP, results
 
 
 def test_goals_are_open_before_the_first_check():

@@ -11,10 +11,10 @@ from pghalab.course.parsing.lint import lint
 from pghalab.course.progress.course_progress import lesson_state
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.reporting import SilentReporter, run_step, run_steps
+from tests.support.course.preparation import prepare
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.sources import FakeSources
 from tests.support.fake_lab.staged_lesson import LESSON, play_on
-from tests.unit.course.running.test_preparation import prepare
 
 
 def load(folder, text=LESSON):

@@ -33,9 +33,9 @@ from pghalab.replay.runner import describe_outdated
 from pghalab.text import clean
 from tests.recorders.faults import find_faults
 from tests.support.cluster.recorded_states import moment
+from tests.support.course.journal_entries import OWN, ran
 from tests.support.course.shipped import shipped_course, shipped_recording
 from tests.support.fake_lab.updates import apply
-from tests.unit.course.journal.test_export import OWN, ran
 
 COURSE = shipped_course()
 

@@ -9,47 +9,32 @@ import runpy
 import shutil
 import subprocess
 import sys
-import tarfile
-import types
 from datetime import datetime, timedelta
 
 import pytest
 
 from pghalab.lab.image.sources import IMAGE_FOLDER
-from tests.support.paths import DATA
+from tests.support.cluster.failover_report import (
+    DIED,
+    MAY_HAVE_DIED,
+    NO_ANSWER,
+    NO_START,
+    NORMAL_STOP,
+    PROGRAM,
+    REQUESTED,
+    UNKNOWN,
+    assert_conclusion,
+    conclude,
+    explain,
+    program,
+    unpack,
+)
 
-PROGRAM = IMAGE_FOLDER / "rootfs/usr/local/bin/failover-report"
 BUILDER = IMAGE_FOLDER.parent.parent / "scripts/build_failover_report.py"
-NODES = ("line1", "line2", "line3")
-program = types.ModuleType("failover_report")
-exec(compile(PROGRAM.read_text(encoding="utf-8"), PROGRAM, "exec"), program.__dict__)
-
-
-def explain(*arguments, zones=None, is_full=False):
-    """Return the report in one line."""
-    lines, _ = program.build_report([str(argument) for argument in arguments], zones or {}, None, is_full)
-    return " ".join(" ".join(lines).split())
-
-
-def conclude(*arguments, **options):
-    """Return the change of the leader and the cause, of the last outage."""
-    report = explain(*arguments, **options)
-    after_cause = r"Error|Blocked|Danger|Next|>|\d\d:\d\d:\d\d"
-    parts = re.search(rf"(unknown leader|\S+) -> (\S+)(?:(?! -> ).)*? What .*? Cause (.*?) (?:{after_cause}) ", report)
-    assert parts, report
-    return f"{parts[1]} -> {parts[2]}: {parts[3]}"
 
 
 def run(*arguments, **options):
     return subprocess.run([sys.executable, PROGRAM, *arguments], capture_output=True, text=True, check=False, **options)
-
-
-def unpack(name, folder):
-    with tarfile.open(DATA / name) as archive:
-        # Python 3.12 and 3.13 warn without a filter, and releases before 3.11.4 have none.
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)
-        archive.extractall(folder)
-    return folder
 
 
 @pytest.fixture(scope="session")
@@ -77,22 +62,6 @@ def test_program_has_the_syntax_of_python_3_6():
 
 
 # Recordings
-
-NORMAL_STOP = "was stopped in the normal way: for an update, a reboot, or by hand."
-REQUESTED = "It was requested: a switchover or a manual failover, not a fault."
-NO_ANSWER = "did not answer: it was off, or cut off."
-DIED = "died, but its machine kept running."
-MAY_HAVE_DIED = (
-    "Patroni on {0} was not running, but its machine answered. "
-    "Possibly: Patroni on {0} died. A quick reboot of its machine looks the same."
-)
-HANGS = "accepted connections, but did not answer: it was frozen or overloaded."
-UNKNOWN = "These logs do not show it."
-NO_START = 'had stopped, and could not start: could not access file "pg_gone": No such file or directory.'
-
-
-def assert_conclusion(conclusion, change, cause):
-    assert conclusion.startswith(change) and conclusion.partition(": ")[2].startswith(cause), conclusion
 
 
 def test_small_blocks_give_the_same_report(logs, monkeypatch):

@@ -9,7 +9,6 @@ import pytest
 from pghalab.course.answers.pages import TESTED_ON, format_page, list_commands
 from pghalab.course.parsing.builtin_answer_lint import ONLY_IF, RESULT
 from tests import answer_reference
-from tests.live import test_procedures
 from tests.support.course.messages import RECORDING, find_lines, list_messages, read_outputs
 from tests.support.course.shipped import shipped_course
 from tests.support.live.answers.instructions import (
@@ -19,7 +18,7 @@ from tests.support.live.answers.instructions import (
     read_instructions,
     read_shared_checks,
 )
-from tests.support.paths import DATA
+from tests.support.paths import DATA, ROOT
 
 COURSE = shipped_course()
 PROCEDURES = [answer for answer in COURSE.answers if answer.is_procedure]
@@ -106,7 +105,9 @@ def test_planned_procedure_names_its_risks_before_its_first_command(name, risks)
 
 
 def test_each_procedure_has_its_test():
-    assert [one.id for one in PROCEDURES if not hasattr(test_procedures, f"test_{one.id.replace('-', '_')}")] == []
+    source = (ROOT / "tests/live/test_procedures.py").read_text(encoding="utf-8")
+    tested = re.findall(r"(?m)^(?:async )?def test_(\w+)\(", source)
+    assert [one.id for one in PROCEDURES if one.id.replace("-", "_") not in tested] == []
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,5 @@
 """A step that prints a limit also states which healthy work the limit ends."""
 
-import re
 from dataclasses import replace
 
 import pytest
@@ -8,28 +7,7 @@ import pytest
 from pghalab.course.parsing.discovery import NIGHTS_FOLDER
 from pghalab.course.parsing.loader import load_course
 from tests.support.course.shipped import shipped_course
-
-# Each limit, and the words of its price.
-PRICES = {
-    "connect_timeout": "slow login",
-    "tcp_user_timeout": "bulk loads",
-    "keepalives_idle": "pause of the network",
-    "socketTimeout": "slowest query",
-    "statement_timeout": "slowest query",
-    "query_timeout": "slowest query",
-    "timeout client": "slowest query",
-    "timeout server": "slowest query",
-    "timeout connect": "misses two checks",
-    "timeout check": "misses two checks",
-    "retry_timeout": "shorter fault",
-    "primary_stop_timeout": "healthy shutdown",
-}
-HARMLESS = {"archive_timeout"}
-# A limit counts if it has a value. `primary_stop_timeout` is recommended without one.
-LIMIT = re.compile(
-    r"""(?:\w+_timeout|[a-z]+Timeout|keepalives_idle)(?=\s*[=:]\s*['"]?[1-9])"""
-    r"|timeout [a-z]+(?= [1-9]\d*[smh]\b)|primary_stop_timeout"
-)
+from tests.support.course.timeouts import HARMLESS, LIMIT, PRICES
 
 
 def find_limits_without_price(step):

@@ -7,7 +7,7 @@ from pghalab.cluster.server_role import ServerRole
 from pghalab.image.node_programs import power_off
 from pghalab.oncall import inspection
 from pghalab.oncall.debrief import describe_result, describe_verdict
-from tests.unit.oncall.test_phases import Game
+from tests.support.fake_lab.night import Game
 
 STOPPED = "{} is not streaming: Patroni is not running."
 STARTING = {"role": "replica", "state": "starting", "database_system_identifier": "7"}

@@ -13,7 +13,7 @@ from pghalab.oncall.listing import list_playable_nights
 from pghalab.oncall.night import list_nights
 from pghalab.oncall.results import NightResult, describe_best, read_results, save_if_best, save_results
 from pghalab.suggested_commands import NIGHT_LAB
-from tests.unit.oncall.test_phases import NIGHT, load
+from tests.support.fake_lab.night import NIGHT, load
 
 pytestmark = pytest.mark.usefixtures("own_state")
 (PASSWORD,) = (night for night in list_nights(load_course(NIGHTS_FOLDER)) if night.name == "password")

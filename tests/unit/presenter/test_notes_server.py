@@ -21,11 +21,11 @@ from pghalab.presenter.notes_server import (
 )
 from pghalab.presenter.presentation import Presentation
 from pghalab.presenter.status import CheckStatus, CommandStatus, PresentationStatus, QuestionStatus
+from tests.support.course.sample_steps import READ
 from tests.support.fake_lab.backend import Bench
 from tests.support.session.notes_host import notes_host
+from tests.support.session.presentation import presentation
 from tests.support.waiting import until
-from tests.unit.presenter.test_presentation import presentation
-from tests.unit.session.test_session import READ
 
 STATUS = PresentationStatus(
     "leader",

@@ -4,38 +4,29 @@ from __future__ import annotations
 
 import asyncio
 import re
-from contextlib import asynccontextmanager
-from random import Random
 
 import pytest
 
 from pghalab.lab.types import CommandResult, LabError, LinkChanged, Output
 from pghalab.presenter import step_player
 from pghalab.presenter.lab_preparation import SNAPSHOT
-from pghalab.presenter.playlist import Playlist, create_playlist, playlist_from
-from pghalab.presenter.presentation import CONTINUED, MIN_PAGE_SECONDS, RESTART_SECONDS, Presentation
+from pghalab.presenter.playlist import create_playlist, playlist_from
+from pghalab.presenter.presentation import CONTINUED, MIN_PAGE_SECONDS, RESTART_SECONDS
 from pghalab.presenter.status import PresentationChanged
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.session.events import CommandTyped, NoticePosted, QuestionHidden, QuestionShown, VotesCounted
 from pghalab.session.shells.command_tracker import EFFECT_SECONDS
 from tests.support.cluster import views
+from tests.support.course.patronictl_refusals import RESTART, RESTART_FAILED
+from tests.support.course.sample_steps import QUESTION, READ, START
 from tests.support.course.shipped import shipped_course
-from tests.support.fake_lab.backend import Bench
-from tests.support.fake_lab.board import BECOMES, BashTerminal, FakeBoard
+from tests.support.fake_lab.board import BECOMES, BashTerminal
 from tests.support.fake_lab.course import write_course
 from tests.support.fake_lab.shell import FakeTerminal
+from tests.support.session.presentation import presentation
 from tests.support.substitution import substitute
 from tests.support.waiting import until
-from tests.unit.course.running.test_patronictl_refusals import RESTART, RESTART_FAILED
-from tests.unit.session.test_session import READ, START, opened
 
-QUESTION = """id: quorum
-kind: question
-question:
-  text: How many may fail?
-  choices:
-    - {text: one, explain: Not so.}
-    - {text: two, explain: So it is., right: true}"""
 PRINTS = """id: prints
 kind: command
 node: pgha2
@@ -88,124 +79,13 @@ checks:
   - output: {{contains: ["1"]}}"""
 
 
-class PresentationTester:
-    def __init__(self, bench, session, published, **options):
-        self.bench = bench
-        self.session = session
-        self.published = published
-        self.now = 1000.0
-        course = session.state.course
-        first = options.pop("first", 0)
-        lessons = options.pop("lessons", ())
-        self.board = FakeBoard(session)
-        tempo = options.pop("tempo", TypingSpeed(1.0, 0.0))
-        self.show = Presentation(
-            session,
-            create_playlist(course, lessons) if lessons else Playlist(course, course.lessons[first:]),
-            self.board,
-            typing_speed=tempo,
-            clock=lambda: self.now,
-            random=Random(1),
-            **options,
-        )
-
-    @property
-    def status(self):
-        return [event for event in self.published.events if isinstance(event, PresentationChanged)][-1].status
-
-    @property
-    def shell(self):
-        found = self.bench.lab.nodes[self.board.front.node].shells[-1]
-        assert isinstance(found, BashTerminal)
-        return found
-
-    async def until(self, holds, times=1.0):
-        async with asyncio.timeout(10):
-            while not holds():
-                await asyncio.sleep(0.01)
-                self.now += 0.01 * times
-                self.show.tick()
-
-    @property
-    def is_busy(self):
-        return self.show.phase in ("moving", "running") or self.show.player.preparing
-
-    def is_at(self, phase):
-        return self.show.phase == phase
-
-    async def wait_for(self, phase, step=""):
-        # The clock runs faster while a time limit is awaited.
-        times = 20.0 if phase == "stopped" else 1.0
-        try:
-            await self.until(lambda: self.is_at(phase) and step in ("", self.show.step.id), times)
-        except TimeoutError:
-            raise AssertionError((phase, step, self.show.phase, self.show.step.id, self.status.warnings)) from None
-        if phase == "seen":
-            self.advance(MIN_PAGE_SECONDS + 0.1)
-
-    def advance(self, seconds):
-        self.now += seconds
-        self.show.tick()
-
-    async def answer(self, words, *, yes):
-        await self.until(lambda: self.board.confirmation)
-        assert words in self.board.confirmation.question and self.status.confirmation == self.board.confirmation
-        self.show.confirmations.answer(yes)
-
-    async def go_to(self, step, phase="say"):
-        """Press the key that continues until a step is in a phase."""
-        async with asyncio.timeout(30):
-            while (self.show.step.id, self.show.phase) != (step, phase):
-                assert not self.is_at("stopped") and not self.board.confirmation, self.status
-                self.advance(MIN_PAGE_SECONDS + 0.1)
-                self.show.next()
-                await self.until(lambda: not self.is_busy)
-        self.advance(MIN_PAGE_SECONDS + 0.1)
-
-    async def run_command(self):
-        self.show.next()
-        await self.until(lambda: self.show.player.is_typing)
-        self.show.next()
-        await self.wait_for("ready")
-        self.show.next()
-        # A quick command has its result at once.
-        await self.until(lambda: self.show.phase in ("running", "seen", "stopped"))
-
-
-@pytest.fixture
-def bench(tmp_path, lab, sources, monkeypatch):
-    made = Bench(tmp_path / "state", lab, sources)
-
-    def obeys(line):
-        if "start etcd" in line:
-            lab.nodes["pgha1"].processes["etcd"] = "postgres"
-        return "1\n2\n" if "echo" in line else ""
-
-    monkeypatch.setattr(BashTerminal, "obeys", staticmethod(obeys))
-    monkeypatch.setattr(BashTerminal, "slow", False)
-    for node in lab.nodes.values():
-        node.opens = BashTerminal
-    return made
-
-
 def start_etcd_silently(node, command):
     node.processes.update(etcd="postgres")
     return [CommandResult("exited", 0, 0.1)]
 
 
-@asynccontextmanager
-async def presentation(bench, *steps, **options):
-    async with opened(bench, *steps) as (session, published):
-        made = PresentationTester(bench, session, published, **options)
-        made.show.open()
-        try:
-            yield made
-        finally:
-            made.show.close()
-
-
-async def test_step_goes_through_its_phases(bench):
-    async with presentation(bench, START, READ) as tester:
+async def test_step_goes_through_its_phases(bench_with_shells):
+    async with presentation(bench_with_shells, START, READ) as tester:
         await tester.wait_for("say")
         assert tester.status.does == "type the command" and tester.status.command is not None
         assert (tester.status.command.who, tester.status.command.text) == ("postgres@pgha1", "start etcd")
@@ -222,7 +102,7 @@ async def test_step_goes_through_its_phases(bench):
         assert tester.shell.entered == ["start etcd"] and tester.session.state.steps["start"] == "done"
         assert [(held.check, held.ok) for held in tester.status.checks] == [("etcd is running", True)]
         assert [command.text for command in tester.status.commands] == ["start etcd"]
-        assert bench.runner.ran == [], "the console ran no command"
+        assert bench_with_shells.runner.ran == [], "the console ran no command"
         tester.show.next()
         await tester.wait_for("say", "read")
         assert tester.status.does == "end the presentation" and tester.status.next_step == ""
@@ -231,9 +111,9 @@ async def test_step_goes_through_its_phases(bench):
         assert tester.session.state.steps["read"] == "done"
 
 
-async def test_each_command_has_its_prompt_and_the_last_one_ends_the_step(bench, monkeypatch):
+async def test_each_command_has_its_prompt_and_the_last_one_ends_the_step(bench_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "slow", True)
-    async with presentation(bench, TWO_COMMANDS) as tester:
+    async with presentation(bench_with_shells, TWO_COMMANDS) as tester:
         await tester.wait_for("say")
         await tester.run_command()
         await tester.until(lambda: tester.shell.entered)
@@ -247,9 +127,11 @@ async def test_each_command_has_its_prompt_and_the_last_one_ends_the_step(bench,
         assert [line for line in tester.session.task_runner.runs["two"].buffer.lines if line] == ["1", "2", "1", "2"]
 
 
-async def test_no_command_follows_a_refusal_of_patronictl(bench, monkeypatch):
+async def test_no_command_follows_a_refusal_of_patronictl(bench_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: f"{RESTART_FAILED}\n"))
-    async with presentation(bench, substitute(TWO_COMMANDS, {"echo first": RESTART, '"1", "2"': "Success"})) as tester:
+    async with presentation(
+        bench_with_shells, substitute(TWO_COMMANDS, {"echo first": RESTART, '"1", "2"': "Success"})
+    ) as tester:
         await tester.wait_for("say")
         await tester.run_command()
         await tester.until(lambda: tester.is_at("stopped"))
@@ -257,9 +139,9 @@ async def test_no_command_follows_a_refusal_of_patronictl(bench, monkeypatch):
         assert any(RESTART_FAILED in warning for warning in tester.status.warnings)
 
 
-async def test_no_command_follows_in_a_shell_that_the_presenter_took(bench, monkeypatch):
+async def test_no_command_follows_in_a_shell_that_the_presenter_took(bench_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "slow", True)
-    async with presentation(bench, TWO_COMMANDS) as tester:
+    async with presentation(bench_with_shells, TWO_COMMANDS) as tester:
         await tester.wait_for("say")
         await tester.run_command()
         await tester.until(lambda: tester.shell.entered)
@@ -269,8 +151,8 @@ async def test_no_command_follows_in_a_shell_that_the_presenter_took(bench, monk
         assert tester.shell.entered == ["echo first"]
 
 
-async def test_command_of_several_lines_is_typed_whole(bench):
-    async with presentation(bench, PRINTS) as tester:
+async def test_command_of_several_lines_is_typed_whole(bench_with_shells):
+    async with presentation(bench_with_shells, PRINTS) as tester:
         await tester.wait_for("say")
         tester.show.next()
         await tester.until(lambda: tester.show.player.is_typing)
@@ -282,12 +164,14 @@ async def test_command_of_several_lines_is_typed_whole(bench):
         assert tester.shell.who[1:] == ("root", "pgha2") and len(tester.shell.entered) == 1
 
 
-async def test_step_runs_until_its_last_line_has_ended(bench, monkeypatch):
+async def test_step_runs_until_its_last_line_has_ended(bench_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
     monkeypatch.setattr(BashTerminal, "slow", True)
     # The lines after a subshell are entered together, and bash reports each line when it begins.
     monkeypatch.setattr(BashTerminal, "begin", lambda self, text: FakeTerminal.begin(self, text.partition("\n")[0]))
-    async with presentation(bench, substitute(START, {"command: start etcd": "command: |\n  (ls)\n  start"})) as tester:
+    async with presentation(
+        bench_with_shells, substitute(START, {"command: start etcd": "command: |\n  (ls)\n  start"})
+    ) as tester:
         await tester.wait_for("say")
         await tester.run_command()
         tester.shell.begin("start")
@@ -296,13 +180,13 @@ async def test_step_runs_until_its_last_line_has_ended(bench, monkeypatch):
         tester.advance(1.0)
         await asyncio.sleep(0)
         assert "start" not in tester.session.task_runner.runs and tester.is_at("running")
-        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         tester.shell.finish()
         await tester.wait_for("seen")
 
 
-async def test_step_that_only_prints_runs_again(bench, monkeypatch):
-    async with presentation(bench, PRINTS) as tester:
+async def test_step_that_only_prints_runs_again(bench_with_shells, monkeypatch):
+    async with presentation(bench_with_shells, PRINTS) as tester:
         await tester.wait_for("say")
         await tester.run_command()
         await tester.wait_for("seen")
@@ -315,9 +199,9 @@ async def test_step_that_only_prints_runs_again(bench, monkeypatch):
         assert tester.session.state.is_done("prints"), "it stays done"
 
 
-async def test_finished_step_runs_again_only_on_request(bench):
-    bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    async with presentation(bench, START) as tester:
+async def test_finished_step_runs_again_only_on_request(bench_with_shells):
+    bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with presentation(bench_with_shells, START) as tester:
         await tester.wait_for("say")
         await tester.until(lambda: tester.status.does == "show that the step is already done")
         tester.show.next()
@@ -329,23 +213,23 @@ async def test_finished_step_runs_again_only_on_request(bench):
         tester.show.next()
         await tester.wait_for("seen")
         assert tester.shell.entered == ["start etcd"]
-        entries = [entry for entry in bench.runner.journal.entries() if entry.get("step") == "start"]
+        entries = [entry for entry in bench_with_shells.runner.journal.entries() if entry.get("step") == "start"]
         assert [entry["event"] for entry in entries][-3:] == ["CommandStarted", "CommandEnded", "StepSeen"]
         assert entries[-1]["state"] == "done", "the journal has the state at the end of the step"
 
 
-async def test_command_that_is_not_needed_is_not_typed(bench):
-    bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    async with presentation(bench, ONLY_IF_STOPPED) as tester:
+async def test_command_that_is_not_needed_is_not_typed(bench_with_shells):
+    bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with presentation(bench_with_shells, ONLY_IF_STOPPED) as tester:
         await tester.wait_for("say")
         await tester.run_command()
         await tester.wait_for("seen")
         assert tester.shell.entered == ["echo started"]
 
 
-async def test_step_without_a_needed_command_only_waits_for_its_checks(bench):
-    bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    async with presentation(bench, f"{START}\nonly_if:\n  - {ETCD_IS_STOPPED}") as tester:
+async def test_step_without_a_needed_command_only_waits_for_its_checks(bench_with_shells):
+    bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with presentation(bench_with_shells, f"{START}\nonly_if:\n  - {ETCD_IS_STOPPED}") as tester:
         await tester.wait_for("say")
         tester.show.next()
         await tester.wait_for("seen")
@@ -355,32 +239,32 @@ async def test_step_without_a_needed_command_only_waits_for_its_checks(bench):
         assert [command.text for command in tester.status.commands] == [""]
 
 
-async def test_typed_command_is_not_entered_when_it_is_no_longer_needed(bench):
-    async with presentation(bench, ONLY_IF_STOPPED) as tester:
+async def test_typed_command_is_not_entered_when_it_is_no_longer_needed(bench_with_shells):
+    async with presentation(bench_with_shells, ONLY_IF_STOPPED) as tester:
         await tester.wait_for("say")
         tester.show.next()
         await tester.wait_for("ready")
-        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         tester.show.next()
         await tester.wait_for("stopped")
         assert tester.shell.entered == []
         assert "The cluster has changed since the command was typed." in " ".join(tester.status.warnings)
 
 
-async def test_step_is_done_only_according_to_a_new_check(bench):
-    bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    async with presentation(bench, START) as tester:
+async def test_step_is_done_only_according_to_a_new_check(bench_with_shells):
+    bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with presentation(bench_with_shells, START) as tester:
         await tester.wait_for("say")
         await tester.until(lambda: tester.session.state.is_done("start"))
-        bench.lab.nodes["pgha1"].processes.clear()
+        bench_with_shells.lab.nodes["pgha1"].processes.clear()
         tester.show.next()
         assert tester.status.does == "nothing until the step is ready"
         await tester.until(lambda: tester.show.player.is_typing)
         assert [result.ok for result in tester.session.state.statuses["start"].results] == [False]
 
 
-async def test_earlier_step_runs_again(bench):
-    async with presentation(bench, START, PRINTS, READ) as tester:
+async def test_earlier_step_runs_again(bench_with_shells):
+    async with presentation(bench_with_shells, START, PRINTS, READ) as tester:
         await tester.wait_for("say")
         for step in ("start", "prints"):
             await tester.wait_for("say", step)
@@ -397,29 +281,29 @@ async def test_earlier_step_runs_again(bench):
         tester.show.next()
         tester.show.next()
         await tester.wait_for("seen")
-        entered = [line for shell in bench.lab.nodes["pgha1"].shells for line in shell.entered]
+        entered = [line for shell in bench_with_shells.lab.nodes["pgha1"].shells for line in shell.entered]
         assert entered == ["start etcd", "start etcd"]
         tester.show.next()
         assert tester.is_at("say") and tester.show.step.id == "read", "the presentation returns to its step"
 
 
-async def test_opening_a_postgres_shell_is_not_recorded(bench):
-    async with presentation(bench, START) as tester:
+async def test_opening_a_postgres_shell_is_not_recorded(bench_with_shells):
+    async with presentation(bench_with_shells, START) as tester:
         await tester.wait_for("say")
         await tester.board.open_shell("pgha1", "root")
         tester.board.type_text(BECOMES)
         tester.board.press_enter()
         tester.shell.end(None)
         await tester.until(lambda: tester.board.problem)
-        assert not [entry for entry in bench.runner.journal.entries() if entry["event"] == "CommandStarted"]
+        assert not [entry for entry in bench_with_shells.runner.journal.entries() if entry["event"] == "CommandStarted"]
 
 
 @pytest.mark.parametrize("is_there", [True, False])
-async def test_saved_progress_alone_does_not_skip_a_step(bench, is_there):
+async def test_saved_progress_alone_does_not_skip_a_step(bench_with_shells, is_there):
     if is_there:
-        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    bench.done = ["start"]
-    async with presentation(bench, START) as tester:
+        bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    bench_with_shells.done = ["start"]
+    async with presentation(bench_with_shells, START) as tester:
         await tester.wait_for("say")
         assert tester.session.state.steps["start"] == "done"
         assert tester.status.does == "type the command" and tester.status.warnings == ()
@@ -432,11 +316,11 @@ async def test_saved_progress_alone_does_not_skip_a_step(bench, is_there):
             await tester.until(lambda: tester.show.player.is_typing)
 
 
-async def test_console_runs_steps_that_are_not_typed(bench):
-    bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    for node in bench.lab.nodes.values():
+async def test_console_runs_steps_that_are_not_typed(bench_with_shells):
+    bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    for node in bench_with_shells.lab.nodes.values():
         node.script = lambda node, command: [Output("stdout", f"{node.name}\n"), CommandResult("exited", 0, 0.1)]
-    async with presentation(bench, EVERYWHERE, WAITS) as tester:
+    async with presentation(bench_with_shells, EVERYWHERE, WAITS) as tester:
         await tester.wait_for("say")
         assert tester.status.does == "prepare the step"
         tester.show.next()
@@ -446,9 +330,9 @@ async def test_console_runs_steps_that_are_not_typed(bench):
         tester.advance(1.0)
         tester.show.next()
         await tester.wait_for("seen")
-        assert [ran.step for ran in bench.runner.ran] == ["everywhere"] and tester.board.front is None
+        assert [ran.step for ran in bench_with_shells.runner.ran] == ["everywhere"] and tester.board.front is None
         assert tester.status.commands[-1].who == "postgres on every node"
-        bench.lab.nodes["pgha1"].processes.clear()
+        bench_with_shells.lab.nodes["pgha1"].processes.clear()
         tester.show.next()
         await tester.wait_for("say", "waits")
         tester.show.again()
@@ -457,8 +341,8 @@ async def test_console_runs_steps_that_are_not_typed(bench):
         assert "etcd is not running on pgha1" in tester.status.warnings[0]
 
 
-async def test_question_is_asked_and_revealed(bench):
-    async with presentation(bench, QUESTION, READ) as tester:
+async def test_question_is_asked_and_revealed(bench_with_shells):
+    async with presentation(bench_with_shells, QUESTION, READ) as tester:
         await tester.wait_for("say")
         await tester.until(lambda: tester.status.question is not None)
         shown = [event for event in tester.published.events if isinstance(event, QuestionShown)]
@@ -482,8 +366,8 @@ async def test_question_is_asked_and_revealed(bench):
         assert tester.status.question is None and tester.show.votes == ()
 
 
-async def test_repeated_question_has_no_votes(bench):
-    async with presentation(bench, QUESTION, READ) as tester:
+async def test_repeated_question_has_no_votes(bench_with_shells):
+    async with presentation(bench_with_shells, QUESTION, READ) as tester:
         await tester.wait_for("say")
         tester.session.bus.publish(VotesCounted("quorum", (1, 3)))
         tester.show.next()
@@ -495,8 +379,8 @@ async def test_repeated_question_has_no_votes(bench):
         assert asked[0] != asked[2]
 
 
-async def test_skipped_question_is_closed(bench):
-    async with presentation(bench, QUESTION, READ) as tester:
+async def test_skipped_question_is_closed(bench_with_shells):
+    async with presentation(bench_with_shells, QUESTION, READ) as tester:
         await tester.wait_for("say")
         tester.show.skip()
         await tester.wait_for("say", "read")
@@ -506,8 +390,8 @@ async def test_skipped_question_is_closed(bench):
         )
 
 
-async def test_going_back_changes_nothing(bench):
-    async with presentation(bench, START, READ) as tester:
+async def test_going_back_changes_nothing(bench_with_shells):
+    async with presentation(bench_with_shells, START, READ) as tester:
         await tester.wait_for("say")
         await tester.run_command()
         await tester.wait_for("seen")
@@ -529,8 +413,8 @@ async def test_going_back_changes_nothing(bench):
         assert tester.show.present() and tester.status.looking == "" and not tester.show.present()
 
 
-async def test_pause_black_and_panes_pause_the_typing(bench):
-    async with presentation(bench, START) as tester:
+async def test_pause_black_and_panes_pause_the_typing(bench_with_shells):
+    async with presentation(bench_with_shells, START) as tester:
         await tester.wait_for("say")
         tester.show.next()
         await tester.until(lambda: tester.show.player.is_typing)
@@ -551,8 +435,8 @@ async def test_pause_black_and_panes_pause_the_typing(bench):
         assert not tester.status.paused and tester.is_at("ready")
 
 
-async def test_each_key_types_one_character(bench):
-    async with presentation(bench, START) as tester:
+async def test_each_key_types_one_character(bench_with_shells):
+    async with presentation(bench_with_shells, START) as tester:
         tester.show.type_by_keys()
         await tester.wait_for("say")
         assert not tester.show.keystroke()
@@ -567,9 +451,9 @@ async def test_each_key_types_one_character(bench):
         assert tester.is_at("ready") and tester.shell.typed == b"start etcd" and tester.shell.entered == []
 
 
-async def test_automatic_presentation_turns_pages(bench):
+async def test_automatic_presentation_turns_pages(bench_with_shells):
     words = "id: read\nkind: read\npause: 60"
-    async with presentation(bench, words, START, auto=True) as tester:
+    async with presentation(bench_with_shells, words, START, auto=True) as tester:
         await tester.until(lambda: tester.is_at("say"))
         tester.board.pages = 3
         tester.advance(0.2)
@@ -598,9 +482,9 @@ async def test_automatic_presentation_turns_pages(bench):
         assert tester.is_at("over")
 
 
-async def test_failed_check_stops_the_presentation(bench, monkeypatch):
+async def test_failed_check_stops_the_presentation(bench_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
-    async with presentation(bench, START, READ, auto=True) as tester:
+    async with presentation(bench_with_shells, START, READ, auto=True) as tester:
         await tester.wait_for("say")
         await tester.run_command()
         await tester.wait_for("stopped")
@@ -619,9 +503,9 @@ async def test_failed_check_stops_the_presentation(bench, monkeypatch):
         await tester.wait_for("seen")
 
 
-async def test_one_key_continues_after_a_failed_step(bench, monkeypatch):
+async def test_one_key_continues_after_a_failed_step(bench_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
-    async with presentation(bench, START, READ) as tester:
+    async with presentation(bench_with_shells, START, READ) as tester:
         await tester.wait_for("say")
         await tester.run_command()
         await tester.wait_for("stopped")
@@ -631,21 +515,21 @@ async def test_one_key_continues_after_a_failed_step(bench, monkeypatch):
         assert {status.phase for status in published if status.step == "read"} == {"say"}
 
 
-async def test_repaired_step_runs_before_the_audience(bench, monkeypatch):
+async def test_repaired_step_runs_before_the_audience(bench_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
     renamed = {"id: start": "id: database", "start etcd": "start database", "name: etcd": "name: db"}
     database = substitute(START, renamed)
 
     def obeys(line):
-        if "database" in line and "etcd" in bench.lab.nodes["pgha1"].processes:
-            bench.lab.nodes["pgha1"].processes["db"] = "postgres"
+        if "database" in line and "etcd" in bench_with_shells.lab.nodes["pgha1"].processes:
+            bench_with_shells.lab.nodes["pgha1"].processes["db"] = "postgres"
         return ""
 
     def starts(node, command):
         node.processes["etcd"] = "postgres"
         return [CommandResult("exited", 0, 0.1)]
 
-    async with presentation(bench, START, database) as tester:
+    async with presentation(bench_with_shells, START, database) as tester:
         await tester.wait_for("say")
         tester.show.skip()
         await tester.wait_for("say", "database")
@@ -656,24 +540,26 @@ async def test_repaired_step_runs_before_the_audience(bench, monkeypatch):
         await tester.wait_for("stopped")
         assert "Repair the lab: failed" in tester.status.warnings[0], "nothing starts etcd yet"
         assert tester.status.does == "end the presentation, although this one failed"
-        bench.lab.nodes["pgha1"].script = starts
+        bench_with_shells.lab.nodes["pgha1"].script = starts
         monkeypatch.setattr(BashTerminal, "obeys", staticmethod(obeys))
         tester.show.repair()
         await tester.wait_for("seen", "database")
-        assert [ran.step for ran in bench.runner.ran] == ["start", "start"], "the console runs only what is missing"
+        assert [ran.step for ran in bench_with_shells.runner.ran] == ["start", "start"], (
+            "the console runs only what is missing"
+        )
         assert tester.shell.entered[-1] == "start database"
 
 
-async def test_lost_shell_stops_the_presentation(bench, monkeypatch):
+async def test_lost_shell_stops_the_presentation(bench_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "slow", True)
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
-    async with presentation(bench, START) as tester:
+    async with presentation(bench_with_shells, START) as tester:
         await tester.wait_for("say")
         await tester.run_command()
-        node = bench.lab.nodes["pgha1"]
+        node = bench_with_shells.lab.nodes["pgha1"]
         node.link = "down"
         node.link_reason = "ssh does not answer"
-        bench.lab.tell(LinkChanged("pgha1", "down", node.link_reason))
+        bench_with_shells.lab.tell(LinkChanged("pgha1", "down", node.link_reason))
         tester.shell.end(None)
         await tester.wait_for("stopped")
         assert tester.status.warnings[0] == "pgha1: ssh does not answer"
@@ -682,10 +568,10 @@ async def test_lost_shell_stops_the_presentation(bench, monkeypatch):
 @pytest.mark.parametrize(
     "step", [substitute(START, {"0.2": "60"}), substitute(WAITS, {"0.2": "60"})], ids=["typed", "waits"]
 )
-async def test_node_that_dies_ends_the_wait_for_checks(bench, monkeypatch, step):
+async def test_node_that_dies_ends_the_wait_for_checks(bench_with_shells, monkeypatch, step):
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
-    async with presentation(bench, step, READ) as tester:
-        bench.feed(views.nodes())
+    async with presentation(bench_with_shells, step, READ) as tester:
+        bench_with_shells.feed(views.nodes())
         await tester.wait_for("say")
         if "kind: wait" in step:
             tester.show.next()
@@ -693,7 +579,7 @@ async def test_node_that_dies_ends_the_wait_for_checks(bench, monkeypatch, step)
         else:
             await tester.run_command()
         now = tester.now
-        bench.feed(views.nodes(containers=4))
+        bench_with_shells.feed(views.nodes(containers=4))
         assert tester.is_at("stopped") and tester.now == now
         assert tester.status.warnings[0] == "pgha5 is down, so this step cannot finish."
         await tester.session.task_runner.wait()
@@ -701,10 +587,10 @@ async def test_node_that_dies_ends_the_wait_for_checks(bench, monkeypatch, step)
         await tester.wait_for("say", "read")
 
 
-async def test_wait_for_a_node_that_was_down_before_ends_too(bench):
-    async with presentation(bench, substitute(WAITS, {"pgha1": "pgha5", "0.2": "60"})) as tester:
-        bench.lab.put("exited", "pgha5")
-        bench.feed(views.nodes(containers=4))
+async def test_wait_for_a_node_that_was_down_before_ends_too(bench_with_shells):
+    async with presentation(bench_with_shells, substitute(WAITS, {"pgha1": "pgha5", "0.2": "60"})) as tester:
+        bench_with_shells.lab.put("exited", "pgha5")
+        bench_with_shells.feed(views.nodes(containers=4))
         await tester.wait_for("say")
         began = tester.now
         tester.show.next()
@@ -712,19 +598,19 @@ async def test_wait_for_a_node_that_was_down_before_ends_too(bench):
         assert tester.now - began < 60, "the time limit of the check"
 
 
-async def test_stopped_node_stops_the_step_with_its_reason(bench):
-    bench.lab.put("exited", "pgha1")
-    async with presentation(bench, START) as tester:
+async def test_stopped_node_stops_the_step_with_its_reason(bench_with_shells):
+    bench_with_shells.lab.put("exited", "pgha1")
+    async with presentation(bench_with_shells, START) as tester:
         await tester.wait_for("say")
         tester.show.next()
         await tester.wait_for("stopped")
-        assert tester.status.warnings[0] == f"pgha1: {bench.lab.nodes['pgha1'].link_reason}"
+        assert tester.status.warnings[0] == f"pgha1: {bench_with_shells.lab.nodes['pgha1'].link_reason}"
 
 
-async def test_slow_prompt_is_reported_and_awaited(bench):
-    node = bench.lab.nodes["pgha1"]
+async def test_slow_prompt_is_reported_and_awaited(bench_with_shells):
+    node = bench_with_shells.lab.nodes["pgha1"]
     node.opens = FakeTerminal
-    async with presentation(bench, START) as tester:
+    async with presentation(bench_with_shells, START) as tester:
         await tester.wait_for("say")
         tester.show.next()
         await tester.until(lambda: node.shells)
@@ -736,11 +622,11 @@ async def test_slow_prompt_is_reported_and_awaited(bench):
         assert node.shells[-1].typed == b"start etcd" and tester.status.wait is None
 
 
-async def test_command_may_take_longer_on_a_slow_machine(bench, monkeypatch):
+async def test_command_may_take_longer_on_a_slow_machine(bench_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "slow", True)
     monkeypatch.setattr(step_player, "MEASURE_EVERY_SECONDS", 0.01)
-    bench.lab.slowdown = 10
-    async with presentation(bench, f"{START}\ntimeout: 20") as tester:
+    bench_with_shells.lab.slowdown = 10
+    async with presentation(bench_with_shells, f"{START}\ntimeout: 20") as tester:
         await tester.wait_for("say")
         await tester.run_command()
         await tester.until(lambda: tester.status.wait and tester.status.wait.text.endswith("slow machine"))
@@ -750,10 +636,10 @@ async def test_command_may_take_longer_on_a_slow_machine(bench, monkeypatch):
         assert tester.status.warnings[0] == "The command had not ended after 125 s."
 
 
-async def test_endless_command_stops_the_presentation(bench, monkeypatch):
+async def test_endless_command_stops_the_presentation(bench_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "slow", True)
     async with presentation(
-        bench, substitute(START, {"command: start": "timeout: 20\ncommand: start"}), READ
+        bench_with_shells, substitute(START, {"command: start": "timeout: 20\ncommand: start"}), READ
     ) as tester:
         await tester.wait_for("say")
         await tester.run_command()
@@ -762,14 +648,14 @@ async def test_endless_command_stops_the_presentation(bench, monkeypatch):
         tester.advance(2.0)
         await tester.wait_for("stopped")
         assert tester.status.warnings[0] == "The command had not ended after 25 s."
-        assert bench.lab.nodes["pgha1"].shells[-1].typed.endswith(b"\x03")
+        assert bench_with_shells.lab.nodes["pgha1"].shells[-1].typed.endswith(b"\x03")
         tester.show.skip()
         await tester.wait_for("say", "read")
 
 
-async def test_guard_stops_a_dangerous_command(bench):
-    bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    async with presentation(bench, GUARDED) as tester:
+async def test_guard_stops_a_dangerous_command(bench_with_shells):
+    bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with presentation(bench_with_shells, GUARDED) as tester:
         await tester.wait_for("say")
         tester.show.next()
         await tester.wait_for("stopped")
@@ -777,13 +663,13 @@ async def test_guard_stops_a_dangerous_command(bench):
             "It would take the data of a server that runs. Found: etcd is running"
         )
         assert tester.board.front is None, "no command was typed"
-        bench.lab.nodes["pgha1"].processes.clear()
+        bench_with_shells.lab.nodes["pgha1"].processes.clear()
         tester.show.back()
         tester.show.next()
         await tester.until(lambda: tester.show.player.is_typing)
         tester.show.next()
         # Minutes may pass before the command is run.
-        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         tester.show.next()
         await tester.wait_for("stopped")
         assert tester.shell.entered == []
@@ -791,8 +677,8 @@ async def test_guard_stops_a_dangerous_command(bench):
         await tester.until(lambda: tester.shell.line == b"")
 
 
-async def test_presenter_uses_the_shell(bench):
-    async with presentation(bench, START) as tester:
+async def test_presenter_uses_the_shell(bench_with_shells):
+    async with presentation(bench_with_shells, START) as tester:
         await tester.wait_for("say")
         tester.show.next()
         await tester.until(lambda: tester.show.player.is_typing)
@@ -815,11 +701,11 @@ async def test_presenter_uses_the_shell(bench):
         assert tester.shell.entered == ["start etcd"]
 
 
-async def test_notes_have_no_checks_of_a_step_that_has_not_run(bench):
+async def test_notes_have_no_checks_of_a_step_that_has_not_run(bench_with_shells):
     guard = (
         "\nguard:\n  - process: {on: [pgha1], name: patroni}\n    otherwise: Start it.\nguard_reason: It needs Patroni."
     )
-    async with presentation(bench, START + guard) as tester:
+    async with presentation(bench_with_shells, START + guard) as tester:
         await tester.wait_for("say")
         await tester.until(lambda: tester.session.state.statuses["start"].results)
         assert tester.status.checks == ()
@@ -828,25 +714,25 @@ async def test_notes_have_no_checks_of_a_step_that_has_not_run(bench):
         assert tester.show.is_refused and tester.status.checks == ()
 
 
-async def test_presentation_continues_where_the_last_one_ended(bench):
+async def test_presentation_continues_where_the_last_one_ended(bench_with_shells):
     steps = START, PRINTS, READ
-    async with presentation(bench, *steps) as tester:
+    async with presentation(bench_with_shells, *steps) as tester:
         await tester.wait_for("say")
         tester.advance(100.0)
         await tester.run_command()
         await tester.wait_for("seen")
         # A killed console closes nothing.
-    async with presentation(bench, *steps) as tester:
+    async with presentation(bench_with_shells, *steps) as tester:
         await tester.wait_for("say", "prints")
         assert tester.status.warnings == (CONTINUED,) and tester.status.elapsed >= 100
-        assert bench.runner.ran == [] and tester.board.front is None, "nothing runs again"
+        assert bench_with_shells.runner.ran == [] and tester.board.front is None, "nothing runs again"
         tester.show.back()
         assert (tester.status.looking, tester.show.history.page[1]) == ("start", "seen")
         tester.show.present()
         tester.show.skip()
         await tester.wait_for("say", "read")
         assert not tester.show.is_continued and tester.status.warnings == ()
-    async with presentation(bench, *steps) as tester:
+    async with presentation(bench_with_shells, *steps) as tester:
         await tester.wait_for("say", "read")
         tester.show.restart()
         await tester.answer("past the start of lesson 1", yes=False)
@@ -854,28 +740,28 @@ async def test_presentation_continues_where_the_last_one_ended(bench):
         assert tester.status.elapsed < 100 and not tester.show.is_continued
 
 
-async def test_completed_or_chosen_presentation_starts_at_its_beginning(bench):
-    async with presentation(bench, READ, START) as tester:
+async def test_completed_or_chosen_presentation_starts_at_its_beginning(bench_with_shells):
+    async with presentation(bench_with_shells, READ, START) as tester:
         await tester.wait_for("say", "read")
-    async with presentation(bench, READ, START) as tester:
+    async with presentation(bench_with_shells, READ, START) as tester:
         await tester.wait_for("say", "read")
         assert not tester.show.is_continued, "the first page is no place to continue"
         tester.show.next()
         await tester.wait_for("say", "start")
-    async with presentation(bench, READ, START, start=tester.show.playlist.steps[0]) as tester:
+    async with presentation(bench_with_shells, READ, START, start=tester.show.playlist.steps[0]) as tester:
         await tester.wait_for("say", "read")
         tester.show.skip()
         tester.show.skip()
         assert tester.is_at("over")
-    async with presentation(bench, READ, START) as tester:
+    async with presentation(bench_with_shells, READ, START) as tester:
         await tester.wait_for("say", "read")
         assert not tester.show.is_continued
 
 
-async def test_automatic_jump_runs_the_prerequisites(bench):
-    async with presentation(bench, START, READ, QUESTION, auto=True) as tester:
+async def test_automatic_jump_runs_the_prerequisites(bench_with_shells):
+    async with presentation(bench_with_shells, START, READ, QUESTION, auto=True) as tester:
         await tester.wait_for("say")
-        bench.lab.nodes["pgha1"].script = start_etcd_silently
+        bench_with_shells.lab.nodes["pgha1"].script = start_etcd_silently
         tester.show.jump("quorum")
         assert tester.is_at("moving")
         tester.show.jump("read")
@@ -886,7 +772,7 @@ async def test_automatic_jump_runs_the_prerequisites(bench):
             tester.show.jump("nowhere")
 
 
-async def test_end_of_the_presentation_stops_a_jump(bench):
+async def test_end_of_the_presentation_stops_a_jump(bench_with_shells):
     started = asyncio.Event()
 
     async def hang(node, command):
@@ -894,9 +780,9 @@ async def test_end_of_the_presentation_stops_a_jump(bench):
         started.set()
         await asyncio.Event().wait()
 
-    async with presentation(bench, START, PRINTS) as tester:
+    async with presentation(bench_with_shells, START, PRINTS) as tester:
         await tester.wait_for("say")
-        bench.lab.nodes["pgha1"].script = hang
+        bench_with_shells.lab.nodes["pgha1"].script = hang
         tester.show.jump("prints")
         tester.show.next()
         await until(started.is_set)
@@ -905,26 +791,26 @@ async def test_end_of_the_presentation_stops_a_jump(bench):
         assert not tester.session.state.is_done("start")
 
 
-async def test_half_a_presentation_does_not_stop_the_next_one(bench):
+async def test_half_a_presentation_does_not_stop_the_next_one(bench_with_shells):
     """It has ended in the middle of a lesson that puts everything back with its last step."""
-    lessons = bench.folder.parent / "lessons"
+    lessons = bench_with_shells.folder.parent / "lessons"
     back = substitute(WAITS, {"id: waits": "id: back", "wait\n": "command\nnode: pgha1\ncommand: start etcd\n"})
     write_course(lessons, PRINTS, back, lesson="earlier")
     file = lessons / "01-earlier.md"
     file.write_text(file.read_text().replace("credit:", "end: back\ncredit:"))
-    async with presentation(bench, READ) as tester:
+    async with presentation(bench_with_shells, READ) as tester:
         await tester.wait_for("say", "prints")
         await tester.run_command()
         await tester.wait_for("seen")
-    bench.lab.nodes["pgha1"].script = start_etcd_silently
-    async with presentation(bench, READ, first=1) as tester:
+    bench_with_shells.lab.nodes["pgha1"].script = start_etcd_silently
+    async with presentation(bench_with_shells, READ, first=1) as tester:
         await tester.wait_for("say", "read")
         assert tester.session.state.is_done("back")
 
 
-async def test_jump_to_an_earlier_lesson_keeps_the_history(bench):
-    write_course(bench.folder.parent / "lessons", "id: earlier\nkind: read", lesson="earlier")
-    async with presentation(bench, READ, first=1) as tester:
+async def test_jump_to_an_earlier_lesson_keeps_the_history(bench_with_shells):
+    write_course(bench_with_shells.folder.parent / "lessons", "id: earlier\nkind: read", lesson="earlier")
+    async with presentation(bench_with_shells, READ, first=1) as tester:
         await tester.wait_for("say", "read")
         tester.show.jump("earlier")
         await tester.wait_for("say", "earlier")
@@ -932,9 +818,9 @@ async def test_jump_to_an_earlier_lesson_keeps_the_history(bench):
         assert tester.status.looking == "read"
 
 
-async def test_failed_prerequisite_stops_the_presentation(bench):
-    bench.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
-    async with presentation(bench, START, PRINTS) as tester:
+async def test_failed_prerequisite_stops_the_presentation(bench_with_shells):
+    bench_with_shells.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
+    async with presentation(bench_with_shells, START, PRINTS) as tester:
         await tester.wait_for("say")
         tester.show.jump("prints")
         tester.show.next()
@@ -947,60 +833,64 @@ async def test_failed_prerequisite_stops_the_presentation(bench):
         await tester.wait_for("say", "prints")
 
 
-async def test_loop_restores_the_lab(bench):
-    async with presentation(bench, START, READ, loop=True, tempo=TypingSpeed(instant=True)) as tester:
-        await tester.until(lambda: "restore" in " ".join(bench.lab.acted))
-        own = [verb for verb in bench.lab.acted if SNAPSHOT in verb]
+async def test_loop_restores_the_lab(bench_with_shells):
+    async with presentation(bench_with_shells, START, READ, loop=True, tempo=TypingSpeed(instant=True)) as tester:
+        await tester.until(lambda: "restore" in " ".join(bench_with_shells.lab.acted))
+        own = [verb for verb in bench_with_shells.lab.acted if SNAPSHOT in verb]
         assert own[:2] == [f"snapshot {SNAPSHOT}", f"restore {SNAPSHOT}"]
         before = tester.now
-        await tester.until(lambda: bench.lab.acted.count(f"restore {SNAPSHOT}") == 2)
-        assert bench.lab.acted.count(f"snapshot {SNAPSHOT}") == 1, "one snapshot serves the whole presentation"
+        await tester.until(lambda: bench_with_shells.lab.acted.count(f"restore {SNAPSHOT}") == 2)
+        assert bench_with_shells.lab.acted.count(f"snapshot {SNAPSHOT}") == 1, (
+            "one snapshot serves the whole presentation"
+        )
         assert tester.status.elapsed <= tester.now - before
-    async with presentation(bench, START, loop=True, tempo=TypingSpeed(instant=True)) as tester:
+    async with presentation(bench_with_shells, START, loop=True, tempo=TypingSpeed(instant=True)) as tester:
         await tester.until(lambda: tester.show.phase != "moving")
-        assert f"remove snapshot {SNAPSHOT}" in bench.lab.acted, "the snapshot of an earlier presentation is removed"
+        assert f"remove snapshot {SNAPSHOT}" in bench_with_shells.lab.acted, (
+            "the snapshot of an earlier presentation is removed"
+        )
 
 
-async def test_loop_restarts_after_a_failed_step(bench, monkeypatch):
+async def test_loop_restarts_after_a_failed_step(bench_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
-    async with presentation(bench, START, loop=True, tempo=TypingSpeed(instant=True)) as tester:
+    async with presentation(bench_with_shells, START, loop=True, tempo=TypingSpeed(instant=True)) as tester:
         await tester.wait_for("stopped")
         tester.advance(RESTART_SECONDS - 1)
         assert tester.is_at("stopped")
         tester.advance(2.0)
-        await tester.until(lambda: f"restore {SNAPSHOT}" in bench.lab.acted)
+        await tester.until(lambda: f"restore {SNAPSHOT}" in bench_with_shells.lab.acted)
 
 
-async def test_loop_saves_again_after_a_failed_snapshot(bench, monkeypatch):
+async def test_loop_saves_again_after_a_failed_snapshot(bench_with_shells, monkeypatch):
     async def fail(*_, **__):
         raise LabError("The copy took too long.")
 
-    monkeypatch.setattr(bench.lab, "snapshot", fail)
-    async with presentation(bench, START, loop=True, tempo=TypingSpeed(instant=True)) as tester:
+    monkeypatch.setattr(bench_with_shells.lab, "snapshot", fail)
+    async with presentation(bench_with_shells, START, loop=True, tempo=TypingSpeed(instant=True)) as tester:
         await tester.wait_for("stopped")
-        monkeypatch.delattr(bench.lab, "snapshot")
+        monkeypatch.delattr(bench_with_shells.lab, "snapshot")
         tester.advance(RESTART_SECONDS + 1)
-        await tester.until(lambda: any(SNAPSHOT in verb for verb in bench.lab.acted))
-        assert next(verb for verb in bench.lab.acted if SNAPSHOT in verb) == f"snapshot {SNAPSHOT}"
+        await tester.until(lambda: any(SNAPSHOT in verb for verb in bench_with_shells.lab.acted))
+        assert next(verb for verb in bench_with_shells.lab.acted if SNAPSHOT in verb) == f"snapshot {SNAPSHOT}"
 
 
-async def test_notices_are_warnings_for_the_presenter(bench):
-    async with presentation(bench, START) as tester:
+async def test_notices_are_warnings_for_the_presenter(bench_with_shells):
+    async with presentation(bench_with_shells, START) as tester:
         await tester.wait_for("say")
         for number in range(5):
             tester.session.bus.publish(NoticePosted(f"word {number}", "warning"))
         assert tester.status.warnings[-3:] == ("word 2", "word 3", "word 4")
 
 
-async def test_read_only_console_cannot_present(bench):
-    bench.driver = "The lab is controlled by another console."
-    async with presentation(bench, START) as tester:
+async def test_read_only_console_cannot_present(bench_with_shells):
+    bench_with_shells.driver = "The lab is controlled by another console."
+    async with presentation(bench_with_shells, START) as tester:
         await tester.wait_for("stopped")
         assert "read-only" in tester.status.warnings[0]
 
 
-async def test_status_has_elapsed_and_planned_time(bench):
-    async with presentation(bench, READ, START) as tester:
+async def test_status_has_elapsed_and_planned_time(bench_with_shells):
+    async with presentation(bench_with_shells, READ, START) as tester:
         await tester.wait_for("say")
         assert tester.status.planned == pytest.approx(300.0) == tester.status.remaining, "the lesson's five minutes"
         tester.advance(61.5)

@@ -16,8 +16,8 @@ from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import Bench
 from tests.support.fake_lab.board import BashTerminal
 from tests.support.fake_lab.staged_lesson import LESSON, play_on
-from tests.unit.presenter.test_presentation import PresentationTester
-from tests.unit.session.test_session import PublishedEvents
+from tests.support.session.lifecycle import PublishedEvents
+from tests.support.session.presentation import PresentationTester
 
 RESTART = "Repairing the cluster first. Lesson 1 starts again, because the state that its steps had created is gone."
 VICTIM_IS_WELL = "  - process: {on: [pgha2], name: etcd, running: false}\n"

@@ -17,10 +17,10 @@ from tests.support.fake_lab.backend import Bench
 from tests.support.fake_lab.board import BashTerminal
 from tests.support.fake_lab.shop_lesson import SHOP, write_shop
 from tests.support.fake_lab.staged_lesson import play_on
+from tests.support.session.lifecycle import PublishedEvents
+from tests.support.session.page_feed import connected, serve_page
+from tests.support.session.presentation import PresentationTester
 from tests.support.substitution import substitute
-from tests.unit.presenter.audience.test_feed import connected, serve_page
-from tests.unit.presenter.test_presentation import PresentationTester
-from tests.unit.session.test_session import PublishedEvents
 
 
 @pytest.fixture

@@ -26,8 +26,8 @@ from pghalab.session.state import SessionState
 from tests.support.course.shipped import shipped_recording
 from tests.support.fake_lab.board import FakeBoard
 from tests.support.paths import RECORDINGS
+from tests.support.session.lifecycle import PublishedEvents
 from tests.support.waiting import until
-from tests.unit.session.test_session import PublishedEvents
 
 FAST = TypingSpeed(instant=True)
 

@@ -15,7 +15,7 @@ from tests.support.fake_lab.backend import Bench
 from tests.support.fake_lab.course import write_course
 from tests.support.fake_lab.sources import cluster_of_three
 from tests.support.fake_lab.wired import Wired
-from tests.unit.session.test_session import PublishedEvents
+from tests.support.session.lifecycle import PublishedEvents
 
 LEADS = """id: leads
 kind: wait

@@ -11,12 +11,13 @@ from pghalab.lab.types import CommandResult, LabError
 from pghalab.screens.menu_entries import find_entry, start_entry
 from pghalab.session.lab_tasks import export
 from pghalab.session.repair import find_repair
+from tests.support.course.preparation import starts, starts_etcd
+from tests.support.course.sample_steps import READ
 from tests.support.fake_lab.backend import Bench
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.fake_lab.sources import FakeSources
+from tests.support.session.lifecycle import opened
 from tests.support.waiting import until
-from tests.unit.course.running.test_preparation import starts, starts_etcd
-from tests.unit.session.test_session import READ, opened
 
 STEPS = (READ, starts("pgha1"), starts("pgha2"), starts("pgha3"))
 

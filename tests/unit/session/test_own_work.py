@@ -1,21 +1,14 @@
 """Only the user's own work counts as their progress, and only their work moves their place."""
 
-import pytest
-
 from pghalab.course.progress.course_progress import find_own_states, lesson_state
 from pghalab.course.running.preparation import find_building_steps
 from pghalab.course.running.reporting import SilentReporter, run_steps
 from pghalab.course.steps import ActionStep
 from tests.support.course.shipped import shipped_course
-from tests.support.fake_lab.backend import Bench, runner_on
+from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.staged_lesson import LESSON, play_on
-from tests.unit.session.steps.test_stage_work import opened
-from tests.unit.session.test_done_stays_done import learning
-
-
-@pytest.fixture
-def bench(tmp_path, lab, sources):
-    return Bench(tmp_path / "state", lab, sources)
+from tests.support.session.learner import learning
+from tests.support.session.setup_steps import opened
 
 
 def list_own(state):

@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import asynccontextmanager
-
-import pytest
 
 from pghalab.course.progress.progress import Progress
 from pghalab.lab.types import CommandResult, LabError, Output
@@ -18,7 +15,6 @@ from pghalab.session.events import (
     NoticePosted,
     RunFinished,
     RunProgressed,
-    SessionEvent,
     StatesChanged,
 )
 from pghalab.session.repair import has_stopped
@@ -26,62 +22,9 @@ from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from pghalab.session.steps import step_watcher
 from tests.support.cluster import views
-from tests.support.fake_lab.backend import Bench
+from tests.support.course.sample_steps import READ, START, starts_etcd
 from tests.support.fake_lab.course import write_course
-from tests.support.waiting import until
-
-START = """id: start
-kind: command
-node: pgha1
-command: start etcd
-checks:
-  - process: {on: [pgha1], name: etcd, user: postgres}
-    within: 0.2"""
-READ = "id: read\nkind: read"
-
-
-class PublishedEvents:
-    def __init__(self, session):
-        self.events: list[SessionEvent] = []
-        session.bus.listen(self.events.append)
-
-    def notices(self):
-        return [event.text for event in self.events if isinstance(event, NoticePosted)]
-
-    async def until(self, holds):
-        await until(holds)
-
-
-@asynccontextmanager
-async def opened(bench, *steps, connect=None):
-    lessons = bench.folder.parent / "lessons"
-    write_course(lessons, *steps)
-    session = Session(SessionState("pgha"), connect=connect or bench.connect, lessons=lessons)
-    published = PublishedEvents(session)
-    await session.open()
-    try:
-        await published.until(lambda: bench.opened)
-        yield session, published
-    finally:
-        await session.close()
-
-
-@pytest.fixture
-def bench(tmp_path, lab, sources, monkeypatch):
-    return Bench(tmp_path / "state", lab, sources)
-
-
-def starts_etcd(node, command):
-    node.processes["etcd"] = "postgres"
-    return [Output("stdout", "starting\n"), CommandResult("exited", 0, 0.1)]
-
-
-async def finished(session, published, step):
-    said = len(published.events)
-    assert session.task_runner.run_step(step)
-    await session.task_runner.wait()
-    (end,) = [event for event in published.events[said:] if isinstance(event, RunFinished)]
-    return end
+from tests.support.session.lifecycle import PublishedEvents, finished, opened
 
 
 def test_failing_listener_does_not_stop_the_others(caplog):

@@ -20,17 +20,18 @@ from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 from pghalab.lab.types import CommandResult, LabError, ProgressLine
 from pghalab.session.snapshots import DISABLE_VARIABLE, plan_restart, restore_without_console, save_without_console
 from pghalab.session.steps import step_watcher
+from tests.support.course.preparation import starts, starts_etcd
+from tests.support.course.sample_steps import READ
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.containers import new_containers
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.fake_lab.shell import FakeTerminal, mark
 from tests.support.fake_lab.sources import FakeSources, cluster_of_three
 from tests.support.paths import ROOT
 from tests.support.reported import output_of
-from tests.unit.course.running.test_cluster_identity import new_containers
-from tests.unit.course.running.test_preparation import starts, starts_etcd
-from tests.unit.session.shells.test_open_shells import shell_tester
-from tests.unit.session.test_session import READ, finished, opened
+from tests.support.session.lifecycle import finished, opened
+from tests.support.session.shells import shell_tester
 
 STEPS = (READ, starts("pgha1"), starts("pgha2"))
 COURSE = shipped_course()

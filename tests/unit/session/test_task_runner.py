@@ -27,10 +27,10 @@ from pghalab.session.state import SessionState
 from pghalab.session.steps import step_watcher
 from pghalab.session.steps.step_watcher import StepWatcher
 from pghalab.session.task_runner import Background
-from tests.support.fake_lab.backend import Bench
+from tests.support.course.sample_steps import READ, START
 from tests.support.fake_lab.course import write_course
+from tests.support.session.lifecycle import opened
 from tests.support.waiting import until
-from tests.unit.session.test_session import READ, START, opened
 
 
 @pytest.mark.usefixtures("no_garbage")
@@ -67,11 +67,6 @@ async def test_error_is_reported(error, words):
     await Background(bus).spawn(fails(), "watch")
     (notice,) = told
     assert isinstance(notice, NoticePosted) and notice.severity == "error" and notice.text.startswith(words)
-
-
-@pytest.fixture
-def bench(tmp_path, lab, sources):
-    return Bench(tmp_path / "state", lab, sources)
 
 
 async def test_output_and_results_are_published_at_once(bench):

@@ -2,22 +2,10 @@
 
 from __future__ import annotations
 
-import json
-from typing import Any
-
 import pytest
 
 from pghalab.terminal.screen import Screen
-from tests.support.paths import RECORDINGS
-
-FOLDER = RECORDINGS / "terminal"
-NAMES = ("edit-config", "less", "psql", "top", "vim")
-
-
-def recording(name: str) -> dict[str, Any]:
-    """Read a recording of `python -m tests.recorders.terminal`."""
-    found: dict[str, Any] = json.loads((FOLDER / f"{name}.json").read_text(encoding="utf-8"))
-    return found
+from tests.support.terminal.recordings import NAMES, recording
 
 
 @pytest.mark.parametrize("name", NAMES)

@@ -5,9 +5,9 @@ from contextlib import contextmanager
 
 import pytest
 
-from tests.live.conftest import free_settings
 from tests.support.live.answers.cluster import OFFICE, SERVERS, ExportedCluster
 from tests.support.live.answers.machines import ReaderMachines
+from tests.support.live.labs import free_settings
 
 
 @contextmanager

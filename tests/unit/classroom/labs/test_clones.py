@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import time
-from collections import Counter
 from dataclasses import replace
 
 import pytest
@@ -16,78 +14,19 @@ from pghalab.classroom.labs.engine_labs import EngineLabs
 from pghalab.course.parsing.discovery import use_course
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.runner import Runner
-from pghalab.lab.deploy import planning
-from pghalab.lab.docker.client import Engine
 from pghalab.lab.host.paths import lab_folder, state_dir
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.node_pool import NodePool
 from pghalab.lab.settings import default_settings, load_settings
-from pghalab.lab.snapshots import clone, scripts
 from pghalab.lab.snapshots.store import MAX_AUTOMATIC_SNAPSHOTS, CoursePosition, restore_volume
 from pghalab.lab.types import LabError
-from tests.support.fake_lab.engine import FakeDocker
+from tests.support.fake_lab.clone_source import SOURCE, nodes
 from tests.support.paths import ROOT
 
-SOURCE = replace(default_settings("pgha"), password="secret", origin="file")
 DONE = ("leader-start", "replicas-pgha3")
 EARLY = ("etcd-yaml-rest",)
 NAMES = ("class-a1", "class-a2")
-
-
-class Disk:
-    """Answers the scripts of snapshots, and fails when asked to."""
-
-    def __init__(self):
-        self.ran: Counter[str] = Counter()
-        self.fails = ""
-        """The script that fails, by name."""
-        self.password = "secret"
-        """The password in the data that is cloned."""
-        self.size = 1
-
-    def answers(self, node, command):
-        if command[0] == clone.PYTHON:
-            name = "CLONE"
-            printed = json.dumps({"password": self.password, "size": 42}) + "\n"
-        else:
-            known = {**vars(scripts), "SIZE": disk_guard.MEASURE}
-            name = next((key for key, value in known.items() if value == command[2]), "")
-            printed = {
-                "MEASURE": "100\n10000000000\n",
-                "KEEP": "42\n",
-                "SAVE": "etcd patroni",
-                "SIZE": str(self.size),
-            }.get(name, "")
-        self.ran[name] += 1
-        return (1, "interrupted") if self.fails and name == self.fails else (0, printed)
-
-
-@pytest.fixture
-def docker(monkeypatch, tmp_path):
-    made = FakeDocker(SOURCE.image)
-    made.deploy(SOURCE)
-    monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path))
-    monkeypatch.setenv("PGHALAB_MIN_FREE_GB", "0")
-    monkeypatch.setattr(Engine, "connect", classmethod(lambda cls: made.engine()))
-    monkeypatch.setattr(planning, "read_host_routes", tuple)
-
-    async def versions(lab):
-        return {}
-
-    async def reached(nodes, name, found):
-        return found.state == "running"
-
-    monkeypatch.setattr(LocalLab, "image_versions", versions)
-    monkeypatch.setattr(NodePool, "can_log_in", reached)
-    return made
-
-
-@pytest.fixture
-def disk(docker):
-    made = Disk()
-    docker.answers = made.answers
-    return made
 
 
 async def take_snapshot(settings, name, done=DONE):
@@ -102,10 +41,6 @@ async def take_snapshot(settings, name, done=DONE):
 @pytest.fixture
 async def snapshot(disk):
     return await take_snapshot(SOURCE, "lesson-12")
-
-
-def nodes(docker, lab):
-    return {one.name: one.id for one in docker.held.values() if one.labels.get("pghalab.lab") == lab}
 
 
 def read_progress(lab):

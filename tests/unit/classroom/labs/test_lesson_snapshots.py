@@ -27,10 +27,8 @@ from pghalab.lab.snapshots.store import list_finished
 from pghalab.lab.types import LabError, ProgressLine
 from pghalab.session import lesson_start
 from pghalab.session.lesson_start import LessonStart
+from tests.support.fake_lab.clone_source import nodes
 from tests.support.reported import collect_text
-from tests.unit.classroom.labs.test_clones import disk, docker, nodes
-
-__all__ = ["disk", "docker"]
 
 
 @pytest.fixture

@@ -9,45 +9,25 @@ import pytest
 
 from pghalab.classroom.status import reporter
 from pghalab.classroom.status.client import StatusClient
-from pghalab.classroom.status.messages import NAME, LabProblem, ParticipantAnswer, ParticipantStatus, UndoneStep
-from pghalab.classroom.status.reporter import StatusReporter
+from pghalab.classroom.status.messages import LabProblem, ParticipantAnswer, ParticipantStatus, UndoneStep
 from pghalab.lab.host import json_lines
 from pghalab.lab.types import CommandResult, LabError
 from pghalab.session.events import NoticePosted
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.support.cluster import views
-from tests.support.fake_lab.backend import Bench
+from tests.support.course.sample_steps import ASKS, READ, START
 from tests.support.fake_lab.files import edit_patroni_yaml, put_recorded_logs
+from tests.support.session.lifecycle import finished, opened
+from tests.support.session.shells import shell_tester
+from tests.support.session.status_reporter import reporting
 from tests.support.waiting import until
-from tests.unit.session.shells.test_open_shells import shell_tester
-from tests.unit.session.test_session import READ, START, finished, opened
-
-ASKS = """id: asks
-kind: question
-question:
-  text: How many?
-  choices:
-    - {text: one, explain: No.}
-    - {text: two, explain: Yes., right: true}"""
 
 
 @pytest.fixture(autouse=True)
 def quick(monkeypatch):
     monkeypatch.setattr(reporter, "UPDATE_INTERVAL", 0.01)
     monkeypatch.setattr(json_lines, "RECONNECT_SECONDS", 0.02)
-
-
-@pytest.fixture
-def bench(tmp_path, lab, sources):
-    return Bench(tmp_path / "state", lab, sources)
-
-
-class Clock:
-    now = 1000.0
-
-    def __call__(self):
-        return self.now
 
 
 class Server:
@@ -75,12 +55,6 @@ async def followed(session, bench, last=None):
         task.cancel()
         with suppress(asyncio.CancelledError):
             await task
-
-
-def reporting(session):
-    reporter = StatusReporter(session, Clock())
-    session.ipc_server.add_handler(NAME, reporter.serve_client)
-    return reporter
 
 
 async def test_skipped_and_failed_steps_are_reported_until_they_are_done(bench):

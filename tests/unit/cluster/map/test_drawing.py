@@ -9,19 +9,15 @@ from pghalab.cluster.map.drawing import MIN_MAP_COLUMNS, draw_map
 from pghalab.cluster.map.strip import draw_strip
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.render.headline import build_headline
-from pghalab.cluster.tables import format_cell
 from pghalab.session.steps.fault_concealment import hide_causes
 from tests.support.cluster import views
 from tests.support.cluster.map_states import NAMES, load_state
+from tests.support.cluster.map_text import to_text
 from tests.support.cluster.recorded_states import moment
 
 COLUMN = (45, 16)
 PROJECTOR = (98, 20)
 """The room for the map at 120x40, and on a projector."""
-
-
-def to_text(lines):
-    return "\n".join("".join(map(format_cell, line)).rstrip() for line in lines)
 
 
 def draw(cluster, size=COLUMN):

@@ -9,7 +9,7 @@ from pghalab.cluster.map.overlay import Overlay
 from pghalab.cluster.models import ClusterState
 from tests.support.cluster import views
 from tests.support.cluster.map_states import NAMES, load_state
-from tests.unit.cluster.map.test_drawing import to_text
+from tests.support.cluster.map_text import to_text
 
 SIZES = [(58, 10), (76, 13), (110, 16)]
 

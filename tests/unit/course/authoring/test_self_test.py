@@ -6,6 +6,7 @@ from pghalab.course.authoring.self_test import prove_steps, to_tap
 from pghalab.course.running.junit import to_junit
 from pghalab.course.running.reporting import SilentReporter, TextReporter, select_steps
 from pghalab.lab.types import CommandResult, Output
+from tests.support.course.sample_steps import READ, starts_etcd
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.course import write_course
 from tests.support.fake_lab.lab import FakeLab
@@ -18,7 +19,6 @@ command: start etcd
 checks:
   - process: {on: [pgha1], name: etcd}
     within: 0.1"""
-READ = "id: read\nkind: read"
 
 
 async def proofs(tmp_path, script, *steps):
@@ -26,11 +26,6 @@ async def proofs(tmp_path, script, *steps):
     lab.nodes["pgha1"].script = script
     runner = runner_on(lab, FakeSources(), tmp_path / "state", write_course(tmp_path / "lessons", *steps))
     return [proof async for proof in prove_steps(runner, select_steps(runner.course), SilentReporter())]
-
-
-def starts_etcd(node, command):
-    node.processes["etcd"] = "postgres"
-    return [Output("stdout", "starting\n"), CommandResult("exited", 0, 0.1)]
 
 
 async def test_correct_step_passes(tmp_path):

@@ -4,14 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.course.checks import CHECKS, evaluate, patroni
-from pghalab.course.checks.base import CheckContext, find_param_errors
+from pghalab.course.checks import CHECKS, patroni
+from pghalab.course.checks.base import find_param_errors
 from pghalab.course.checks.patroni_start_order import MemberData, StartContext
 from pghalab.course.checks.probe import ClusterProbe, Process, parse_processes
 from pghalab.course.events import explain
-from pghalab.course.models import CheckSpec
-from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandOutput, Container, LabError
+from tests.support.course.checks import failed, run_check
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.sources import MOMENT, cluster_of_three
 from tests.support.paths import ROOT
@@ -19,24 +18,6 @@ from tests.support.paths import ROOT
 PAGE = ROOT / "docs" / "course-reference.md"
 TERM = MOMENT.endpoints["pgha1"].raft_term or 0
 """Of etcd, when it was recorded."""
-
-
-async def look(lab, sources, kind, /, *given, output=None, **params):
-    for more in given:
-        params |= more
-    facts = ClusterProbe(lab, sources)
-    try:
-        names = LabNames(lab.prefix, lab.subnet, lab.auth_method)
-        seen = await evaluate(CheckSpec(kind, params, 1.0, 1), CheckContext(facts, names, output))
-    finally:
-        await facts.aclose()
-    # Each result names its subject, the expected state and the observed one.
-    assert all(isinstance(one.ok, bool) and one.check and one.expected and one.actual for one in seen)
-    return seen
-
-
-def failed(results):
-    return "; ".join(result.actual for result in results if not result.ok)
 
 
 def test_documentation_has_every_parameter():
@@ -51,20 +32,20 @@ def test_documentation_has_every_parameter():
 
 
 async def test_image(lab, sources):
-    assert failed(await look(lab, sources, "image")) == "not built"
+    assert failed(await run_check(lab, sources, "image")) == "not built"
     lab.versions = {"etcd": "3.5"}
-    assert failed(await look(lab, sources, "image")) == ""
+    assert failed(await run_check(lab, sources, "image")) == ""
 
 
 async def test_containers(lab, sources):
-    assert failed(await look(lab, sources, "containers")) == ""
+    assert failed(await run_check(lab, sources, "containers")) == ""
     lab.states["pgha2"] = Container("pgha2", "exited", "192.168.50.11", None)
     lab.nodes["pgha3"].link = "refused"
     lab.nodes["pgha3"].link_reason = "the host key changed"
-    seen = await look(lab, sources, "containers")
+    seen = await run_check(lab, sources, "containers")
     assert failed(seen) == "pgha2 is exited; pgha3 is unreachable: the host key changed"
     lab.engine_error = "no container engine answers"
-    assert failed(await look(lab, sources, "containers")) == "no container engine answers"
+    assert failed(await run_check(lab, sources, "containers")) == "no container engine answers"
 
 
 @pytest.mark.parametrize(
@@ -79,7 +60,7 @@ async def test_containers(lab, sources):
 )
 async def test_foreign_stopped_or_misplaced_container_fails(lab, sources, container, actual):
     lab.states["pgha2"] = container
-    seen = await look(lab, sources, "containers")
+    seen = await run_check(lab, sources, "containers")
     assert failed(seen) == actual
     assert [result.node for result in seen if not result.ok] == ["pgha2"]
 
@@ -87,16 +68,16 @@ async def test_foreign_stopped_or_misplaced_container_fails(lab, sources, contai
 async def test_process(lab, sources):
     etcd = {"on": ["pgha1", "pgha2"], "name": "etcd", "user": "postgres"}
     lab.nodes["pgha1"].processes["etcd"] = "root"
-    assert failed(await look(lab, sources, "process", etcd)) == (
+    assert failed(await run_check(lab, sources, "process", etcd)) == (
         "etcd is running as root on pgha1; etcd is not running on pgha2"
     )
-    assert failed(await look(lab, sources, "process", on=["pgha1"], name="etcd", running=False)) == (
+    assert failed(await run_check(lab, sources, "process", on=["pgha1"], name="etcd", running=False)) == (
         "etcd is running on pgha1"
     )
     for name in ("pgha1", "pgha2"):
         lab.nodes[name].processes["etcd"] = "postgres"
-    assert failed(await look(lab, sources, "process", etcd)) == ""
-    assert failed(await look(lab, sources, "process", on="data", name="patroni", running=False)) == ""
+    assert failed(await run_check(lab, sources, "process", etcd)) == ""
+    assert failed(await run_check(lab, sources, "process", on="data", name="patroni", running=False)) == ""
 
 
 def test_process_names_are_parsed_from_ps():
@@ -130,10 +111,10 @@ async def test_resolves(lab, sources):
         "etcd3 192.168.50.99  STREAM pgha3\n192.168.50.99  DGRAM  \n192.168.50.99  RAW    \netcd4 \n"
     )
     expected = {"on": ["pgha1"], "names": ["pgha2", "etcd3", "etcd4"]}
-    assert failed(await look(lab, sources, "resolves", expected)) == (
+    assert failed(await run_check(lab, sources, "resolves", expected)) == (
         "etcd3 is 192.168.50.99, not 192.168.50.12; etcd4 does not resolve".replace(";", ",")
     )
-    assert failed(await look(lab, sources, "resolves", on=["pgha1"], names=["pgha2"])) == ""
+    assert failed(await run_check(lab, sources, "resolves", on=["pgha1"], names=["pgha2"])) == ""
 
 
 @pytest.mark.parametrize(
@@ -153,30 +134,30 @@ async def test_resolves(lab, sources):
 )
 async def test_path(lab, sources, answer, params, actual):
     lab.nodes["pgha1"].answers["stat -L"] = answer
-    assert failed(await look(lab, sources, "path", params, on=["pgha1"], path="/x")) == actual
+    assert failed(await run_check(lab, sources, "path", params, on=["pgha1"], path="/x")) == actual
 
 
 async def test_path_names_an_existing_file(lab, sources):
     lab.nodes["pgha1"].answers["stat -L"] = "regular file|postgres|644\n0\nx\n"
-    (seen,) = await look(lab, sources, "path", on=["pgha1"], path="/x", type="file")
+    (seen,) = await run_check(lab, sources, "path", on=["pgha1"], path="/x", type="file")
     assert (seen.ok, seen.actual) == (True, "/x exists")
 
 
 async def test_emptied_accepts_directory_that_patroni_is_filling(lab, sources):
     node = lab.nodes["pgha1"]
     expected = {"on": ["pgha1"], "path": "/data"}
-    assert failed(await look(lab, sources, "emptied", expected)) == ""
+    assert failed(await run_check(lab, sources, "emptied", expected)) == ""
     node.answers["p=/data\n"] = "directory|postgres|700\n9\n"
-    assert failed(await look(lab, sources, "emptied", expected)) == "/data is not empty"
+    assert failed(await run_check(lab, sources, "emptied", expected)) == "/data is not empty"
     node.processes["patroni"] = "postgres"
-    (seen,) = await look(lab, sources, "emptied", expected)
+    (seen,) = await run_check(lab, sources, "emptied", expected)
     assert (seen.ok, seen.actual) == (True, "Patroni is filling /data")
     node.lines["patroni"] = (
         "/opt/patroni/bin/python3 /usr/local/bin/patroni --validate-config /pgha/config/patroni.yaml"
     )
-    assert failed(await look(lab, sources, "emptied", expected)) == "/data is not empty"
+    assert failed(await run_check(lab, sources, "emptied", expected)) == "/data is not empty"
     node.answers["p=/data/patroni.dynamic.json\n"] = "regular file|postgres|600\n0\n{}"
-    (seen,) = await look(lab, sources, "emptied", expected)
+    (seen,) = await run_check(lab, sources, "emptied", expected)
     assert (seen.ok, seen.actual) == (True, "Patroni manages /data")
 
 
@@ -194,7 +175,7 @@ async def test_emptied_accepts_directory_that_patroni_is_filling(lab, sources):
 async def test_fact_sheet_accepts_what_its_commands_print(lab, sources, fact, value, is_right):
     (check,) = (check for check in shipped_course().step("inherited-facts").checks if fact in check.params["values"])
     lab.nodes["pgha4"].answers["stat -L"] = f"regular file|postgres|644\n0\n{fact}: {value}\n"
-    (result,) = await look(lab, sources, "yaml", check.params)
+    (result,) = await run_check(lab, sources, "yaml", check.params)
     assert result.ok == is_right
     assert "Write" in check.otherwise
 
@@ -203,47 +184,49 @@ async def test_yaml(lab, sources):
     text = "name: pgha1\nurl: http://192.168.50.10:2380\nbootstrap:\n  dcs:\n    ttl: 30\nmethods: [a, b]\n"
     lab.nodes["pgha1"].answers["stat -L"] = f"regular file|postgres|644\n0\n{text}"
     good = {"name": "{{node}}", "url": "http://{{address}}:2380", "bootstrap.dcs.ttl": 30, "methods": ["a", "b"]}
-    assert failed(await look(lab, sources, "yaml", on=["pgha1"], path="/x", values=good)) == ""
+    assert failed(await run_check(lab, sources, "yaml", on=["pgha1"], path="/x", values=good)) == ""
     bad = {"name": "pgha2", "bootstrap.dcs.wait": 1}
-    assert failed(await look(lab, sources, "yaml", on=["pgha1"], path="/x", values=bad)) == (
+    assert failed(await run_check(lab, sources, "yaml", on=["pgha1"], path="/x", values=bad)) == (
         "name is pgha1, bootstrap.dcs.wait is not set"
     )
-    other = failed(await look(lab, sources, "yaml", on=["pgha1"], path="/x", values={"methods": ["a", "c"]}))
+    other = failed(await run_check(lab, sources, "yaml", on=["pgha1"], path="/x", values={"methods": ["a", "c"]}))
     assert other == "methods lacks `c` and has the unexpected `b`"
     either = {"name": {"one_of": ["pgha9", "{{node}}"]}, "url": "http://{{address}}:2380"}
-    (seen,) = await look(lab, sources, "yaml", on=["pgha1"], path="/x", values=either)
+    (seen,) = await run_check(lab, sources, "yaml", on=["pgha1"], path="/x", values=either)
     assert (seen.ok, seen.expected) == (True, "name: pgha9 or pgha1, url: http://192.168.50.10:2380")
     neither = {"name": {"one_of": ["pgha8", "pgha9"]}}
-    assert failed(await look(lab, sources, "yaml", on=["pgha1"], path="/x", values=neither)) == "name is pgha1"
+    assert failed(await run_check(lab, sources, "yaml", on=["pgha1"], path="/x", values=neither)) == "name is pgha1"
     lab.nodes["pgha1"].answers["stat -L"] = "regular file|postgres|644\n0\nnodes: b=2,a=1\n"
     for listed, actual in (("a=1,b=2", ""), ("a=1", "nodes is b=2,a=1"), ("a=1,b=2,c=3", "nodes is b=2,a=1")):
-        assert failed(await look(lab, sources, "yaml", on=["pgha1"], path="/x", values={"nodes": listed})) == actual
+        assert (
+            failed(await run_check(lab, sources, "yaml", on=["pgha1"], path="/x", values={"nodes": listed})) == actual
+        )
     lab.nodes["pgha1"].answers["stat -L"] = "regular file|postgres|644\n0\n{"
-    assert failed(await look(lab, sources, "yaml", on=["pgha1"], path="/x", values=good)) == "/x is not valid YAML"
+    assert failed(await run_check(lab, sources, "yaml", on=["pgha1"], path="/x", values=good)) == "/x is not valid YAML"
 
 
 async def test_etcd_names_a_stopped_member_once(lab, sources):
     cluster_of_three(lab, sources)
     del lab.nodes["pgha5"].processes["etcd"]
-    finding = failed(await look(lab, sources, "etcd", members=6))
+    finding = failed(await run_check(lab, sources, "etcd", members=6))
     assert finding == "5 started members; etcd is not running on pgha5; 4 healthy members"
 
 
 async def test_etcd(lab, sources):
     none = "etcd is not running on pgha1; etcd is not running on pgha2; etcd is not running on pgha3"
-    assert failed(await look(lab, sources, "etcd", members=5, healthy=5)) == f"{none}; {none}"
+    assert failed(await run_check(lab, sources, "etcd", members=5, healthy=5)) == f"{none}; {none}"
     cluster_of_three(lab, sources)
-    assert failed(await look(lab, sources, "etcd", members=5, healthy=5)) == ""
+    assert failed(await run_check(lab, sources, "etcd", members=5, healthy=5)) == ""
     sources.sick = {"pgha4"}
-    assert failed(await look(lab, sources, "etcd", members=5)) == "4 healthy members; etcd on pgha4 cannot commit"
-    assert failed(await look(lab, sources, "etcd", members=5, healthy=4)) == ""
+    assert failed(await run_check(lab, sources, "etcd", members=5)) == "4 healthy members; etcd on pgha4 cannot commit"
+    assert failed(await run_check(lab, sources, "etcd", members=5, healthy=4)) == ""
     del lab.nodes["pgha5"].processes["etcd"]
-    assert failed(await look(lab, sources, "etcd", members=5)) == (
+    assert failed(await run_check(lab, sources, "etcd", members=5)) == (
         "3 healthy members; etcd on pgha4 cannot commit; etcd is not running on pgha5"
     )
     sources.sick = set()
     assert (
-        failed(await look(lab, sources, "etcd", members=3, healthy=3))
+        failed(await run_check(lab, sources, "etcd", members=3, healthy=3))
         == "5 started members; etcd is not running on pgha5"
     )
 
@@ -261,7 +244,7 @@ async def test_etcd_has_one_leader_and_one_term(lab, sources, leader, second, te
     sources.etcd_leader = leader
     sources.also_leads = second
     sources.terms = terms
-    assert failed(await look(lab, sources, "etcd", members=5)) == actual
+    assert failed(await run_check(lab, sources, "etcd", members=5)) == actual
 
 
 async def test_member_of_another_cluster_is_not_counted(lab, sources):
@@ -269,54 +252,58 @@ async def test_member_of_another_cluster_is_not_counted(lab, sources):
     sources.clusters["pgha2"] = "c9"
     sources.etcd_leader = "pgha2"
     sources.also_leads = "pgha3"
-    assert failed(await look(lab, sources, "etcd", healthy=4)) == ""
-    assert failed(await look(lab, sources, "etcd", healthy=5)) == (
+    assert failed(await run_check(lab, sources, "etcd", healthy=4)) == ""
+    assert failed(await run_check(lab, sources, "etcd", healthy=5)) == (
         "4 healthy members; etcd on pgha2 belongs to another cluster"
     )
     sources.also_leads = ""
-    assert failed(await look(lab, sources, "etcd")) == f"no leader, term {TERM}"
+    assert failed(await run_check(lab, sources, "etcd")) == f"no leader, term {TERM}"
     sources.waiting = {"pgha5"}
     words = "3 healthy members; etcd on pgha5 is waiting for a majority of the members"
-    assert words in failed(await look(lab, sources, "etcd", healthy=5))
+    assert words in failed(await run_check(lab, sources, "etcd", healthy=5))
 
 
 async def test_dcs_key(lab, sources):
-    assert failed(await look(lab, sources, "dcs_key", key="leader")) == "etcd is not running on any node"
+    assert failed(await run_check(lab, sources, "dcs_key", key="leader")) == "etcd is not running on any node"
     cluster_of_three(lab, sources)
-    assert failed(await look(lab, sources, "dcs_key", key="leader", equals="pgha1")) == ""
-    assert failed(await look(lab, sources, "dcs_key", key="leader", equals="pgha2")) == "the key `leader` is pgha1"
-    assert failed(await look(lab, sources, "dcs_key", key="failover")) == "etcd has no key `failover`"
-    assert failed(await look(lab, sources, "dcs_key", key="failover", present=False)) == ""
+    assert failed(await run_check(lab, sources, "dcs_key", key="leader", equals="pgha1")) == ""
+    assert failed(await run_check(lab, sources, "dcs_key", key="leader", equals="pgha2")) == "the key `leader` is pgha1"
+    assert failed(await run_check(lab, sources, "dcs_key", key="failover")) == "etcd has no key `failover`"
+    assert failed(await run_check(lab, sources, "dcs_key", key="failover", present=False)) == ""
 
 
 async def test_patroni(lab, sources):
-    assert "Patroni is not running on pgha1" in failed(await look(lab, sources, "patroni", on=["pgha1"], role="leader"))
+    assert "Patroni is not running on pgha1" in failed(
+        await run_check(lab, sources, "patroni", on=["pgha1"], role="leader")
+    )
     cluster_of_three(lab, sources)
-    assert failed(await look(lab, sources, "patroni", on="leader", role="leader", state="running")) == ""
-    assert failed(await look(lab, sources, "patroni", on="replicas", role="replica", state="streaming")) == ""
-    assert failed(await look(lab, sources, "patroni", on=["pgha2"], role="replica", state="running")) == ""
-    assert failed(await look(lab, sources, "patroni", on=["pgha2"], role="leader")) == "pgha2 is replica, streaming"
+    assert failed(await run_check(lab, sources, "patroni", on="leader", role="leader", state="running")) == ""
+    assert failed(await run_check(lab, sources, "patroni", on="replicas", role="replica", state="streaming")) == ""
+    assert failed(await run_check(lab, sources, "patroni", on=["pgha2"], role="replica", state="running")) == ""
+    assert (
+        failed(await run_check(lab, sources, "patroni", on=["pgha2"], role="leader")) == "pgha2 is replica, streaming"
+    )
 
 
 async def test_cluster(lab, sources):
     cluster_of_three(lab, sources)
-    assert failed(await look(lab, sources, "cluster", streaming=2, max_lag=0)) == ""
+    assert failed(await run_check(lab, sources, "cluster", streaming=2, max_lag=0)) == ""
     written = sources.patronis["pgha1"]["xlog"]["location"]
     sources.patronis["pgha3"]["xlog"] = {"replayed_location": written - 100}
-    assert failed(await look(lab, sources, "cluster", streaming=2, max_lag=0)) == (
+    assert failed(await run_check(lab, sources, "cluster", streaming=2, max_lag=0)) == (
         "pgha2 is 0 bytes behind, pgha3 is 100 bytes behind"
     )
     del sources.patronis["pgha3"]["xlog"]
-    seen = await look(lab, sources, "cluster", streaming=2, max_lag=1000)
+    seen = await run_check(lab, sources, "cluster", streaming=2, max_lag=1000)
     assert failed(seen) == "pgha2 is 0 bytes behind, the lag of pgha3 is unknown"
     sources.patronis["pgha3"]["timeline"] = 2
     assert "timeline 1 on pgha1 and pgha2, timeline 2 on pgha3" in failed(
-        await look(lab, sources, "cluster", streaming=2)
+        await run_check(lab, sources, "cluster", streaming=2)
     )
     del sources.patronis["pgha3"]["timeline"]
-    assert failed(await look(lab, sources, "cluster", streaming=2)).endswith(", no timeline on pgha3")
+    assert failed(await run_check(lab, sources, "cluster", streaming=2)).endswith(", no timeline on pgha3")
     del sources.patronis["pgha3"]["replication_state"]
-    assert "pgha3 is replica, running" in failed(await look(lab, sources, "cluster", streaming=2))
+    assert "pgha3 is replica, running" in failed(await run_check(lab, sources, "cluster", streaming=2))
 
 
 async def test_internal_error_leaves_result_unknown(lab, sources, monkeypatch):
@@ -324,7 +311,7 @@ async def test_internal_error_leaves_result_unknown(lab, sources, monkeypatch):
         raise ZeroDivisionError("a fault")
 
     monkeypatch.setattr(lab, "image_versions", breaks)
-    (seen,) = await look(lab, sources, "image")
+    (seen,) = await run_check(lab, sources, "image")
     assert (seen.ok, seen.known, seen.check) == (False, False, "image")
     assert seen.actual == "the check failed to run: a fault"
 
@@ -332,7 +319,7 @@ async def test_internal_error_leaves_result_unknown(lab, sources, monkeypatch):
 async def test_cluster_with_two_leaders_fails(lab, sources):
     cluster_of_three(lab, sources)
     sources.patronis["pgha3"] = {"state": "running", "role": "primary", "timeline": 1, "xlog": {"location": 1000}}
-    seen = await look(lab, sources, "cluster", streaming=1, max_lag=0)
+    seen = await run_check(lab, sources, "cluster", streaming=1, max_lag=0)
     assert [result.ok for result in seen] == [False, False]
     members = "pgha1 is leader, running; pgha2 is replica, streaming; pgha3 is leader, running"
     assert seen[0].actual == f"2 members are leaders; {members}"
@@ -353,7 +340,7 @@ async def test_cluster_with_two_leaders_fails(lab, sources):
 async def test_patroni_role_member_matches_leader_and_streaming_replica(lab, sources, truth, holds):
     cluster_of_three(lab, sources)
     sources.patronis["pgha2"] = truth
-    (seen,) = await look(lab, sources, "patroni", on=["pgha2"], role="member")
+    (seen,) = await run_check(lab, sources, "patroni", on=["pgha2"], role="member")
     assert seen.ok is holds
     assert seen.expected == "leader or streaming replica"
 
@@ -361,8 +348,8 @@ async def test_patroni_role_member_matches_leader_and_streaming_replica(lab, sou
 async def test_config(lab, sources):
     cluster_of_three(lab, sources)
     good = {"ttl": 30, "postgresql.use_slots": True, "postgresql.pg_ident": None}
-    assert failed(await look(lab, sources, "config", values=good)) == ""
-    assert failed(await look(lab, sources, "config", values={"ttl": 31})) == "ttl is 30"
+    assert failed(await run_check(lab, sources, "config", values=good)) == ""
+    assert failed(await run_check(lab, sources, "config", values={"ttl": 31})) == "ttl is 30"
     rules = ["local all all peer", "host all bubba all md5", "host all postgres all md5"]
     sources.dcs["config"] = json.dumps({"postgresql": {"pg_hba": rules}})
     for expected, said in (
@@ -371,18 +358,25 @@ async def test_config(lab, sources):
         (rules[::-1], ""),
         ([rules[0], "host all all all md5"], "postgresql.pg_hba lacks `host all all all md5`"),
     ):
-        assert failed(await look(lab, sources, "config", values={"postgresql.pg_hba": expected})) == said
+        assert failed(await run_check(lab, sources, "config", values={"postgresql.pg_hba": expected})) == said
     del sources.dcs["config"]
-    assert failed(await look(lab, sources, "config", values=good)) == "etcd has no dynamic configuration of Patroni yet"
+    assert (
+        failed(await run_check(lab, sources, "config", values=good))
+        == "etcd has no dynamic configuration of Patroni yet"
+    )
 
 
 async def test_output(lab, sources):
-    assert "has not printed the expected output yet" in failed(await look(lab, sources, "output", contains=["x"]))
+    assert "has not printed the expected output yet" in failed(await run_check(lab, sources, "output", contains=["x"]))
     text = "\x1b[1mone\x1b[0m two\r\nthree 42\n"
-    assert failed(await look(lab, sources, "output", output=text, contains=["one two"], matches=r"^three \d+$")) == ""
-    (seen,) = await look(lab, sources, "output", output=text, contains=["four"])
+    assert (
+        failed(await run_check(lab, sources, "output", output=text, contains=["one two"], matches=r"^three \d+$")) == ""
+    )
+    (seen,) = await run_check(lab, sources, "output", output=text, contains=["four"])
     assert explain(seen) == "the output does not show `four`"
-    (seen,) = await look(lab, sources, "output", output=text, contains=["one"], matches="^t[w]o", words="a line of two")
+    (seen,) = await run_check(
+        lab, sources, "output", output=text, contains=["one"], matches="^t[w]o", words="a line of two"
+    )
     assert (seen.ok, seen.actual) == (False, "the output does not show a line of two")
     assert seen.expected == "`one`, a line of two"
 
@@ -411,9 +405,9 @@ ALL = ["pgha1", "pgha2", "pgha3", "pgha4", "pgha5"]
 )
 async def test_checks_have_default_nodes(lab, sources, kind, params, nodes):
     cluster_of_three(lab, sources)
-    assert [one.node for one in await look(lab, sources, kind, params)] == nodes
+    assert [one.node for one in await run_check(lab, sources, kind, params)] == nodes
     if "on" in CHECKS[kind].params:
-        (only,) = await look(lab, sources, kind, params, on=["pgha2"])
+        (only,) = await run_check(lab, sources, kind, params, on=["pgha2"])
         assert only.node == "pgha2"
 
 
@@ -428,9 +422,9 @@ async def test_nodes_are_selected_by_name_or_group(lab, sources):
         ("pgha4", ["pgha4"]),
         (["pgha5", "pgha1"], ["pgha5", "pgha1"]),
     ):
-        assert [one.node for one in await look(lab, sources, "process", on=on, name="etcd")] == nodes
+        assert [one.node for one in await run_check(lab, sources, "process", on=on, name="etcd")] == nodes
     sources.dcs["leader"] = "pgha9"
-    seen = await look(lab, sources, "process", on="leader", name="etcd")
+    seen = await run_check(lab, sources, "process", on="leader", name="etcd")
     assert failed(seen) == "the leader key is held by pgha9, which is not a node of this lab"
 
 
@@ -473,21 +467,21 @@ KEY = {"key": "/lesson/members", "equals": "three of five"}
 async def test_etcd_key_is_read_from_every_running_member(lab, sources):
     for node in ("pgha1", "pgha2", "pgha3"):
         lab.nodes[node].processes["etcd"] = "postgres"
-    assert failed(await look(lab, sources, "etcd_key", KEY)) == "no etcd member answers"
+    assert failed(await run_check(lab, sources, "etcd_key", KEY)) == "no etcd member answers"
     sources.own["pgha1"] = {"/lesson/members": "three of five", "/other/members": "six"}
-    assert failed(await look(lab, sources, "etcd_key", KEY)) == ""
+    assert failed(await run_check(lab, sources, "etcd_key", KEY)) == ""
     sources.own["pgha3"] = {"/lesson/members": "five of five"}
-    assert failed(await look(lab, sources, "etcd_key", KEY)) == "five of five and three of five"
+    assert failed(await run_check(lab, sources, "etcd_key", KEY)) == "five of five and three of five"
     # It would let its clients wait.
     sources.waiting = {"pgha3"}
-    assert failed(await look(lab, sources, "etcd_key", KEY)) == ""
+    assert failed(await run_check(lab, sources, "etcd_key", KEY)) == ""
 
 
 @pytest.mark.parametrize("key", ["/lesson/members", "members"])
 async def test_etcd_key_ignores_trailing_newline(lab, sources, key):
     lab.nodes["pgha1"].processes["etcd"] = "postgres"
     sources.own["pgha1"] = {key: "three of five\n"}
-    assert failed(await look(lab, sources, "etcd_key", KEY | {"key": key})) == ""
+    assert failed(await run_check(lab, sources, "etcd_key", KEY | {"key": key})) == ""
 
 
 async def test_job_matches_start_of_command_line(lab, sources):
@@ -496,11 +490,11 @@ async def test_job_matches_start_of_command_line(lab, sources):
     for line, user in (("bash writer.sh", "root"), ("bash -c bash writer.sh", "postgres")):
         node.lines["bash"] = line
         node.processes["bash"] = user
-        assert failed(await look(lab, sources, "job", job)) == "`bash writer.sh` is not running on pgha4"
-        assert failed(await look(lab, sources, "job", job, running=False)) == ""
+        assert failed(await run_check(lab, sources, "job", job)) == "`bash writer.sh` is not running on pgha4"
+        assert failed(await run_check(lab, sources, "job", job, running=False)) == ""
     node.lines["bash"] = "bash writer.sh 1"
-    assert failed(await look(lab, sources, "job", job)) == ""
-    assert failed(await look(lab, sources, "job", job, running=False)) == "`bash writer.sh` is running on pgha4"
+    assert failed(await run_check(lab, sources, "job", job)) == ""
+    assert failed(await run_check(lab, sources, "job", job, running=False)) == "`bash writer.sh` is running on pgha4"
     assert all(command.startswith("ps ") for command in node.ran), "the list of processes is enough"
 
 
@@ -513,7 +507,7 @@ async def test_relation_is_checked_on_each_node(lab, sources, monkeypatch):
         return [("gaps",)] if node.name != "pgha3" else [("gap",)]
 
     monkeypatch.setattr(sources, "query", query)
-    seen = await look(lab, sources, "relation", database="foobar", name="gaps", on="data")
+    seen = await run_check(lab, sources, "relation", database="foobar", name="gaps", on="data")
     assert failed(seen) == "gaps is missing in foobar"
     assert [result.node for result in seen if not result.ok] == ["pgha3"]
     assert sorted(asked) == [("pgha1", "foobar"), ("pgha2", "foobar"), ("pgha3", "foobar")]
@@ -521,11 +515,11 @@ async def test_relation_is_checked_on_each_node(lab, sources, monkeypatch):
 
 async def test_etcd_member_outside_of_the_cluster(lab, sources):
     cluster_of_three(lab, sources)
-    assert failed(await look(lab, sources, "etcd_member", on=["pgha5"], state="outside")) == (
+    assert failed(await run_check(lab, sources, "etcd_member", on=["pgha5"], state="outside")) == (
         "etcd on pgha5 has joined the cluster"
     )
     sources.waiting = {"pgha5"}
-    assert failed(await look(lab, sources, "etcd_member", on=["pgha5"], state="outside")) == ""
+    assert failed(await run_check(lab, sources, "etcd_member", on=["pgha5"], state="outside")) == ""
 
 
 @pytest.mark.parametrize(
@@ -541,7 +535,7 @@ async def test_etcd_member_outside_of_the_cluster(lab, sources):
 )
 async def test_etcd_member_failure_names_expected_state_once(lab, sources, state, description):
     cluster_of_three(lab, sources)
-    (result,) = await look(lab, sources, "etcd_member", on=["pgha5"], state=state)
+    (result,) = await run_check(lab, sources, "etcd_member", on=["pgha5"], state=state)
     assert result.verdict == "fails"
     assert explain(result).count(description) == 1
     assert description in result.check, "the list of passed checks shows only their titles"
@@ -549,7 +543,7 @@ async def test_etcd_member_failure_names_expected_state_once(lab, sources, state
 
 async def test_process_failure_names_expected_state_once(lab, sources):
     cluster_of_three(lab, sources)
-    (result,) = await look(lab, sources, "process", on=["pgha1"], name="patroni", running=False)
+    (result,) = await run_check(lab, sources, "process", on=["pgha1"], name="patroni", running=False)
     assert explain(result) == "Patroni is running on pgha1 (expected: Patroni is not running)"
 
 
@@ -559,18 +553,18 @@ async def test_etcd_space(lab, sources):
         node.answers["/metrics"] = (
             "etcd_mvcc_db_total_size_in_bytes 9000000\netcd_server_quota_backend_bytes 20000000\n"
         )
-    assert failed(await look(lab, sources, "etcd_space")) == ""
-    assert failed(await look(lab, sources, "etcd_space", full=True)) == "no alarm"
+    assert failed(await run_check(lab, sources, "etcd_space")) == ""
+    assert failed(await run_check(lab, sources, "etcd_space", full=True)) == "no alarm"
     lab.nodes["pgha4"].answers["/metrics"] = (
         "etcd_mvcc_db_total_size_in_bytes 17000000\netcd_server_quota_backend_bytes 20000000\n"
     )
-    assert failed(await look(lab, sources, "etcd_space")) == "etcd uses 17 MB of 20 MB", (
+    assert failed(await run_check(lab, sources, "etcd_space")) == "etcd uses 17 MB of 20 MB", (
         "the alarm is gone, but the database is still full"
     )
     sources.errors["pgha4"] = "memberID:1 alarm:NOSPACE"
-    assert failed(await look(lab, sources, "etcd_space", full=True)) == ""
+    assert failed(await run_check(lab, sources, "etcd_space", full=True)) == ""
     lab.nodes["pgha4"].answers["/metrics"] = ""
-    assert "reports no size" in failed(await look(lab, sources, "etcd_space"))
+    assert "reports no size" in failed(await run_check(lab, sources, "etcd_space"))
 
 
 async def test_etcd_member_state_comes_from_other_members(lab, sources, monkeypatch):
@@ -590,7 +584,7 @@ async def test_etcd_member_state_comes_from_other_members(lab, sources, monkeypa
 
     async def states():
         kinds = ("stopped", "empty", "expected", "replaced", "encrypted")
-        seen = {kind: await look(lab, sources, "etcd_member", on=["pgha5"], state=kind) for kind in kinds}
+        seen = {kind: await run_check(lab, sources, "etcd_member", on=["pgha5"], state=kind) for kind in kinds}
         return [kind for kind, results in seen.items() if not failed(results)]
 
     data = True
@@ -618,11 +612,11 @@ async def test_quorum_is_lost_below_majority(lab, sources):
     cluster_of_three(lab, sources)
     for node, lost in (("pgha5", False), ("pgha4", False), ("pgha3", True)):
         del lab.nodes[node].processes["etcd"]
-        (result,) = await look(lab, sources, "etcd", quorum=False)
+        (result,) = await run_check(lab, sources, "etcd", quorum=False)
         assert result.ok is lost, result.actual
     lab.nodes["pgha2"].link = "down"
     lab.nodes["pgha3"].processes["etcd"] = "postgres"
-    (result,) = await look(lab, sources, "etcd", quorum=False)
+    (result,) = await run_check(lab, sources, "etcd", quorum=False)
     assert (result.ok, result.known) == (False, False), "pgha2 may run"
 
 
@@ -641,13 +635,13 @@ async def test_failover_needs_stopped_and_new_leader(lab, sources, monkeypatch, 
         return StartContext((old, MemberData("pgha2", "primary", 2, patroni_runs=True)), leads)
 
     monkeypatch.setattr(patroni, "read_situation", situation)
-    (result,) = await look(lab, sources, "failover")
+    (result,) = await run_check(lab, sources, "failover")
     assert (result.ok, result.known) == (ok, old.data != "unknown"), result.actual
 
 
 async def test_stopped_service_names_a_lack_of_memory(lab, sources):
     lab.nodes["pgha1"].answers["memory.events"] = "oom_kill 1\nmax\n"
-    assert failed(await look(lab, sources, "service", {"on": ["pgha1"], "name": "etcd"})) == (
+    assert failed(await run_check(lab, sources, "service", {"on": ["pgha1"], "name": "etcd"})) == (
         "etcd is not running on pgha1; the node ran out of memory: the kernel has killed 1 process since the node "
         "started"
     )
@@ -659,7 +653,7 @@ async def test_stopped_service_names_a_lack_of_memory(lab, sources):
 )
 async def test_job_is_named_with_its_expected_state(lab, sources, name, running, check):
     command = f"/opt/patroni/bin/python3 /usr/local/bin/writer run --name {name}"
-    (seen,) = await look(lab, sources, "job", {"on": ["pgha4"], "command": command}, running=running)
+    (seen,) = await run_check(lab, sources, "job", {"on": ["pgha4"], "command": command}, running=running)
     assert seen.check == check
 
 
@@ -667,13 +661,13 @@ async def test_emptied_rejects_the_first_database_under_patroni(lab, sources):
     node = lab.nodes["pgha1"]
     node.processes["patroni"] = "postgres"
     node.answers |= {"-ot /pgdata/.initialised": "original\n", "p=/data": "directory|postgres|700\n9\n"}
-    results = await look(lab, sources, "emptied", {"on": ["pgha1"], "path": "/data"})
+    results = await run_check(lab, sources, "emptied", {"on": ["pgha1"], "path": "/data"})
     assert failed(results) == "/data still has the database with which pgha1 was created"
 
 
 async def test_unread_file_is_not_absent(lab, sources):
     lab.nodes["pgha1"].answers["p=/x"] = CommandOutput(137, "", "", 0.0)
-    (result,) = await look(lab, sources, "path", on=["pgha1"], path="/x", absent=True)
+    (result,) = await run_check(lab, sources, "path", on=["pgha1"], path="/x", absent=True)
     assert not result.ok and not result.known
 
 
@@ -686,14 +680,14 @@ async def test_server_that_refuses_the_login_may_accept_writes(lab, sources, mon
     cluster_of_three(lab, sources)
     monkeypatch.setattr(sources, "query", query)
     lab.nodes["pgha2"].answers["pg_is_in_recovery"] = "f\n"
-    assert failed(await look(lab, sources, "writes", on="leader")) == "pgha2 accepts writes"
+    assert failed(await run_check(lab, sources, "writes", on="leader")) == "pgha2 accepts writes"
 
 
 async def test_etcd_key_is_unknown_while_a_member_is_silent(lab, sources):
     cluster_of_three(lab, sources)
     sources.own = {name: {"/a/b": "c"} for name in lab.nodes}
     lab.nodes["pgha2"].link = "down"
-    (result,) = await look(lab, sources, "etcd_key", key="/a/b", equals="c")
+    (result,) = await run_check(lab, sources, "etcd_key", key="/a/b", equals="c")
     assert not result.ok and not result.known and "pgha2" in result.actual
 
 
@@ -707,7 +701,7 @@ async def test_etcd_key_is_unknown_while_a_member_is_silent(lab, sources):
 )
 async def test_emptied_accepts_an_empty_directory_of_postgres(lab, sources, access, problem):
     lab.nodes["pgha1"].answers["p=/data\n"] = f"directory|{access}\n0\n"
-    assert failed(await look(lab, sources, "emptied", on=["pgha1"], path="/data")) == problem
+    assert failed(await run_check(lab, sources, "emptied", on=["pgha1"], path="/data")) == problem
 
 
 @pytest.mark.parametrize(
@@ -716,7 +710,7 @@ async def test_emptied_accepts_an_empty_directory_of_postgres(lab, sources, acce
 )
 async def test_etcd_read_accepts_any_stored_value(lab, sources, printed, passes):
     lab.nodes["pgha1"].answers["etcdctl get"] = "3 of 5\n\nblue\n"
-    (result,) = await look(lab, sources, "etcd_read", on=["pgha1"], output=printed)
+    (result,) = await run_check(lab, sources, "etcd_read", on=["pgha1"], output=printed)
     assert result.ok is passes
 
 
@@ -739,5 +733,5 @@ async def test_etcd_read_accepts_any_stored_value(lab, sources, printed, passes)
 async def test_member_must_not_publish_a_copied_address(lab, sources, member, problem):
     cluster_of_three(lab, sources)
     sources.dcs["members/pgha3"] = member
-    assert failed(await look(lab, sources, "cluster")) == problem
-    assert failed(await look(lab, sources, "patroni", role="member")) == problem
+    assert failed(await run_check(lab, sources, "cluster")) == problem
+    assert failed(await run_check(lab, sources, "patroni", role="member")) == problem

@@ -7,19 +7,22 @@ from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.hba_rules import normalise_rule
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.models import CheckSpec
+from tests.support.course.checks import failed, run_check
 from tests.support.fake_lab.sources import cluster_of_three
-from tests.unit.course.checks.test_checks import failed, look
 
 
 async def test_setting(lab, sources):
     cluster_of_three(lab, sources)
     for name in ("pgha1", "pgha2", "pgha3"):
         sources.rows[(name, "show hot_standby")] = [("on",)]
-    assert failed(await look(lab, sources, "setting", name="hot_standby", value=True)) == ""
+    assert failed(await run_check(lab, sources, "setting", name="hot_standby", value=True)) == ""
     assert (
-        failed(await look(lab, sources, "setting", name="hot_standby", value="off", on="leader")) == "hot_standby is on"
+        failed(await run_check(lab, sources, "setting", name="hot_standby", value="off", on="leader"))
+        == "hot_standby is on"
     )
-    assert "not a valid setting name" in failed(await look(lab, sources, "setting", name="x; drop table y", value=1))
+    assert "not a valid setting name" in failed(
+        await run_check(lab, sources, "setting", name="x; drop table y", value=1)
+    )
 
 
 @pytest.mark.parametrize(
@@ -46,21 +49,21 @@ async def test_hba(lab, sources):
         ("host", ["all"], ["all"], "::1", full, "trust", None, 3),
     ]
     has = ["local all all trust", "host all postgres 192.168.50.0/24 md5", "host all all ::1/128 trust"]
-    assert failed(await look(lab, sources, "hba", on=["pgha1"], has=has)) == ""
-    assert failed(await look(lab, sources, "hba", on=["pgha1"], has=["local all all peer"])) == (
+    assert failed(await run_check(lab, sources, "hba", on=["pgha1"], has=has)) == ""
+    assert failed(await run_check(lab, sources, "hba", on=["pgha1"], has=["local all all peer"])) == (
         "`local all all peer` is missing"
     )
     sources.rows[("pgha1", "pg_hba_file_rules")].append((None, None, None, None, None, None, "bad method", 9))
-    assert failed(await look(lab, sources, "hba", on=["pgha1"], has=has)) == "line 9: bad method"
+    assert failed(await run_check(lab, sources, "hba", on=["pgha1"], has=has)) == "line 9: bad method"
 
 
 async def test_hba_reports_trust_rules(lab, sources):
     cluster_of_three(lab, sources)
     rules = [("local", ["all"], ["all"], None, None, "peer", None, 1)]
     sources.rows[("pgha1", "pg_hba_file_rules")] = rules
-    assert failed(await look(lab, sources, "hba", on=["pgha1"], without=["trust"])) == ""
+    assert failed(await run_check(lab, sources, "hba", on=["pgha1"], without=["trust"])) == ""
     rules.append(("host", ["all"], ["all"], "10.0.0.0", "255.0.0.0", "trust", None, 2))
-    (seen,) = await look(lab, sources, "hba", on=["pgha1"], has=["local all all peer"], without=["trust"])
+    (seen,) = await run_check(lab, sources, "hba", on=["pgha1"], has=["local all all peer"], without=["trust"])
     assert (seen.ok, seen.actual) == (False, "line 2 uses trust")
     assert seen.expected == "`local all all peer`, no rule that uses trust"
 
@@ -70,50 +73,55 @@ async def test_login(lab, sources):
     there = {"from": "pgha1", "to": "pgha2"}
     sources.logins[("pgha1", "pgha2")] = (False, "FATAL: no pg_hba.conf entry for host")
     refused = {**there, "accepted": False, "message": "no pg_hba.conf entry"}
-    assert failed(await look(lab, sources, "login", refused)) == ""
-    assert failed(await look(lab, sources, "login", {**refused, "message": "password"})).startswith("refused: FATAL")
-    assert failed(await look(lab, sources, "login", there)).startswith("refused: FATAL")
+    assert failed(await run_check(lab, sources, "login", refused)) == ""
+    assert failed(await run_check(lab, sources, "login", {**refused, "message": "password"})).startswith(
+        "refused: FATAL"
+    )
+    assert failed(await run_check(lab, sources, "login", there)).startswith("refused: FATAL")
     sources.logins[("pgha1", "pgha2")] = (True, "")
-    assert failed(await look(lab, sources, "login", there)) == ""
-    assert failed(await look(lab, sources, "login", refused)) == "accepted"
-    assert "PostgreSQL is not running" in failed(await look(lab, sources, "login", {**there, "to": "pgha5"}))
+    assert failed(await run_check(lab, sources, "login", there)) == ""
+    assert failed(await run_check(lab, sources, "login", refused)) == "accepted"
+    assert "PostgreSQL is not running" in failed(await run_check(lab, sources, "login", {**there, "to": "pgha5"}))
 
 
 async def test_wrong_password_is_accepted_only_by_trust(lab, sources):
     cluster_of_three(lab, sources)
     sources.logins[("pgha1", "pgha2")] = (True, "")
     wrong = {"from": "pgha1", "to": "pgha2", "accepted": False, "password": "wrong", "message": "password"}
-    (seen,) = await look(lab, sources, "login", wrong)
+    (seen,) = await run_check(lab, sources, "login", wrong)
     assert (seen.check, seen.ok) == ("pgha2 refuses postgres from pgha1 with a wrong password", True)
     sources.wrong_password = (True, "")
-    assert failed(await look(lab, sources, "login", wrong)) == "accepted"
+    assert failed(await run_check(lab, sources, "login", wrong)) == "accepted"
 
 
 async def test_replication(lab, sources):
     cluster_of_three(lab, sources)
-    assert failed(await look(lab, sources, "replication", streaming=2)) == ""
+    assert failed(await run_check(lab, sources, "replication", streaming=2)) == ""
     sources.rows[("pgha1", "pg_stat_replication")] = []
-    assert failed(await look(lab, sources, "replication", streaming=2)) == "no replica is connected"
+    assert failed(await run_check(lab, sources, "replication", streaming=2)) == "no replica is connected"
     sources.rows[("pgha1", "pg_stat_replication")] = [("pgha2", "streaming"), ("pgha3", "catchup")]
-    assert failed(await look(lab, sources, "replication", streaming=2)) == "pgha2 streaming, pgha3 catchup"
-    assert failed(await look(lab, sources, "replication", streaming=1)) == ""
+    assert failed(await run_check(lab, sources, "replication", streaming=2)) == "pgha2 streaming, pgha3 catchup"
+    assert failed(await run_check(lab, sources, "replication", streaming=1)) == ""
 
 
 async def test_marker(lab, sources, monkeypatch):
     monkeypatch.setattr("pghalab.course.checks.postgres._ARRIVAL_TIMEOUT_SECONDS", 0.2)
     cluster_of_three(lab, sources)
-    assert failed(await look(lab, sources, "marker")) == ""
+    assert failed(await run_check(lab, sources, "marker")) == ""
     sources.copies = False
-    assert failed(await look(lab, sources, "marker")) == "only an older row has arrived; only an older row has arrived"
+    assert (
+        failed(await run_check(lab, sources, "marker"))
+        == "only an older row has arrived; only an older row has arrived"
+    )
     del sources.patronis["pgha3"]["replication_state"]
     sources.asked.clear()
-    assert failed(await look(lab, sources, "marker")) == "pgha3 is not streaming"
+    assert failed(await run_check(lab, sources, "marker")) == "pgha3 is not streaming"
     assert not any("insert" in asked for asked in sources.asked), "nothing is written before every replica streams"
 
 
 async def test_read_only_console_writes_no_marker(lab, sources):
     cluster_of_three(lab, sources)
-    await look(lab, sources, "marker")
+    await run_check(lab, sources, "marker")
     sources.asked.clear()
     facts = ClusterProbe(lab, sources)
     spec = CheckSpec("marker", {}, 1.0, 1)
@@ -126,31 +134,31 @@ async def test_database_and_role(lab, sources):
     cluster_of_three(lab, sources)
     sources.rows[("pgha1", "pg_database")] = [("postgres",), ("foobar",)]
     sources.rows[("pgha2", "pg_database")] = [("postgres",)]
-    assert failed(await look(lab, sources, "database", name="foobar", on=["pgha1"])) == ""
+    assert failed(await run_check(lab, sources, "database", name="foobar", on=["pgha1"])) == ""
     assert (
-        failed(await look(lab, sources, "database", name="foobar", on=["pgha1", "pgha2"]))
+        failed(await run_check(lab, sources, "database", name="foobar", on=["pgha1", "pgha2"]))
         == "the database foobar is missing"
     )
     sources.rows[("pgha1", "pg_roles")] = [("bubba", True, False, True)]
-    assert failed(await look(lab, sources, "role", name="bubba", login=True, on="leader")) == ""
-    assert failed(await look(lab, sources, "role", name="bubba", replication=True, on="leader")) == (
+    assert failed(await run_check(lab, sources, "role", name="bubba", login=True, on="leader")) == ""
+    assert failed(await run_check(lab, sources, "role", name="bubba", replication=True, on="leader")) == (
         "bubba has login, no replication, superuser"
     )
-    assert failed(await look(lab, sources, "role", name="bubba", superuser=True, on="leader")) == ""
-    (seen,) = await look(lab, sources, "role", name="bubba", login=False, superuser=False, on="leader")
+    assert failed(await run_check(lab, sources, "role", name="bubba", superuser=True, on="leader")) == ""
+    (seen,) = await run_check(lab, sources, "role", name="bubba", login=False, superuser=False, on="leader")
     assert (seen.ok, seen.expected) == (False, "exists, no login, no superuser")
-    assert failed(await look(lab, sources, "role", name="other", on="leader")) == "the role other is missing"
+    assert failed(await run_check(lab, sources, "role", name="other", on="leader")) == "the role other is missing"
 
 
 async def test_hba_reports_rules_that_patroni_removes(lab, sources):
     cluster_of_three(lab, sources)
     sources.rows[("pgha1", "pg_hba_file_rules")] = [("local", ["all"], ["all"], None, None, "peer", None, 1)]
     sources.dcs["config"] = json.dumps({"postgresql": {"pg_hba": ["local  all all peer"]}})
-    assert failed(await look(lab, sources, "hba", on=["pgha1"], managed=True)) == ""
+    assert failed(await run_check(lab, sources, "hba", on=["pgha1"], managed=True)) == ""
     sources.dcs["config"] = json.dumps({"postgresql": {"pg_hba": ["local all postgres peer"]}})
     wrong = "`local all all peer` is not in the dynamic configuration"
-    assert failed(await look(lab, sources, "hba", on=["pgha1"], managed=True)) == wrong
-    assert failed(await look(lab, sources, "hba", on=["pgha1"])) == ""
+    assert failed(await run_check(lab, sources, "hba", on=["pgha1"], managed=True)) == wrong
+    assert failed(await run_check(lab, sources, "hba", on=["pgha1"])) == ""
 
 
 async def test_rows_are_counted(lab, sources):
@@ -158,32 +166,32 @@ async def test_rows_are_counted(lab, sources):
     table = {"database": "postgres", "name": "orders", "on": ["pgha1"]}
     sources.rows[("pgha1", "relkind")] = [("orders",)]
     sources.rows[("pgha1", "count(*) from orders")] = [(999,)]
-    assert failed(await look(lab, sources, "relation", **table)) == ""
-    assert failed(await look(lab, sources, "relation", rows=999, **table)) == ""
-    assert failed(await look(lab, sources, "relation", rows=1000, **table)) == "orders has 999 rows"
+    assert failed(await run_check(lab, sources, "relation", **table)) == ""
+    assert failed(await run_check(lab, sources, "relation", rows=999, **table)) == ""
+    assert failed(await run_check(lab, sources, "relation", rows=1000, **table)) == "orders has 999 rows"
     sources.rows[("pgha1", "relkind")] = []
-    assert failed(await look(lab, sources, "relation", rows=999, **table)) == "orders is missing in postgres"
+    assert failed(await run_check(lab, sources, "relation", rows=999, **table)) == "orders is missing in postgres"
     table["name"] = "orders; drop table orders"
-    assert "not a valid table name" in failed(await look(lab, sources, "relation", rows=1, **table))
+    assert "not a valid table name" in failed(await run_check(lab, sources, "relation", rows=1, **table))
 
 
 async def test_wal_of_unused_slots(lab, sources):
     cluster_of_three(lab, sources)
-    assert failed(await look(lab, sources, "wal_kept", most=16)) == ""
-    assert failed(await look(lab, sources, "wal_kept", least=48)) == "no unused slot keeps WAL"
+    assert failed(await run_check(lab, sources, "wal_kept", most=16)) == ""
+    assert failed(await run_check(lab, sources, "wal_kept", least=48)) == "no unused slot keeps WAL"
     sources.rows[("pgha1", "not active")] = [("reports", 64), ("pgha3", 2)]
-    assert failed(await look(lab, sources, "wal_kept", most=16)) == "an unused slot keeps 64 MB of WAL"
-    assert failed(await look(lab, sources, "wal_kept", least=48)) == ""
+    assert failed(await run_check(lab, sources, "wal_kept", most=16)) == "an unused slot keeps 64 MB of WAL"
+    assert failed(await run_check(lab, sources, "wal_kept", least=48)) == ""
 
 
 async def test_only_the_named_nodes_accept_writes(lab, sources):
     cluster_of_three(lab, sources)
     for name, read_only in (("pgha1", False), ("pgha2", True), ("pgha3", True)):
         sources.rows[(name, "pg_is_in_recovery")] = [(read_only,)]
-    assert failed(await look(lab, sources, "writes", on=["pgha1"])) == ""
-    assert failed(await look(lab, sources, "writes", on=[])) == "pgha1 accepts writes"
-    assert failed(await look(lab, sources, "writes", on=["pgha1", "pgha2"])) == "pgha2 is read-only"
-    assert "PostgreSQL is not running" in failed(await look(lab, sources, "writes", on=["pgha1", "pgha5"]))
+    assert failed(await run_check(lab, sources, "writes", on=["pgha1"])) == ""
+    assert failed(await run_check(lab, sources, "writes", on=[])) == "pgha1 accepts writes"
+    assert failed(await run_check(lab, sources, "writes", on=["pgha1", "pgha2"])) == "pgha2 is read-only"
+    assert "PostgreSQL is not running" in failed(await run_check(lab, sources, "writes", on=["pgha1", "pgha5"]))
 
 
 async def test_hba_reports_a_wide_rule_before_it_reaches_the_file(lab, sources):
@@ -191,5 +199,5 @@ async def test_hba_reports_a_wide_rule_before_it_reaches_the_file(lab, sources):
     sources.rows[("pgha1", "pg_hba_file_rules")] = [("host", ["all"], ["a", "b"], "samenet", None, "md5", None, 1)]
     rules = ["host all a,b samenet md5", "host all c 0.0.0.0/0 md5"]
     sources.dcs["config"] = json.dumps({"postgresql": {"pg_hba": rules}})
-    results = await look(lab, sources, "hba", on=["pgha1"], managed=True, only_from="10.0.0.0/24")
+    results = await run_check(lab, sources, "hba", on=["pgha1"], managed=True, only_from="10.0.0.0/24")
     assert failed(results) == "`host all c 0.0.0.0/0 md5` admits clients outside 10.0.0.0/24"

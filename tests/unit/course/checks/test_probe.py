@@ -9,9 +9,9 @@ from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.models import CheckSpec
 from pghalab.lab.types import LabError
+from tests.support.course.checks import failed, run_check
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.fake_lab.sources import cluster_of_three
-from tests.unit.course.checks.test_checks import failed, look
 
 
 async def never(*_, **__):
@@ -66,7 +66,7 @@ async def test_keys_without_answering_etcd_member(lab, sources, monkeypatch):
         raise LabError("etcdserver: no leader")
 
     monkeypatch.setattr(sources, "keys", keys)
-    (result,) = await look(lab, sources, "dcs_key", key="leader")
+    (result,) = await run_check(lab, sources, "dcs_key", key="leader")
     assert result.actual == "no etcd member answers (etcdserver: no leader)" and not result.known
 
 
@@ -114,7 +114,7 @@ async def test_checks_report_missing_leader(lab, sources):
         ("patroni", {"on": "leader", "role": "leader"}),
     )
     for name, params in asked:
-        assert failed(await look(lab, sources, name, params)) == "the cluster has no leader"
+        assert failed(await run_check(lab, sources, name, params)) == "the cluster has no leader"
 
 
 async def test_probe_caches_answers(lab, sources):
@@ -185,7 +185,7 @@ async def test_leader_is_found_despite_frozen_node(lab, sources):
 async def test_disconnected_node_is_not_queried(lab, sources):
     lab.nodes["pgha1"].link = "down"
     lab.nodes["pgha1"].link_reason = "no container. Start it."
-    seen = await look(lab, sources, "path", on=["pgha1"], path="/x")
+    seen = await run_check(lab, sources, "path", on=["pgha1"], path="/x")
     assert failed(seen) == "pgha1 is unreachable: no container"
     assert lab.nodes["pgha1"].ran == []
 
@@ -211,7 +211,7 @@ async def test_every_check_explains_missing_lab(sources):
     }
     for name, kind in CHECKS.items():
         params = {key: given[key] for key, param in kind.params.items() if param.required}
-        results = await look(lab, sources, name, params)
+        results = await run_check(lab, sources, name, params)
         assert results, name
         assert not any(result.ok for result in results), name
         assert all(result.actual and result.expected for result in results), name

@@ -2,14 +2,14 @@ import pytest
 
 from pghalab.course.checks.program_logs import find_last_error
 from pghalab.lab.types import LabError
+from tests.support.course.checks import failed, run_check
 from tests.support.fake_lab.sources import cluster_of_three
-from tests.unit.course.checks.test_checks import failed, look
 
 NODE = {"on": ["pgha1"], "user": "postgres"}
 
 
 async def actual(lab, sources, name):
-    (result,) = await look(lab, sources, "service", NODE, name=name)
+    (result,) = await run_check(lab, sources, "service", NODE, name=name)
     return result.ok, result.actual
 
 
@@ -26,7 +26,7 @@ async def test_silent_etcd_passes_after_some_seconds(lab, sources, age, holds):
     cluster_of_three(lab, sources)
     sources.silent = {"pgha1"}
     lab.nodes["pgha1"].ages["etcd"] = age
-    assert [one.begins for one in await look(lab, sources, "service", NODE, name="etcd")] == [not holds]
+    assert [one.begins for one in await run_check(lab, sources, "service", NODE, name="etcd")] == [not holds]
     words = "etcd is running on pgha1" if holds else f"etcd was started {age} s ago on pgha1"
     assert await actual(lab, sources, "etcd") == (holds, f"{words}; it is not answering yet")
 
@@ -71,7 +71,7 @@ async def test_etcd_member_of_another_cluster_fails(lab, sources):
         False,
         f"etcd on pgha1 belongs to cluster c9, the other members to {others}",
     )
-    assert failed(await look(lab, sources, "service", name="etcd", on=["pgha2"])) == ""
+    assert failed(await run_check(lab, sources, "service", name="etcd", on=["pgha2"])) == ""
     # Of two clusters with one member each, neither is known to be the lab's.
     sources.silent = {"pgha3", "pgha4", "pgha5"}
     assert (await actual(lab, sources, "etcd"))[0]
@@ -80,7 +80,7 @@ async def test_etcd_member_of_another_cluster_fails(lab, sources):
 async def test_replaced_etcd_member_passes(lab, sources):
     cluster_of_three(lab, sources)
     sources.members_of = {f"pgha{number}": ["pgha1", "pgha2", "pgha3", "pgha4"] for number in range(1, 6)}
-    assert failed(await look(lab, sources, "service", name="etcd", on="all")) == ""
+    assert failed(await run_check(lab, sources, "service", name="etcd", on="all")) == ""
     sources.members_of["pgha1"] = ["pgha1", "pgha2", "pgha3"]
     assert (await actual(lab, sources, "etcd"))[0]
     sources.members_of["pgha1"] = ["pgha1", "pgha2"]
@@ -157,7 +157,7 @@ async def test_stopped_service_quotes_its_logs(lab, sources):
         False,
         "Patroni is not running on pgha1; patroni.log, 7 s ago: “bye”",
     )
-    await look(lab, sources, "service", name="patroni", on=["pgha1"], log="/home/x/my own.log")
+    await run_check(lab, sources, "service", name="patroni", on=["pgha1"], log="/home/x/my own.log")
     assert "'/home/x/my own.log' /var/log/patroni/patroni.log" in lab.nodes["pgha1"].ran[-1]
     assert await actual(lab, sources, "postgres") == (False, "PostgreSQL is not running on pgha1")
 

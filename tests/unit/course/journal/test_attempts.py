@@ -19,19 +19,12 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.templating import LabNames, fill_placeholders, find_placeholders
 from pghalab.lab.types import CommandResult
+from tests.support.course.sample_steps import ASKS, PRINTS, START
 from tests.support.course.shipped import shipped_course
-from tests.support.fake_lab.backend import Bench
+from tests.support.session.shells import shell_tester
 from tests.support.substitution import substitute
-from tests.unit.classroom.status.test_status import ASKS
-from tests.unit.session.shells.test_open_shells import PRINTS, shell_tester
-from tests.unit.session.test_session import START
 
 PATIENT = substitute(START, {"within: 0.2": "within: 60"})
-
-
-@pytest.fixture
-def bench(tmp_path, lab, sources):
-    return Bench(tmp_path / "state", lab, sources)
 
 
 class Reports:

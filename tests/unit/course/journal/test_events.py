@@ -11,7 +11,7 @@ from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.support.fake_lab.backend import Bench, runner_on
 from tests.support.fake_lab.course import write_course
-from tests.unit.session.test_session import PublishedEvents, opened
+from tests.support.session.lifecycle import PublishedEvents, opened
 
 ASKED = """id: asked
 kind: question

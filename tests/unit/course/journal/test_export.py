@@ -36,6 +36,7 @@ from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.settings import default_settings, save_settings
 from pghalab.lab.types import CommandResult, LabError
 from tests.support.cluster.recorded_states import moment
+from tests.support.course.asciicast import require_asciicast
 from tests.support.course.journal_entries import COURSE, HOSTILE, OWN, START, check, ran, select, typed
 from tests.support.fake_lab.updates import apply
 from tests.support.paths import RECORDINGS
@@ -267,38 +268,6 @@ def test_markdown_is_escaped():
 
 
 # asciicast v3, by https://docs.asciinema.org/manual/asciicast/v3/
-
-
-def require_asciicast(text):
-    head, *lines = text.splitlines()
-    header = json.loads(head)
-    kinds: dict[str, Any] = {
-        "version": int,
-        "term": dict,
-        "timestamp": int,
-        "idle_time_limit": float,
-        "command": str,
-        "title": str,
-        "env": dict,
-        "tags": list,
-    }
-    assert header["version"] == 3 and set(header) <= set(kinds)
-    assert all(isinstance(value, kinds[key]) for key, value in header.items())
-    term = header["term"]
-    assert set(term) <= {"cols", "rows", "type", "version", "theme"}
-    assert all(type(term[key]) is int and 0 < term[key] < 65536 for key in ("cols", "rows"))
-    events = []
-    for line in lines:
-        if line.startswith("#"):
-            continue
-        interval, name, data = json.loads(line)
-        assert isinstance(interval, float) and 0 <= interval < 3600
-        assert name in ("o", "i", "m", "r", "x") and isinstance(data, str)
-        assert name != "r" or re.fullmatch(r"\d+x\d+", data)
-        assert name != "x" or re.fullmatch(r"\d+", data)
-        events.append((interval, name, data))
-    assert [name for _, name, _ in events].count("x") <= 1 and (not events or events[-1][1] in ("x", "o"))
-    return events
 
 
 def test_terminal_recording_follows_the_specification(journal, clock):

@@ -10,8 +10,8 @@ from pghalab.course.journal import Journal
 from pghalab.course.journal.reader import read_history, read_journal
 from pghalab.lab.host.paths import lab_folder
 from tests.support.cluster.recorded_states import moment
+from tests.support.course.journal_entries import START, ran, select, typed
 from tests.support.fake_lab.updates import apply
-from tests.unit.course.journal.test_export import START, ran, select, typed
 
 
 @pytest.fixture

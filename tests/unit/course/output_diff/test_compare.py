@@ -5,7 +5,6 @@ from itertools import groupby
 
 import pytest
 
-from pghalab.cluster.models import NodeHealth
 from pghalab.course.authoring.output_recorder import suggest_rules
 from pghalab.course.output_diff.compare import (
     MAX_LINE_CHARACTERS,
@@ -18,15 +17,13 @@ from pghalab.course.output_diff.models import summarize
 from pghalab.course.output_diff.rules import MAX_RULES, NONE, TYPES, MatchRules, RuleError, mask_values, read_rules
 from pghalab.course.parsing.lint import find_unused_rules
 from pghalab.course.templating import LabNames
-from tests.support.course.shipped import shipped_course
+from tests.support.course.expected_outputs import STATUS, STEPS, node
 from tests.support.paths import RECORDINGS
 from tests.support.substitution import substitute
 
 RECORDING = json.loads((RECORDINGS / "printed.json").read_text(encoding="utf-8"))
 PRINTED = RECORDING["printed"]
 LAB = LabNames(RECORDING["prefix"], RECORDING["subnet"])
-STEPS = {step.id: step for step in shipped_course().steps}
-STATUS = STEPS["etcd-status"].expect
 LIST = STEPS["replicas-list-final"].expect
 
 
@@ -41,11 +38,6 @@ def verdicts(comparison):
 def only(comparison):
     (row,) = [row for row in comparison.rows if row.verdict != "same"]
     return row
-
-
-def node(name, **state):
-    given = {"container": "running", "ssh": "up", "etcd": "running", "patroni": "running", "postgres": "running"}
-    return NodeHealth(name, address="", **{**given, **state})
 
 
 # Recorded outputs of a lab with other names and another subnet

@@ -14,12 +14,11 @@ from pghalab.course.running.run_options import RunOptions
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandResult, Output
 from pghalab.widgets.lesson.output import LEGEND, MIN_SIDE_BY_SIDE_COLUMNS, format_comparison
-from tests.support.fake_lab.backend import Bench
+from tests.support.course.expected_outputs import STATUS, node
+from tests.support.course.expected_outputs import node as health
 from tests.support.fake_lab.course import write_course
-from tests.unit.course.output_diff.test_compare import STATUS, node
-from tests.unit.course.output_diff.test_compare import node as health
-from tests.unit.session.shells.test_open_shells import shell_tester
-from tests.unit.session.test_session import opened
+from tests.support.session.lifecycle import opened
+from tests.support.session.shells import shell_tester
 
 LIST = """id: list
 kind: command
@@ -33,11 +32,6 @@ checks:
 LOOK = LIST.replace("id: list", "id: look").partition("checks:")[0] + "no_check: it only looks"
 SILENT = "id: hush\nkind: command\nnode: pgha2\ncommand: hush &\nsilent: true\nno_check: x"
 PRINTED = "at 11:00:00\npgha4 started\n"
-
-
-@pytest.fixture
-def bench(tmp_path, lab, sources, monkeypatch):
-    return Bench(tmp_path / "state", lab, sources)
 
 
 async def ran(session, step):

@@ -12,8 +12,8 @@ from pghalab.course.progress.step_status import StepStatus, StepStatuses
 from pghalab.course.running.preparation import find_condition
 from pghalab.session.home.first_failure import has_ready_made_cluster
 from pghalab.session.state import SessionState
+from tests.support.course.extending_course import DEFINITION, write_folder
 from tests.support.course.shipped import shipped_course
-from tests.unit.course.parsing.test_selection import DEFINITION, write_folder
 
 COURSE = shipped_course()
 ROUTE = "evening"

@@ -4,11 +4,10 @@ import pytest
 
 from pghalab.course.diagnostics.base import ETCD_YAML
 from pghalab.course.running import cluster_identity
-from pghalab.course.running.cluster_identity import KEY_FILE
 from pghalab.course.running.preparation import find_building_steps
-from pghalab.lab.types import Container
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.containers import new_containers
 from tests.support.fake_lab.course import write_course
 
 STEPS = (
@@ -16,13 +15,6 @@ STEPS = (
     "id: start\nkind: command\nnode: pgha1\ncommand: start\nno_check: x",
     "id: read\nkind: read",
 )
-
-
-def new_containers(lab, number, key):
-    """Replace the containers, on volumes with this key pair."""
-    for name, node in lab.nodes.items():
-        lab.states[name] = Container(name, "running", node.address, 2200, f"{number}-{name}")
-        node.answers[KEY_FILE] = f"regular file|root|644\n0\n{key}"
 
 
 @pytest.fixture

@@ -7,19 +7,15 @@ import pytest
 
 from pghalab.course.events import ChecksEvaluated, CommandStarted, OutputPrinted
 from pghalab.lab.types import CommandResult, Output
+from tests.support.course.patronictl_refusals import NEVER_PASSES, NO_CANDIDATE, RESTART, RESTART_FAILED, SWITCHOVER
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.course import write_course
 
-RESTART_FAILED = "Failed: restart for member pgha2, status code=503, (restart failed)"
 NOT_SATISFIED = "Failed: restart for member pgha2, status code=503, (restart conditions are not satisfied)"
-NO_CANDIDATE = "Switchover failed, details: 412, switchover is not possible: no good candidates have been found"
 UNKNOWN = "Switchover failed, details: 503, Switchover status unknown"
 IS_LEADER = "Error: Member pgha1 is already the leader of cluster pgha_patroni_cluster"
 RESTARTED = "Success: restart on member pgha3"
-RESTART = "patronictl restart pgha_patroni_cluster pgha2 --force"
-SWITCHOVER = "patronictl switchover --candidate pgha2 --force"
 NO_CHECK = "no_check: it is a test"
-NEVER_PASSES = "checks:\n  - process: {on: [pgha1], name: etcd}\n    within: 600"
 
 
 @pytest.fixture

@@ -14,6 +14,7 @@ from pghalab.course.running.preparation import Preparation, find_building_steps,
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import CommandResult
+from tests.support.course.preparation import READ, prepare, starts, starts_etcd
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.course import LESSON, write_course
@@ -23,24 +24,6 @@ from tests.support.paths import ROOT
 from tests.support.waiting import until
 
 COURSE = shipped_course()
-READ = "id: a\nkind: read"
-
-
-def starts(name):
-    return f"""id: {name}
-kind: command
-node: {name}
-command: start etcd
-silent: true
-checks:
-  - process: {{on: [{name}], name: etcd}}
-    within: 0.1"""
-
-
-def starts_etcd(node, command):
-    if command == "start etcd":
-        node.processes["etcd"] = "postgres"
-    return [CommandResult("exited", 0, 0.1)]
 
 
 @pytest.fixture(autouse=True)
@@ -59,19 +42,6 @@ def lab():
 
 def open_runner(tmp_path, lab, *steps):
     return runner_on(lab, FakeSources(), tmp_path / "state", write_course(tmp_path / "lessons", *steps))
-
-
-async def prepare(runner, place, **options):
-    """Return whether the lab is ready, the steps that ran, and what was reported."""
-    ran = []
-    lines = []
-
-    async def run(step, again):
-        report = await run_step(runner, step, SilentReporter(), RunOptions(again=again, concurrent=True))
-        ran.append(step.id)
-        return report.ok
-
-    return await Preparation(runner, place, run, lines.append, **options).prepare(), ran, lines
 
 
 def test_lessons_that_build_the_cluster():

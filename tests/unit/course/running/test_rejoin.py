@@ -9,11 +9,11 @@ from pghalab.course.running.preparation import find_building_steps
 from pghalab.course.running.waiting import select_obstacle, wait_for_condition
 from pghalab.lab.types import CommandOutput
 from pghalab.session.lab_tasks import rewind_old_leader, start_services
+from tests.support.course.preparation import prepare
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.early_failover import ATTEMPTS, WAL_COUNTS, fail_over_early, rewind
 from tests.support.waiting import until
-from tests.unit.course.running.test_preparation import prepare
 
 COURSE = shipped_course()
 RULE = "'host postgres postgres 192.168.50.10/32 scram-sha-256'"

@@ -8,26 +8,9 @@ from pghalab.course.progress.step_status import StepStatus, StepStatuses
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import CommandResult
 from pghalab.session.state import SessionState
+from tests.support.course.sample_steps import BREAK, REPAIR
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.course import write_course
-
-BREAK = """id: break
-kind: command
-node: pgha1
-command: stop etcd
-silent: true
-checks:
-  - process: {on: [pgha1], name: etcd, running: false}"""
-REPAIR = """id: repair
-kind: repair
-node: pgha1
-command: start etcd
-silent: true
-hints: [one]
-diagnoses: [etcd-ended, etcd-root]
-checks:
-  - process: {on: [pgha1], name: etcd}
-    within: 0.3"""
 
 
 @pytest.fixture

@@ -10,12 +10,12 @@ from pghalab.course.parsing.course_folder import parse_course
 from pghalab.course.running.junit import to_junit
 from pghalab.course.running.reporting import JsonReporter, TextReporter, run_steps, select_steps
 from pghalab.lab.types import CommandResult, Output
+from tests.support.course.preparation import READ
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.course import write_course
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.fake_lab.sources import FakeSources
 
-READ = "id: a\nkind: read"
 BAD = """id: b
 kind: command
 node: pgha1

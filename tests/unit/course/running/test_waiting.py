@@ -17,11 +17,11 @@ from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.service_start import ServiceError
 from pghalab.course.running.waiting import select_lasting, wait_for_condition
 from pghalab.lab.types import Output, ProgressLine
+from tests.support.course.preparation import prepare
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.sources import cluster_of_three
 from tests.support.waiting import until
-from tests.unit.course.running.test_preparation import prepare
 
 COURSE = shipped_course()
 ENDED = Diagnosis("etcd-ended", "etcd is not running on pgha5.", START_AGAIN, ("pgha5",), explains=NO_ETCD[1:])

@@ -13,7 +13,7 @@ import yaml
 from pghalab import cli
 from pghalab.lab.deploy.config_export.passwords import read_passwords
 from pghalab.lab.host import files
-from tests.unit.lab.deploy.test_own_machines import HOSTS, export, read_all
+from tests.support.cluster.config_export import HOSTS, export, read_all
 
 STORED = "pghalab-export.json"
 PLAIN = ("--hosts", HOSTS)

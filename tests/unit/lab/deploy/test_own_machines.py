@@ -17,10 +17,10 @@ from pghalab.lab.deploy.config_export.passwords import read_passwords as stored_
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.image.sources import IMAGE_FOLDER
 from pghalab.lab.types import LabError
+from tests.support.cluster.config_export import HOSTS, export, read_all
 from tests.support.course import inherited_files
-from tests.unit.lessons.test_limit_prices import HARMLESS, LIMIT, PRICES
+from tests.support.course.timeouts import HARMLESS, LIMIT, PRICES
 
-HOSTS = "db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13"
 ETCD_HOSTS = "e4=10.0.0.14,e5=10.0.0.15"
 # What the exported cluster does otherwise than the lab, and why.
 OWN_SETTINGS = {
@@ -328,14 +328,6 @@ def test_second_export_keeps_passwords_and_changes(tmp_path, capsys):
     assert "0.23:2379" in patroni and read_passwords(patroni) == read_passwords(first[tmp_path / "db2/patroni.yaml"])
     assert (tmp_path / "application/pg_service.conf").read_text().count(find_shop_password(first)) == 2
     assert (tmp_path / "db1/node.key").read_text() == "key"
-
-
-def export(folder, *options):
-    return cli.main(["export", "--real", str(folder), "--force", *options])
-
-
-def read_all(folder):
-    return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
 @pytest.mark.parametrize(

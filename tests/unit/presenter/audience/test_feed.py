@@ -2,15 +2,13 @@
 
 import asyncio
 import json
-from contextlib import asynccontextmanager
 
 import pytest
 
 from pghalab.cluster.map.drawing import draw_map
 from pghalab.cluster.models import ClusterState
 from pghalab.course.running.run_options import RunOptions
-from pghalab.lab.host import ipc
-from pghalab.presenter.audience.feed import NAME, PageFeed
+from pghalab.presenter.audience.feed import PageFeed
 from pghalab.presenter.audience.feed_client import FeedClient
 from pghalab.presenter.audience.page_map import SMALL_COLUMNS, build_map
 from pghalab.presenter.audience.page_state import AudiencePageState
@@ -18,80 +16,13 @@ from pghalab.presenter.audience.redaction import AudienceRedactor
 from pghalab.presenter.status import LEFT_OUT, GoalStatus
 from pghalab.session.events import QuestionHidden, QuestionShown, VotesCounted
 from tests.support.cluster import views
-from tests.support.fake_lab.backend import Bench
+from tests.support.course.sample_steps import ASKS, PRINTS, START
 from tests.support.fake_lab.board import BashTerminal
+from tests.support.session.lifecycle import opened
+from tests.support.session.page_feed import connected, following, serve_page
+from tests.support.session.presentation import presentation
+from tests.support.session.shells import shell_tester
 from tests.support.waiting import until
-from tests.unit.presenter.test_presentation import bench as bench_with_shells
-from tests.unit.presenter.test_presentation import presentation
-from tests.unit.session.shells.test_open_shells import PRINTS, shell_tester
-from tests.unit.session.test_session import START, opened
-
-__all__ = ["bench_with_shells"]
-
-ASKS = """id: asks
-kind: question
-question:
-  text: How many?
-  choices:
-    - {text: one, explain: No.}
-    - {text: two, explain: Yes., right: true}"""
-
-
-@pytest.fixture
-def bench(tmp_path, lab, sources):
-    return Bench(tmp_path / "state", lab, sources)
-
-
-class Reader:
-    """Keeps the last message of each kind, and the last entry of each step."""
-
-    def __init__(self, reader, writer):
-        self.reader = reader
-        self.writer = writer
-        self.page = {}
-        self.entries = {}
-
-    def send(self, message):
-        self.writer.write(json.dumps(message).encode() + b"\n")
-
-    async def until(self, condition):
-        async with asyncio.timeout(5):
-            while not condition():
-                message = json.loads(await self.reader.readline())
-                self.page = message.get("page", self.page)
-                if "entry" in message:
-                    self.entries[message["entry"]["step"]] = message["entry"]
-
-    def entry(self, step, **expected):
-        found = self.entries.get(step, {})
-        return bool(found) and all(found[name] == value for name, value in expected.items())
-
-
-def serve_page(session):
-    """Serve the page's content, as the app does."""
-    feed = PageFeed(session)
-    session.ipc_server.add_handler(NAME, feed.serve_client)
-    return feed
-
-
-@asynccontextmanager
-async def following(session, bench):
-    serve_page(session)
-    async with connected(bench) as page:
-        yield page
-
-
-@asynccontextmanager
-async def connected(bench):
-    async with asyncio.timeout(5):
-        while (connection := await ipc.connect(bench.folder)) is None:
-            await asyncio.sleep(0.01)
-    reader = Reader(*connection)
-    reader.send({"iam": NAME})
-    try:
-        yield reader
-    finally:
-        reader.writer.close()
 
 
 async def test_step_is_an_entry_with_command_output_and_checks(bench):

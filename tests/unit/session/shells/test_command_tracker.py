@@ -3,17 +3,11 @@
 import pytest
 
 from pghalab.session.events import NoticePosted
-from tests.support.fake_lab.backend import Bench
+from tests.support.course.patronictl_refusals import NEVER_PASSES, NO_CANDIDATE, SWITCHOVER
+from tests.support.course.sample_steps import PRINTS, START
 from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.session.shells import shell_tester
 from tests.support.substitution import substitute
-from tests.unit.course.running.test_patronictl_refusals import NEVER_PASSES, NO_CANDIDATE, SWITCHOVER
-from tests.unit.session.shells.test_open_shells import PRINTS, shell_tester
-from tests.unit.session.test_session import START
-
-
-@pytest.fixture
-def bench(tmp_path, lab, sources):
-    return Bench(tmp_path / "state", lab, sources)
 
 
 @pytest.mark.parametrize(("node", "user"), [("pgha1", "postgres"), ("pgha2", "root")])

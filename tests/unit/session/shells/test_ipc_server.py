@@ -14,9 +14,10 @@ from pghalab.lab.host import ipc, json_lines
 from pghalab.session import session as session_module
 from pghalab.session.events import CommandTyped, NoticePosted
 from pghalab.session.shells.ipc_server import ShellReporter
+from tests.support.course.sample_steps import LISTED, PRINTS
 from tests.support.fake_lab.backend import Bench
 from tests.support.fake_lab.shell import FakeTerminal
-from tests.unit.session.shells.test_open_shells import LISTED, PRINTS, shell_tester
+from tests.support.session.shells import shell_tester
 
 
 @pytest.fixture

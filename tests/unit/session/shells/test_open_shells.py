@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
 
 from pghalab.course.run import split_command
-from pghalab.lab.types import LabError, LinkChanged
+from pghalab.lab.types import LabError
 from pghalab.session.events import (
-    CommandTyped,
     ShellClosed,
     ShellLost,
     ShellMarked,
@@ -20,76 +18,11 @@ from pghalab.session.events import (
 from pghalab.session.session import Session
 from pghalab.session.state import DONE_BY_CHECKS, SessionState
 from pghalab.terminal import TerminalEmulator
+from tests.support.course.sample_steps import LISTED, PRINTS, START, starts_etcd
 from tests.support.fake_lab.backend import Bench
 from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.session.shells import shell_tester
 from tests.support.substitution import substitute
-from tests.unit.session.test_session import START, opened, starts_etcd
-
-PRINTS = """id: prints
-kind: command
-node: pgha2
-command: etcdctl member list
-checks:
-  - output: {contains: [pgha1, started]}"""
-SHELL = (ShellOpened, ShellLost, ShellClosed, ShellMarked)
-
-
-@pytest.fixture
-def bench(tmp_path, lab, sources, monkeypatch):
-    return Bench(tmp_path / "state", lab, sources)
-
-
-class ShellTester:
-    def __init__(self, bench, session, published):
-        self.bench = bench
-        self.session = session
-        self.published = published
-        self.drawn = b""
-
-    def draw(self, data):
-        self.drawn += data
-
-    async def open(self, node="pgha2", user="postgres"):
-        assert user in ("root", "postgres")
-        shells = self.bench.lab.nodes[node].shells
-        before = len(shells)
-        shell = self.session.shells.open(node, "root" if user == "root" else "postgres", (80, 24), self.draw)
-        await self.published.until(lambda: shell.state == "open")
-        terminal = shells[before]
-        terminal.prompt()
-        await self.published.until(lambda: b"$ " in self.drawn)
-        return shell, terminal
-
-    def link(self, node, link, reason=""):
-        found = self.bench.lab.nodes[node]
-        found.link = link
-        found.link_reason = reason
-        self.bench.lab.tell(LinkChanged(node, link, reason))
-
-    def shell_events(self):
-        return [event for event in self.published.events if isinstance(event, SHELL)]
-
-    async def wait_for_checks(self):
-        await self.published.until(
-            lambda: not any(task.get_name() == "checking a typed command" for task in asyncio.all_tasks())
-        )
-
-    async def type(self, terminal, command, printed="", status=0):
-        before = len(self.typed)
-        terminal.ran(command, printed, status)
-        await self.published.until(lambda: len(self.typed) > before)
-        await self.wait_for_checks()
-        return self.typed[-1]
-
-    @property
-    def typed(self):
-        return [event.run for event in self.published.events if isinstance(event, CommandTyped)]
-
-
-@asynccontextmanager
-async def shell_tester(bench, *steps):
-    async with opened(bench, *steps) as (session, published):
-        yield ShellTester(bench, session, published)
 
 
 async def test_shell_waits_for_the_first_connection(bench, monkeypatch):
@@ -382,9 +315,6 @@ async def test_change_without_a_typed_command(bench):
         tester.session.step_watcher.check_soon()
         await tester.published.until(lambda: tester.session.state.steps["start"] == "done")
         assert tester.session.state.describe_completion("start") == DONE_BY_CHECKS
-
-
-LISTED = "8e9e, started, pgha1, http://192.168.50.10:2380\n"
 
 
 @pytest.mark.parametrize(

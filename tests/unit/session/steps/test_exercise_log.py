@@ -10,9 +10,9 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import CommandResult
 from pghalab.session.steps.exercise_log import MAX_COMMAND_CHARACTERS, MAX_COMMANDS, list_own_commands
+from tests.support.course.sample_steps import BREAK, REPAIR
 from tests.support.fake_lab.backend import Bench
-from tests.unit.course.running.test_repair_step import BREAK, REPAIR
-from tests.unit.session.shells.test_open_shells import shell_tester
+from tests.support.session.shells import shell_tester
 
 
 @pytest.fixture

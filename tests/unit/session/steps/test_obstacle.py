@@ -6,12 +6,12 @@ import pytest
 
 from pghalab.course.events import CheckResult
 from pghalab.session.steps import step_watcher
+from tests.support.course.preparation import READ, starts
 from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.containers import new_containers
 from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.session.lifecycle import opened
 from tests.support.waiting import until
-from tests.unit.course.running.test_cluster_identity import new_containers
-from tests.unit.course.running.test_preparation import READ, starts
-from tests.unit.session.test_session import opened
 
 
 @pytest.fixture

@@ -11,34 +11,9 @@ from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from pghalab.session.steps.retake import offer_retakes
 from tests.support.fake_lab.backend import Bench
-from tests.support.fake_lab.course import write_course
-from tests.unit.course.running.test_repair_step import BREAK, REPAIR
-from tests.unit.session.shells.test_open_shells import ShellTester
-from tests.unit.session.test_session import PublishedEvents
-
-END = "id: end\nkind: lab\nnode: pgha1\ncommand: start etcd\nsilent: true\nno_check: A test."
-STEPS = (
-    BREAK.replace("id: break", "id: first-break"),
-    REPAIR.replace("id: repair", "id: first-repair"),
-    BREAK,
-    REPAIR,
-    END,
-)
-
-
-def obey(node, command):
-    if command == "start etcd":
-        node.processes["etcd"] = "postgres"
-    elif command == "stop etcd":
-        node.processes.pop("etcd", None)
-    return [CommandResult("exited", 0, 0.1)]
-
-
-def write_lesson(folder, *, end=True):
-    write_course(folder, *STEPS)
-    path = folder / "01-one.md"
-    path.write_text(path.read_text().replace("credit:", "end: end\n" * end + "credit:"))
-    return folder
+from tests.support.fake_lab.retake_lesson import obey, write_lesson
+from tests.support.session.lifecycle import PublishedEvents
+from tests.support.session.shells import ShellTester
 
 
 @pytest.fixture

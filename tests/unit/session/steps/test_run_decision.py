@@ -8,8 +8,8 @@ from pghalab.session.state import SessionState
 from pghalab.session.steps.run_decision import decide_run
 from tests.support.fake_lab.backend import Bench
 from tests.support.fake_lab.course import write_course
+from tests.support.fake_lab.retake_lesson import obey, write_lesson
 from tests.support.substitution import substitute
-from tests.unit.session.steps.test_retake import obey, write_lesson
 
 
 @pytest.fixture

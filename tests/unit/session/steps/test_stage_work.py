@@ -1,63 +1,23 @@
 """The stage work on the way to a page."""
 
 import asyncio
-from contextlib import asynccontextmanager
 
 import pytest
 
 from pghalab.lab.types import LabError
-from pghalab.session.session import Session
-from pghalab.session.state import SessionState
 from pghalab.session.steps.setup_steps import ENTER_PAUSE_SECONDS, SetupStepQueue
 from tests.support.fake_lab.backend import Bench
-from tests.support.fake_lab.shop_lesson import SHOP, write_shop
+from tests.support.fake_lab.shop_lesson import SHOP
 from tests.support.fake_lab.staged_lesson import play_on
+from tests.support.session.setup_steps import opened
 from tests.support.substitution import substitute
 from tests.support.waiting import until
-
-NEXT = """\
----
-id: next
-title: The next lesson
-minutes: 1
-credit: Test of pghalab
----
-The introduction.
-
-## Start a proxy
-
-```yaml step
-id: proxy
-kind: lab
-node: pgha5
-command: start haproxy
-silent: true
-checks:
-  - process: {on: [pgha5], name: haproxy}
-    within: 0.1
-```
-
-## The end
-"""
 
 
 @pytest.fixture
 def bench(tmp_path, lab, sources):
     play_on(lab)
     return Bench(tmp_path / "state", lab, sources)
-
-
-@asynccontextmanager
-async def opened(bench, lesson=SHOP):
-    lessons = write_shop(bench.folder.parent / "lessons", lesson)
-    (lessons / "02-next.md").write_text(NEXT)
-    session = Session(SessionState("pgha"), connect=bench.connect, lessons=lessons)
-    await session.open()
-    try:
-        await until(lambda: bench.opened)
-        yield session, session.setup_steps, session.state.course.step
-    finally:
-        await session.close()
 
 
 def ran(bench):

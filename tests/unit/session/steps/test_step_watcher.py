@@ -9,10 +9,11 @@ from pghalab.course.running import evaluator, step_execution
 from pghalab.lab import polling
 from pghalab.session.events import ClusterUpdated
 from pghalab.session.steps import step_watcher
+from tests.support.course.sample_steps import READ
 from tests.support.fake_lab.backend import Bench
+from tests.support.session.lifecycle import opened
+from tests.support.session.shells import shell_tester
 from tests.support.waiting import until
-from tests.unit.session.shells.test_open_shells import shell_tester
-from tests.unit.session.test_session import READ, opened
 
 START = """id: start
 kind: command

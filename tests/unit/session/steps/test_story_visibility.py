@@ -16,20 +16,15 @@ from pghalab.session.steps.fault_concealment import hide_causes
 from pghalab.session.steps.story_visibility import is_story_secret
 from pghalab.suggested_commands import NIGHT_LAB
 from tests.support.cluster.stories import find_state, list_updates, play_failure
+from tests.support.course.sample_steps import ASKS, READ
 from tests.support.course.shipped import shipped_course
-from tests.support.fake_lab.backend import Bench
-from tests.unit.classroom.status.test_status import ASKS, reporting
-from tests.unit.presenter.audience.test_feed import following
-from tests.unit.session.test_session import READ, opened
+from tests.support.session.lifecycle import opened
+from tests.support.session.page_feed import following
+from tests.support.session.status_reporter import reporting
 
 DECISION = ClusterEvent(
     round(time.time()), "decision", "gave it away", False, "pgha1", "gave it away", decision="no-etcd"
 )
-
-
-@pytest.fixture
-def bench(tmp_path, lab, sources):
-    return Bench(tmp_path / "state", lab, sources)
 
 
 @pytest.mark.parametrize(

@@ -8,6 +8,7 @@ from rich.markdown import Markdown
 
 from pghalab.widgets.lesson.output_layout import Mention, OutputWords, find_output_words, lay_out, wrap_line
 from tests.support.course.shipped import shipped_course
+from tests.support.ui.output_widths import WIDTHS
 
 MEMBERS = """\
 + Cluster: billing (7722044045530162115) --+---------+-----------+----+------------------+
@@ -16,8 +17,6 @@ MEMBERS = """\
 | pgha4  | 192.168.50.13 | Leader  | running   |  1 |                  |
 | pgha5  | 192.168.50.14 | Replica | streaming |  1 | nofailover: true |
 +--------+---------------+---------+-----------+----+------------------+""".splitlines()
-WIDTHS = {(80, 24): 72, (120, 40): 64, (200, 50): 83}
-"""The columns of an output, by the size of the terminal. `tests/ui/test_output.py` proves them."""
 
 
 def shown(lines, width, **how):

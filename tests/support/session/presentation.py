@@ -1,0 +1,107 @@
+"""Run a presentation on the lab in memory, without a screen."""
+
+import asyncio
+from contextlib import asynccontextmanager
+from random import Random
+
+from pghalab.presenter.playlist import Playlist, create_playlist
+from pghalab.presenter.presentation import MIN_PAGE_SECONDS, Presentation
+from pghalab.presenter.status import PresentationChanged
+from pghalab.presenter.typing_simulator import TypingSpeed
+from tests.support.fake_lab.board import BashTerminal, FakeBoard
+from tests.support.session.lifecycle import opened
+
+
+class PresentationTester:
+    def __init__(self, bench, session, published, **options):
+        self.bench = bench
+        self.session = session
+        self.published = published
+        self.now = 1000.0
+        course = session.state.course
+        first = options.pop("first", 0)
+        lessons = options.pop("lessons", ())
+        self.board = FakeBoard(session)
+        tempo = options.pop("tempo", TypingSpeed(1.0, 0.0))
+        self.show = Presentation(
+            session,
+            create_playlist(course, lessons) if lessons else Playlist(course, course.lessons[first:]),
+            self.board,
+            typing_speed=tempo,
+            clock=lambda: self.now,
+            random=Random(1),
+            **options,
+        )
+
+    @property
+    def status(self):
+        return [event for event in self.published.events if isinstance(event, PresentationChanged)][-1].status
+
+    @property
+    def shell(self):
+        found = self.bench.lab.nodes[self.board.front.node].shells[-1]
+        assert isinstance(found, BashTerminal)
+        return found
+
+    async def until(self, holds, times=1.0):
+        async with asyncio.timeout(10):
+            while not holds():
+                await asyncio.sleep(0.01)
+                self.now += 0.01 * times
+                self.show.tick()
+
+    @property
+    def is_busy(self):
+        return self.show.phase in ("moving", "running") or self.show.player.preparing
+
+    def is_at(self, phase):
+        return self.show.phase == phase
+
+    async def wait_for(self, phase, step=""):
+        # The clock runs faster while a time limit is awaited.
+        times = 20.0 if phase == "stopped" else 1.0
+        try:
+            await self.until(lambda: self.is_at(phase) and step in ("", self.show.step.id), times)
+        except TimeoutError:
+            raise AssertionError((phase, step, self.show.phase, self.show.step.id, self.status.warnings)) from None
+        if phase == "seen":
+            self.advance(MIN_PAGE_SECONDS + 0.1)
+
+    def advance(self, seconds):
+        self.now += seconds
+        self.show.tick()
+
+    async def answer(self, words, *, yes):
+        await self.until(lambda: self.board.confirmation)
+        assert words in self.board.confirmation.question and self.status.confirmation == self.board.confirmation
+        self.show.confirmations.answer(yes)
+
+    async def go_to(self, step, phase="say"):
+        """Press the key that continues until a step is in a phase."""
+        async with asyncio.timeout(30):
+            while (self.show.step.id, self.show.phase) != (step, phase):
+                assert not self.is_at("stopped") and not self.board.confirmation, self.status
+                self.advance(MIN_PAGE_SECONDS + 0.1)
+                self.show.next()
+                await self.until(lambda: not self.is_busy)
+        self.advance(MIN_PAGE_SECONDS + 0.1)
+
+    async def run_command(self):
+        self.show.next()
+        await self.until(lambda: self.show.player.is_typing)
+        self.show.next()
+        await self.wait_for("ready")
+        self.show.next()
+        # A quick command has its result at once.
+        await self.until(lambda: self.show.phase in ("running", "seen", "stopped"))
+
+
+@asynccontextmanager
+async def presentation(bench, *steps, **options):
+    async with opened(bench, *steps) as (session, published):
+        made = PresentationTester(bench, session, published, **options)
+        made.show.open()
+        try:
+            yield made
+        finally:
+            made.show.close()
