@@ -17,6 +17,16 @@ from tests.support.paths import ROOT
 LIVE = ROOT / "tests" / "live"
 MAX_NAME_CHARACTERS = 200
 
+# Without this, a failed assertion in these helpers would not show its values.
+pytest.register_assert_rewrite(
+    "tests.support.cluster.failover_report",
+    "tests.support.course.asciicast",
+    "tests.support.course.checks",
+    "tests.support.live.container_shell",
+    "tests.support.live.shells",
+    "tests.support.session",
+)
+
 
 def pytest_configure():
     """Undo settings that tests would inherit from the program that started pytest, and set what gRPC needs."""

@@ -25,7 +25,7 @@ CORE = {
     "typed tutorial": f"{LIVE}/test_typed_tutorial.py::test_tutorial_is_typed",
     "snapshot": f"{LIVE}/test_released_commands.py::test_learner_builds_the_cluster_and_gets_it_back",
     "failure lesson": f"{LIVE}/test_lessons.py::test_lesson_is_proven[lost-rows]",
-    "presentation": f"{LIVE}/test_terminal.py::test_lessons_are_typed_and_presented",
+    "presentation": f"{LIVE}/test_lessons_in_terminal.py::test_lessons_are_typed_and_presented",
     "class": f"{LIVE}/test_class.py::test_participants_have_labs_of_their_own_and_get_handouts",
     "night": f"{LIVE}/test_nights.py::test_night_is_proven[password]",
     "drill": f"{LIVE}/test_drill.py::test_examples_pass_and_fail_as_the_manual_says",

@@ -25,12 +25,12 @@ from tests.support.live.labs import (
     restore_cluster,
 )
 from tests.support.live.limits import MAX_PROOF_SECONDS, MAX_SOAK_SECONDS
-from tests.support.live.production import Past, add_past
+from tests.support.live.production import ProductionCluster, add_production_features
 from tests.support.live.setup_retry import retry_set_up
 from tests.support.live.snapshot_source import SnapshotSource
 
 # Each of these builds images and lists the builds of the engine, so they run one after the other.
-BUILDING = ("test_recovery", "test_faults_console", "test_image")
+BUILDING = ("test_crash_recovery", "test_console_faults", "test_image")
 # The longest tests begin first, or the last of them would run on alone. The others follow in their order.
 LONGEST = (
     *BUILDING,
@@ -43,17 +43,17 @@ LONGEST = (
     "test_released_commands",
     "test_exercises",
     "test_early_failover",
-    "test_past_rescue",
+    "test_production_row_rescue",
     "test_drill_workloads",
     "test_first_start",  # Short, but in the core, xdist queues the proof in this place behind the long drill.
     "test_nights",
     "test_podman",
-    "test_advice",
+    "test_data_loss_advice",
     "test_upgrade_with_backups",
-    "test_prose",
+    "test_recommended_commands",
     "test_clone",
-    "test_terminal",
-    "test_cluster",
+    "test_lessons_in_terminal",
+    "test_cluster_monitor",
     "test_example_courses",
     "test_takeover",
     "test_etcd_rebuilt",
@@ -180,10 +180,10 @@ async def runner(cluster):
 
 
 @pytest.fixture
-async def past(runner):
-    """The tutorial's cluster with a past; see `tests.support.live.production`."""
-    cluster = Past(runner)
-    await add_past(cluster)
+async def production(runner):
+    """The tutorial's cluster with production features; see `tests.support.live.production`."""
+    cluster = ProductionCluster(runner)
+    await add_production_features(cluster)
     return cluster
 
 

@@ -100,7 +100,7 @@ async def do_lessons(page, shown, until, press=press):
         while until not in shown.text:
             if "x: stop" not in shown.text:
                 await press(page, shown, next(choices))
-            # After stage work, Enter counts only after a pause.
+            # After a setup step, Enter counts only after a pause.
             await asyncio.sleep(2 * ENTER_PAUSE_SECONDS if "read the step" in shown.text else 1)
 
 

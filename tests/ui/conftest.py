@@ -128,7 +128,7 @@ def console(folder, monkeypatch):
 
 @pytest.fixture
 def crash(folder, tmp_path, monkeypatch):
-    """A console with the lesson. `report` is the output of its measuring steps, and `ran` has its stage work."""
+    """A console with the lesson. `report` is the output of its measuring steps, and `ran` has its setup steps."""
     monkeypatch.setenv(DISABLE_VARIABLE, "1")
     console = Console(folder, lessons=write_shop(tmp_path / "crash", CRASH_LESSON))
     console.report = "confirmed rows  411\nlost rows       794\nlongest gap     27.2 s\n"

@@ -1,4 +1,4 @@
-"""A player on the screen of a night, from the evening to the debrief."""
+"""A player on the screen of a night, from the initial state to the debrief."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ async def test_night_waits_for_a_key_after_its_build(player):
         await see(app, "first start")
         await pilot.press("enter")
         assert "Begin the night" not in read_screen(app)
-        player.evening.set()
+        player.initial_state_ready.set()
         await see(app, "Press Enter when you are ready.", "Begin the night")
         assert player.attempt.phase == "evening" and not player.attempt.began
         await pilot.press("enter")
@@ -262,7 +262,7 @@ async def test_error_ends_the_night_and_stops_the_nodes(player, monkeypatch):
 async def test_nodes_stop_if_the_screen_fails(player, monkeypatch):
     monkeypatch.setattr(incident.IncidentScreen, "show", lambda self: 1 / 0)
     player.is_built = True
-    player.evening.set()
+    player.initial_state_ready.set()
     await player.app.run_async(headless=True)
     assert player.app.return_code == 70 and player.lab.acted == ["stop"]
 
@@ -328,7 +328,7 @@ async def test_machine_without_a_terminal_engine_gets_a_shell_on_the_whole_scree
     monkeypatch.setattr(incident, "run_shell", run_shell)
     monkeypatch.setattr(player.app, "suspend", nullcontext)
     player.is_built = True
-    player.evening.set()
+    player.initial_state_ready.set()
     async with player.app.run_test(size=(80, 24)) as pilot:
         await see(player.app, "Press Enter for a shell")
         await pilot.press("enter")

@@ -37,9 +37,9 @@ from tests.support.cluster import views
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.board import BashTerminal
 from tests.support.fake_lab.recording import PASSWORD
+from tests.support.fake_lab.setup_step_lesson import play_on
 from tests.support.fake_lab.shell import FakeTerminal
 from tests.support.fake_lab.shop_lesson import SHOP, write_shop
-from tests.support.fake_lab.staged_lesson import play_on
 from tests.support.substitution import substitute
 from tests.support.ui.console import Console, at_step, painted, until
 from tests.support.ui.presentation import presentation
@@ -287,7 +287,7 @@ async def test_audience_sees_how_long_the_lease_of_a_dead_leader_lasts(console):
 
 @pytest.fixture
 def shop(folder, tmp_path, monkeypatch):
-    """A console with a lesson that has stage work, and a failure with a goal."""
+    """A console with a lesson that has setup steps, and a failure with a goal."""
     monkeypatch.setenv(DISABLE_VARIABLE, "1")
     failure = {
         "## Kill it\n": "## Kill it\n\nWatch the map.\n",
@@ -344,7 +344,7 @@ async def test_failure_has_a_large_map_with_its_command_and_goal(shop, size, box
         assert not tester.text.strip()
 
 
-async def test_failed_stage_work_is_readable_on_the_next_page(shop):
+async def test_failed_setup_step_is_readable_on_the_next_page(shop):
     async with presentation(shop, (80, 24)) as tester:
         await tester.wait_for("say")
         shop.lab.nodes["pgha4"].script = lambda *_: [Output("stderr", "no room\n"), CommandResult("exited", 1, 0.1)]

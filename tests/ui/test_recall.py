@@ -7,7 +7,7 @@ from pghalab.course.run import Run
 from pghalab.screens.dialogs import EditCommand
 from pghalab.session.events import CommandTyped
 from pghalab.widgets.lesson.command import CommandView
-from tests.support.fake_lab.staged_lesson import play_on
+from tests.support.fake_lab.setup_step_lesson import play_on
 from tests.support.ui.console import Console, at_step, offered, until
 from tests.support.ui.presentation import present
 from tests.support.ui.shell_pane import entered, leave

@@ -8,7 +8,7 @@ import pytest
 
 from pghalab.course.journal import Journal
 from tests.support.cluster.monitored_lab import MonitoredLab
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.fake_lab.board import BashTerminal
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.fake_lab.sources import FakeSources
@@ -52,9 +52,9 @@ def monitored(monkeypatch: pytest.MonkeyPatch) -> MonitoredLab:
 
 
 @pytest.fixture
-def bench_with_shells(tmp_path, lab, sources, monkeypatch):
+def harness_with_shells(tmp_path, lab, sources, monkeypatch):
     """A harness whose nodes have shells that run commands."""
-    made = Bench(tmp_path / "state", lab, sources)
+    made = SessionHarness(tmp_path / "state", lab, sources)
 
     def obeys(line):
         if "start etcd" in line:
@@ -69,6 +69,6 @@ def bench_with_shells(tmp_path, lab, sources, monkeypatch):
 
 
 @pytest.fixture
-def bench(tmp_path, lab, sources):
+def harness(tmp_path, lab, sources):
     """A harness for sessions on the lab in memory."""
-    return Bench(tmp_path / "state", lab, sources)
+    return SessionHarness(tmp_path / "state", lab, sources)

@@ -24,7 +24,7 @@ from pghalab.session.layout import Layout
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.support.cluster.recorded_states import parse_readings
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.paths import RECORDINGS
 
 RELEASED = RECORDINGS / "release-1"
@@ -79,7 +79,7 @@ async def test_finished_course_is_still_the_users_work(tmp_path, lab, sources, r
     """
     saved = gzip.decompress((RECORDINGS / "released-progress" / f"{release}.json.gz").read_bytes())
     (tmp_path / "progress.json").write_bytes(saved)
-    session = Session(SessionState("pgha"), connect=Bench(tmp_path, lab, sources).connect)
+    session = Session(SessionState("pgha"), connect=SessionHarness(tmp_path, lab, sources).connect)
     await session.open()
     try:
         state = session.state

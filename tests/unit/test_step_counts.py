@@ -34,7 +34,7 @@ def test_home_lists_pages(state):
     assert [entry.key for entry in sections[0][0].contents] == KEYS
 
 
-async def test_outline_lists_stage_work_only_while_it_is_open():
+async def test_outline_lists_a_setup_step_only_while_it_is_open():
     async with App().run_test() as pilot:
         outline = Outline()
         await pilot.app.mount(outline)
@@ -44,7 +44,7 @@ async def test_outline_lists_stage_work_only_while_it_is_open():
         assert f"step:{SETUP_STEP.id}" in [option.id for option in outline.options]
 
 
-def test_skipped_stage_work_is_not_counted():
+def test_skipped_setup_step_is_not_counted():
     first, *skipped = (step.id for step in LESSON.steps)
     assert lesson_state(LESSON, {first: "done"}, skipped) == ("done", f"done, {COUNT - 1} skipped")
 

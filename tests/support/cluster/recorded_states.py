@@ -1,4 +1,4 @@
-"""Recorded states of a real cluster, written by `tests/live/test_cluster.py` (PGHALAB_RECORD)."""
+"""Recorded states of a real cluster, written by `tests/live/test_cluster_monitor.py` (PGHALAB_RECORD)."""
 
 from __future__ import annotations
 

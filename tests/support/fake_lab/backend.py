@@ -107,8 +107,8 @@ class StillMonitor(Monitor):
 
 
 @dataclass
-class Bench:
-    """A test bench for sessions: a lab in memory, and the state with which a session starts."""
+class SessionHarness:
+    """A test harness for sessions: a lab in memory, and the state with which a session starts."""
 
     folder: Path
     """The state folder of the lab."""

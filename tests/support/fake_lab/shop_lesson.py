@@ -1,4 +1,4 @@
-"""A lesson whose stage work has no pages, for the nodes of `staged_lesson.play_on`."""
+"""A lesson whose setup steps have no pages, for the nodes of `setup_step_lesson.play_on`."""
 
 SHOP = """\
 ---

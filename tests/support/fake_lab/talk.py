@@ -94,15 +94,17 @@ def write_lessons(folder):
 
 
 @asynccontextmanager
-async def talk(bench, *lessons, **options):
+async def talk(harness, *lessons, **options):
     """Present some lessons of the course."""
-    session = Session(SessionState("pgha"), connect=bench.connect, lessons=write_lessons(bench.folder.parent / "talk"))
+    session = Session(
+        SessionState("pgha"), connect=harness.connect, lessons=write_lessons(harness.folder.parent / "talk")
+    )
     published = PublishedEvents(session)
     await session.open()
     try:
-        await published.until(lambda: bench.opened)
+        await published.until(lambda: harness.opened)
         assert not session.state.course.problems
-        tester = PresentationTester(bench, session, published, lessons=lessons, **options)
+        tester = PresentationTester(harness, session, published, lessons=lessons, **options)
         tester.show.open()
         try:
             yield tester

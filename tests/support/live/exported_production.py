@@ -1,4 +1,4 @@
-"""A Debian server with a past, and the checks that the cluster of `pghalab export --real` leaves it whole."""
+"""A production-like Debian server, and checks that the cluster of `pghalab export --real` leaves it intact."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from tests.support.live.debian_machines import Machines
 from tests.support.live.production import parts
-from tests.support.live.production.cluster import FOLDER, INVOICES, WAIT_SECONDS, Past
+from tests.support.live.production.cluster import FOLDER, INVOICES, WAIT_SECONDS, ProductionCluster
 from tests.support.live.readme import Block
 
 OVERRIDDEN = {
@@ -38,7 +38,7 @@ LOGIN = "PGUSER=books PGPASSWORD=books PGDATABASE=postgres"
 
 
 @dataclass
-class ExportedPast(Past):
+class ExportedProductionCluster(ProductionCluster):
     """The servers db1, db2 and db3 of an export. The machine `office` has the partner and the application."""
 
     runner: None = None
@@ -78,7 +78,7 @@ class ExportedPast(Past):
         return [block for block in self.blocks if block.section == section]
 
     async def add_old_server(self):
-        """Give db1 a server as Debian's package creates it, with a past and a running application."""
+        """Give db1 a server as Debian's package creates it, with production features and a running application."""
         await asyncio.gather(self.run_as_root(self.partner, PREPARE_PARTNER), self.run_as_root("db1", PREPARE_SERVER))
         await parts.start_partner(self)
         old = replace(self, servers=("db1",), data_dir="/var/lib/postgresql/17/main")

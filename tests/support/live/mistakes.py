@@ -320,10 +320,10 @@ FIRST_BY_HAND = {
 ON_CLUSTER = frozenset(mistake.name for mistake in (*FILES, *ETCD, *PATRONI)) | BY_HAND
 BEFORE = frozenset(mistake.name for mistake in FIRST) | FIRST_BY_HAND
 ON_LEADER = frozenset({"read-only-default", "standby-missing", "hba-no-clients", "connections-used", "restore-hangs"})
-"""Mistakes that stop all writes. `test_no_writes.py` makes them."""
+"""Mistakes that stop all writes. `test_write_outages.py` makes them."""
 WITHOUT_SERVICES = frozenset({"out-of-memory"})
 """Mistakes that are made on a node where nothing else runs."""
 AFTER_EARLY_FAILOVER = frozenset({"rewind-refused"})
 """Mistakes that `test_early_failover.py` causes."""
 IN_TROUBLES = frozenset({"etcd-forced", "replica-ring", "server-error"})
-"""Mistakes that `troubles.py` makes."""
+"""Mistakes that `misconfigurations.py` makes."""

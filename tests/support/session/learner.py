@@ -85,11 +85,11 @@ checks:
 class Learner(ShellTester):
     """Works in a console of two lessons, and can hold back the commands that pghalab runs."""
 
-    def __init__(self, bench, session):
-        super().__init__(bench, session, PublishedEvents(session))
+    def __init__(self, harness, session):
+        super().__init__(harness, session, PublishedEvents(session))
         self.state = session.state
         self.course = session.state.course
-        self.node = bench.lab.nodes["pgha1"]
+        self.node = harness.lab.nodes["pgha1"]
         self.node.processes["etcd"] = "postgres"
         self.node.script = self._run_command
         self.may_run = asyncio.Event()
@@ -144,16 +144,16 @@ class Learner(ShellTester):
 
 
 @asynccontextmanager
-async def learning(bench):
-    lessons = bench.folder.parent / "lessons"
+async def learning(harness):
+    lessons = harness.folder.parent / "lessons"
     lessons.mkdir()
     for number, name in enumerate(("one", "two"), 1):
         (lessons / f"0{number}-{name}.md").write_text(LESSON.replace("ID", name))
-    session = Session(SessionState("pgha"), connect=bench.connect, lessons=lessons)
+    session = Session(SessionState("pgha"), connect=harness.connect, lessons=lessons)
     await session.open()
     try:
-        await until(lambda: bench.opened)
-        learner = Learner(bench, session)
+        await until(lambda: harness.opened)
+        learner = Learner(harness, session)
         _, learner.terminal = await learner.open("pgha1")
         yield learner
     finally:

@@ -22,14 +22,14 @@ class PublishedEvents:
 
 
 @asynccontextmanager
-async def opened(bench, *steps, connect=None):
-    lessons = bench.folder.parent / "lessons"
+async def opened(harness, *steps, connect=None):
+    lessons = harness.folder.parent / "lessons"
     write_course(lessons, *steps)
-    session = Session(SessionState("pgha"), connect=connect or bench.connect, lessons=lessons)
+    session = Session(SessionState("pgha"), connect=connect or harness.connect, lessons=lessons)
     published = PublishedEvents(session)
     await session.open()
     try:
-        await published.until(lambda: bench.opened)
+        await published.until(lambda: harness.opened)
         yield session, published
     finally:
         await session.close()

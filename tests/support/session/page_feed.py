@@ -41,16 +41,16 @@ def serve_page(session):
 
 
 @asynccontextmanager
-async def following(session, bench):
+async def following(session, harness):
     serve_page(session)
-    async with connected(bench) as page:
+    async with connected(harness) as page:
         yield page
 
 
 @asynccontextmanager
-async def connected(bench):
+async def connected(harness):
     async with asyncio.timeout(5):
-        while (connection := await ipc.connect(bench.folder)) is None:
+        while (connection := await ipc.connect(harness.folder)) is None:
             await asyncio.sleep(0.01)
     reader = Reader(*connection)
     reader.send({"iam": NAME})

@@ -13,8 +13,8 @@ from tests.support.session.lifecycle import opened
 
 
 class PresentationTester:
-    def __init__(self, bench, session, published, **options):
-        self.bench = bench
+    def __init__(self, harness, session, published, **options):
+        self.harness = harness
         self.session = session
         self.published = published
         self.now = 1000.0
@@ -39,7 +39,7 @@ class PresentationTester:
 
     @property
     def shell(self):
-        found = self.bench.lab.nodes[self.board.front.node].shells[-1]
+        found = self.harness.lab.nodes[self.board.front.node].shells[-1]
         assert isinstance(found, BashTerminal)
         return found
 
@@ -97,9 +97,9 @@ class PresentationTester:
 
 
 @asynccontextmanager
-async def presentation(bench, *steps, **options):
-    async with opened(bench, *steps) as (session, published):
-        made = PresentationTester(bench, session, published, **options)
+async def presentation(harness, *steps, **options):
+    async with opened(harness, *steps) as (session, published):
+        made = PresentationTester(harness, session, published, **options)
         made.show.open()
         try:
             yield made

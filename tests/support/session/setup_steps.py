@@ -34,13 +34,13 @@ checks:
 
 
 @asynccontextmanager
-async def opened(bench, lesson=SHOP):
-    lessons = write_shop(bench.folder.parent / "lessons", lesson)
+async def opened(harness, lesson=SHOP):
+    lessons = write_shop(harness.folder.parent / "lessons", lesson)
     (lessons / "02-next.md").write_text(NEXT)
-    session = Session(SessionState("pgha"), connect=bench.connect, lessons=lessons)
+    session = Session(SessionState("pgha"), connect=harness.connect, lessons=lessons)
     await session.open()
     try:
-        await until(lambda: bench.opened)
+        await until(lambda: harness.opened)
         yield session, session.setup_steps, session.state.course.step
     finally:
         await session.close()

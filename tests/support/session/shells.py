@@ -11,8 +11,8 @@ SHELL = (ShellOpened, ShellLost, ShellClosed, ShellMarked)
 
 
 class ShellTester:
-    def __init__(self, bench, session, published):
-        self.bench = bench
+    def __init__(self, harness, session, published):
+        self.harness = harness
         self.session = session
         self.published = published
         self.drawn = b""
@@ -22,7 +22,7 @@ class ShellTester:
 
     async def open(self, node="pgha2", user="postgres"):
         assert user in ("root", "postgres")
-        shells = self.bench.lab.nodes[node].shells
+        shells = self.harness.lab.nodes[node].shells
         before = len(shells)
         shell = self.session.shells.open(node, "root" if user == "root" else "postgres", (80, 24), self.draw)
         await self.published.until(lambda: shell.state == "open")
@@ -32,10 +32,10 @@ class ShellTester:
         return shell, terminal
 
     def link(self, node, link, reason=""):
-        found = self.bench.lab.nodes[node]
+        found = self.harness.lab.nodes[node]
         found.link = link
         found.link_reason = reason
-        self.bench.lab.tell(LinkChanged(node, link, reason))
+        self.harness.lab.tell(LinkChanged(node, link, reason))
 
     def shell_events(self):
         return [event for event in self.published.events if isinstance(event, SHELL)]
@@ -58,6 +58,6 @@ class ShellTester:
 
 
 @asynccontextmanager
-async def shell_tester(bench, *steps):
-    async with opened(bench, *steps) as (session, published):
-        yield ShellTester(bench, session, published)
+async def shell_tester(harness, *steps):
+    async with opened(harness, *steps) as (session, published):
+        yield ShellTester(harness, session, published)

@@ -142,7 +142,7 @@ class Typist(Drawn):
         return MORE not in screen
 
     def _watch(self, step):
-        """Run stage work that is a page or opens a lesson. All other stage work runs on the way to the next page."""
+        """Run a setup step that is a page or opens a lesson. The others run on the way to the next page."""
         if is_page(step):
             self.begin(step)
             self.press("r")

@@ -14,7 +14,7 @@ from pghalab.lab.types import CommandResult, Output
 from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.widgets.lesson.key_hints import KeyHints
 from tests.support import waiting
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.ui import screen_text
 
 COURSE = Path(__file__).parent / "course"
@@ -22,7 +22,7 @@ DATA_NODES = ("pgha1", "pgha2", "pgha3")
 
 
 @dataclass
-class Console(Bench):
+class Console(SessionHarness):
     """A console on a lab in memory, by default with the small course of the tests."""
 
     lessons: Path = COURSE

@@ -77,7 +77,7 @@ class Player:
             "postgres/note": "17:20  I took [bold]pgha3[/] out.\x1b[31m\n",
             "postgres/runbook": "A REPLICA IS BEHIND\n1. Delete its data.\n2. Wait.\n",
         }
-        self.evening = asyncio.Event()
+        self.initial_state_ready = asyncio.Event()
         self.can_stop = asyncio.Event()
         self.can_stop.set()
         self.ending = asyncio.Queue()
@@ -102,7 +102,7 @@ class Player:
             report(ProgressLine("", 1, 4, "starting the nodes"))
             report("pgha2 is behind\n")
             report(ProgressLine("", 4, 4, ""))
-            await self.evening.wait()
+            await self.initial_state_ready.wait()
             self.is_built = True
 
         async def has_initial_snapshot(lab, runner, night):
@@ -151,7 +151,7 @@ class Player:
 
     async def wake(self):
         """End the preparation, and wait for the prompt."""
-        self.evening.set()
+        self.initial_state_ready.set()
         await begin_night(self.app)
         await see(self.app, " left", "$ ")
 

@@ -13,28 +13,28 @@ from pghalab.classroom.status.messages import ParticipantAnswer, ParticipantStat
 from pghalab.lab.host import json_lines
 from pghalab.session.events import EstimatesReceived, QuestionHidden, QuestionShown, VotesCounted
 from tests.support.course.sample_steps import ASKS, GUESS, MEASURES
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.session.lifecycle import opened
 from tests.support.session.page_feed import serve_page
 
 
 @pytest.fixture
-def bench(tmp_path, lab, sources, monkeypatch):
+def harness(tmp_path, lab, sources, monkeypatch):
     monkeypatch.setattr(json_lines, "RECONNECT_SECONDS", 0.02)
-    return Bench(tmp_path / "state", lab, sources)
+    return SessionHarness(tmp_path / "state", lab, sources)
 
 
-async def test_votes_and_estimates_of_the_class_reach_the_presentation(bench):
+async def test_votes_and_estimates_of_the_class_reach_the_presentation(harness):
     statuses = [
         ParticipantStatus(answers=(ParticipantAnswer("asks", 1), ParticipantAnswer("guess", estimate=5.0))),
         ParticipantStatus(answers=(ParticipantAnswer("asks", 1), ParticipantAnswer("guess", measured=30.0))),
         ParticipantStatus(answers=(ParticipantAnswer("asks", 0), ParticipantAnswer("guess", estimate=2.5))),
         ParticipantStatus(),
     ]
-    async with opened(bench, ASKS, GUESS, MEASURES) as (session, published):
+    async with opened(harness, ASKS, GUESS, MEASURES) as (session, published):
         serve_page(session)
         on_question = AsyncMock()
-        audience = asyncio.ensure_future(ClassAudience(bench.folder, lambda: statuses, on_question).run())
+        audience = asyncio.ensure_future(ClassAudience(harness.folder, lambda: statuses, on_question).run())
         session.progress_actions.open_step("asks")
         session.bus.publish(QuestionShown("asks", "How many?", ("one", "two"), 1.0))
         await published.until(lambda: VotesCounted("asks", (1, 2)) in published.events)

@@ -132,7 +132,7 @@ def test_failed_night_is_a_failure_in_the_junit_report(folder, lab, tmp_path):
     assert [suite.get(key) for key in ("name", "tests", "failures")] == ["night/gitlab", "2", "1"]
 
 
-def test_evening_that_cannot_be_prepared_is_a_failure(folder, lab, tmp_path, monkeypatch, capsys):
+def test_initial_state_that_cannot_be_prepared_is_a_failure(folder, lab, tmp_path, monkeypatch, capsys):
     async def fail(*arguments, wipe):
         raise LabError("etcd does not start.")
 

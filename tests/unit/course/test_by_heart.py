@@ -52,7 +52,7 @@ def test_step_asks_only_for_a_command_that_its_purpose_describes(tmp_path, comma
 
 
 @pytest.mark.parametrize("step", ["lost-all-etcd", "first-shop", "faults-2-repair"])
-def test_step_for_all_nodes_stage_work_and_exercise_ask_for_nothing(step):
+def test_step_for_all_nodes_setup_step_and_exercise_ask_for_nothing(step):
     assert find_listed(LISTED, shipped_course().step(step), LIST) == ""
 
 

@@ -22,7 +22,7 @@ from pghalab.lab.types import CommandResult, Output
 from pghalab.session.events import EstimatesReceived, QuestionHidden, QuestionShown
 from tests.support.course.sample_steps import GUESS, MEASURES, READ
 from tests.support.course.shipped import shipped_course
-from tests.support.fake_lab.backend import Bench, runner_on
+from tests.support.fake_lab.backend import SessionHarness, runner_on
 from tests.support.fake_lab.course import write_course
 from tests.support.session.lifecycle import opened
 from tests.support.session.page_feed import following
@@ -176,9 +176,9 @@ def test_lint_reports_a_question_that_repeats_no_estimate(tmp_path):
 
 
 async def test_audience_sees_its_estimates_beside_the_measured_value(lab, sources, tmp_path):
-    bench = Bench(tmp_path / "state", lab, sources)
+    harness = SessionHarness(tmp_path / "state", lab, sources)
     lab.nodes["pgha1"].script = gap(31)
-    async with opened(bench, GUESS, MEASURES) as (session, published), following(session, bench) as page:
+    async with opened(harness, GUESS, MEASURES) as (session, published), following(session, harness) as page:
         session.progress_actions.open_step("guess")
         session.bus.publish(QuestionShown("guess", "How long is the outage?", (), 5.0))
         await page.until(lambda: page.entry("guess") and page.entries["guess"]["estimate"]["open"])
@@ -187,7 +187,7 @@ async def test_audience_sees_its_estimates_beside_the_measured_value(lab, source
         await published.until(lambda: EstimatesReceived("guess", (5.0, 30.0, 30.0)) in published.events)
         session.bus.publish(QuestionHidden("guess"))
         session.progress_actions.estimate("guess", 5.0)
-        (given,) = [one for one in read_journal(bench.runner.journal).entries if isinstance(one, GivenEstimate)]
+        (given,) = [one for one in read_journal(harness.runner.journal).entries if isinstance(one, GivenEstimate)]
         assert (given.step, given.value) == ("guess", 5.0)
         session.progress_actions.open_step("measures")
         await page.until(lambda: page.entry("measures") and not page.entries["guess"]["estimate"]["open"])
@@ -207,8 +207,8 @@ def test_closest_estimates_are_listed():
     assert compared[13] == ValueCount("30 rows", 0)
 
 
-async def test_presentation_asks_for_estimates_and_keeps_them(bench_with_shells):
-    async with presentation(bench_with_shells, GUESS, READ, MEASURES) as tester:
+async def test_presentation_asks_for_estimates_and_keeps_them(harness_with_shells):
+    async with presentation(harness_with_shells, GUESS, READ, MEASURES) as tester:
         await tester.wait_for("say", "guess")
         assert tester.status.question is None and tester.status.does == "next step"
         assert talk_time(tester.show.step) > THINKING_SECONDS

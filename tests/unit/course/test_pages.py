@@ -10,12 +10,12 @@ from pghalab.course.steps import CommandStep, LabStep, is_page
 SETUP_STEP = Step("open", "Open the shop", LabStep("pgha4", "postgres", "writer start"), prose="")
 
 
-def test_stage_work_without_text_or_result_is_no_page():
+def test_setup_step_without_text_or_result_is_no_page():
     assert not is_page(SETUP_STEP)
 
 
 @pytest.mark.parametrize("part", ["prose", "after", "expect"])
-def test_stage_work_with_a_text_or_a_result_is_a_page(part):
+def test_setup_step_with_a_text_or_a_result_is_a_page(part):
     assert is_page(replace(SETUP_STEP, **{part: "20 rows"}))
 
 

@@ -86,7 +86,7 @@ def test_author_is_credited(course):
 
 def test_steps_have_hints_and_lessons_have_notes(course):
     for step in steps(course):
-        # Stage work has nothing to type. If it fails, its diagnoses name the cause.
+        # A setup step has nothing to type. If it fails, its diagnoses name the cause.
         if step.kind.acts and not step.kind.is_setup:
             assert len(step.hints) == 3, step.id
     assert [lesson.id for lesson in course.lessons if not any(step.notes for step in lesson.steps)] == []
@@ -270,7 +270,7 @@ def test_page_to_read_has_no_text_after_its_block(course):
     assert [step.id for step in course.steps if isinstance(step.kind, ReadStep) and step.after] == []
 
 
-def test_stage_work_that_is_a_page_has_a_text(course):
+def test_setup_step_that_is_a_page_has_a_text(course):
     pages = [page for lesson in course.lessons for page in lesson.pages]
     assert [page.id for page in pages if page.kind.is_setup and not page.prose] == []
 

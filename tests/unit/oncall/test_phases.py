@@ -199,14 +199,14 @@ def test_hints_are_counted_in_the_result(game):
 )
 async def test_proof_needs_a_debrief_that_ran(game, count, status, faults):
     async def restore_initial_state():
-        game.ran.append("evening")
+        game.ran.append("initial-state")
 
     game.prints["count"] = count
     game.statuses["count"] = status
     assert [
         result.faults async for result in proof.prove_night(game.runner, game.night, restore_initial_state)
     ] == faults
-    assert " ".join(game.ran) == "evening begin ending count evening begin solution ending count"
+    assert " ".join(game.ran) == "initial-state begin ending count initial-state begin solution ending count"
 
 
 @pytest.mark.parametrize(

@@ -2,12 +2,12 @@
 
 import pytest
 
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.fake_lab.talk import obey_commands
 
 
 @pytest.fixture
-def hall(tmp_path, lab, sources, monkeypatch):
-    """A bench whose nodes run the commands of the course in `tests.support.fake_lab.talk`."""
+def talk_harness(tmp_path, lab, sources, monkeypatch):
+    """A harness whose nodes run the commands of the course in `tests.support.fake_lab.talk`."""
     obey_commands(lab, monkeypatch)
-    return Bench(tmp_path / "state", lab, sources)
+    return SessionHarness(tmp_path / "state", lab, sources)

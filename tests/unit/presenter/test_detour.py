@@ -7,14 +7,14 @@ from tests.support.fake_lab.talk import talk
 UNFINISHED = "Lesson 4, “Crash”, is unfinished."
 
 
-def record_lab(hall):
-    return list(hall.lab.acted), list(hall.runner.ran), dict(hall.lab.nodes["pgha1"].processes)
+def record_lab(talk_harness):
+    return list(talk_harness.lab.acted), list(talk_harness.runner.ran), dict(talk_harness.lab.nodes["pgha1"].processes)
 
 
-async def test_look_changes_nothing_and_returns_to_the_place(hall):
-    async with talk(hall, "crash") as tester:
+async def test_look_changes_nothing_and_returns_to_the_place(talk_harness):
+    async with talk(talk_harness, "crash") as tester:
         await tester.go_to("kill", "seen")
-        before = record_lab(hall)
+        before = record_lab(talk_harness)
         remaining = tester.status.remaining
         tester.show.jump("switch")
         assert tester.status.remaining == remaining
@@ -23,67 +23,69 @@ async def test_look_changes_nothing_and_returns_to_the_place(hall):
         assert tester.is_at("say") and not tester.show.player.preparing, "a command waits for its key"
         tester.show.jump("crash")
         assert (tester.show.step.id, tester.show.phase, tester.status.detour) == ("kill", "seen", "")
-        assert record_lab(hall) == before and [lesson.id for lesson in tester.show.playlist.lessons] == ["crash"]
+        assert record_lab(talk_harness) == before and [lesson.id for lesson in tester.show.playlist.lessons] == [
+            "crash"
+        ]
         tester.show.back()
         assert tester.status.looking == "kill", "the pages of the detour are not part of the talk"
 
 
-async def test_talk_that_ends_during_a_detour_continues_at_its_place(hall):
-    async with talk(hall, "crash") as tester:
+async def test_talk_that_ends_during_a_detour_continues_at_its_place(talk_harness):
+    async with talk(talk_harness, "crash") as tester:
         await tester.go_to("explain")
         tester.show.jump("switch")
         tester.show.next()
-    async with talk(hall, "crash") as tester:
+    async with talk(talk_harness, "crash") as tester:
         await tester.wait_for("say", "explain")
 
 
-async def test_end_of_an_earlier_lesson_returns_to_the_place(hall):
-    async with talk(hall, "intro", "switch", "crash") as tester:
+async def test_end_of_an_earlier_lesson_returns_to_the_place(talk_harness):
+    async with talk(talk_harness, "intro", "switch", "crash") as tester:
         await tester.go_to("explain")
         tester.show.jump("intro")
         tester.show.next()
         assert tester.show.step.id == "explain" and tester.show.detour is None
 
 
-async def test_step_of_a_detour_asks_before_it_ends_the_lesson(hall):
-    async with talk(hall, "crash") as tester:
+async def test_step_of_a_detour_asks_before_it_ends_the_lesson(talk_harness):
+    async with talk(talk_harness, "crash") as tester:
         await tester.go_to("explain")
-        before = record_lab(hall)
+        before = record_lab(talk_harness)
         tester.show.jump("switch")
         tester.show.next()
         tester.show.next()
         await tester.answer(UNFINISHED, yes=False)
-        assert tester.show.step.id == "unswitch" and record_lab(hall) == before
+        assert tester.show.step.id == "unswitch" and record_lab(talk_harness) == before
         tester.show.jump("switch")
         tester.show.next()
         tester.show.next()
         await tester.answer(UNFINISHED, yes=True)
         await tester.wait_for("ready", "move")
-        assert "pgbouncer" not in hall.lab.nodes["pgha1"].processes and not tester.session.state.is_done("kill")
+        assert "pgbouncer" not in talk_harness.lab.nodes["pgha1"].processes and not tester.session.state.is_done("kill")
         assert tester.show.detour is None
 
 
-async def test_jump_ahead_prepares_the_lab_at_its_first_command(hall):
-    async with talk(hall, "build", "crash") as tester:
+async def test_jump_ahead_prepares_the_lab_at_its_first_command(talk_harness):
+    async with talk(talk_harness, "build", "crash") as tester:
         await tester.wait_for("say", "plan")
         tester.show.jump("crash")
         tester.show.next()
-        assert hall.runner.ran == []
+        assert talk_harness.runner.ran == []
         tester.show.next()
         await tester.wait_for("ready", "kill")
-        assert [ran.step for ran in hall.runner.ran] == ["install"]
+        assert [ran.step for ran in talk_harness.runner.ran] == ["install"]
 
 
-async def test_earlier_page_has_its_cluster_and_its_notes(hall):
-    async with talk(hall, "crash") as tester:
+async def test_earlier_page_has_its_cluster_and_its_notes(talk_harness):
+    async with talk(talk_harness, "crash") as tester:
         await tester.wait_for("say", "predict")
-        hall.feed(views.nodes(), views.etcd(), views.patroni(leader="pgha1"))
+        talk_harness.feed(views.nodes(), views.etcd(), views.patroni(leader="pgha1"))
         await tester.go_to("kill", "ready")
         tester.show.next()
         await tester.wait_for("seen")
-        hall.feed(views.patroni(leader="pgha2", streaming=1))
+        talk_harness.feed(views.patroni(leader="pgha2", streaming=1))
         await tester.go_to("explain")
-        hall.feed(views.patroni(leader="pgha3"))
+        talk_harness.feed(views.patroni(leader="pgha3"))
         pages = []
         for _ in range(3):
             tester.show.back()
@@ -96,10 +98,10 @@ async def test_earlier_page_has_its_cluster_and_its_notes(hall):
         assert find_shown_cluster(tester.show).cluster.patroni.value.leader == "pgha3", "the panes are live"
 
 
-async def test_page_of_another_presentation_has_no_cluster(hall):
-    async with talk(hall, "crash") as tester:
+async def test_page_of_another_presentation_has_no_cluster(talk_harness):
+    async with talk(talk_harness, "crash") as tester:
         await tester.go_to("explain")
-    async with talk(hall, "crash") as tester:
+    async with talk(talk_harness, "crash") as tester:
         await tester.wait_for("say", "explain")
         tester.show.back()
         assert find_shown_cluster(tester.show) is None

@@ -22,7 +22,7 @@ from pghalab.presenter.notes_server import (
 from pghalab.presenter.presentation import Presentation
 from pghalab.presenter.status import CheckStatus, CommandStatus, PresentationStatus, QuestionStatus
 from tests.support.course.sample_steps import READ
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.session.notes_host import notes_host
 from tests.support.session.presentation import presentation
 from tests.support.waiting import until
@@ -229,10 +229,10 @@ async def test_long_status_is_shortened(tmp_path, status):
 
 
 async def test_client_controls_a_real_presentation(tmp_path, lab, sources):
-    bench = Bench(tmp_path / "state", lab, sources)
+    harness = SessionHarness(tmp_path / "state", lab, sources)
     async with (
-        presentation(bench, READ, READ.replace("id: read", "id: more")) as tester,
-        reads(bench.folder) as (reader, heard),
+        presentation(harness, READ, READ.replace("id: read", "id: more")) as tester,
+        reads(harness.folder) as (reader, heard),
     ):
         notes_server = NotesServer(tester.session.bus)
         tester.session.ipc_server.add_handler(NAME, notes_server.serve_client)

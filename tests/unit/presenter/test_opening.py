@@ -13,42 +13,44 @@ from tests.support.fake_lab.talk import talk
 READY = "✓ The lab is ready for lesson 4."
 
 
-async def test_lab_is_prepared_and_saved_behind_the_title_page(hall):
-    async with talk(hall, "intro", "crash", titled=True) as tester:
+async def test_lab_is_prepared_and_saved_behind_the_title_page(talk_harness):
+    async with talk(talk_harness, "intro", "crash", titled=True) as tester:
         assert tester.is_at("title") and tester.status.readiness.startswith("◐")
         await tester.until(lambda: tester.status.readiness == READY)
-        assert "haproxy" in hall.lab.nodes["pgha1"].processes and hall.lab.acted == ["snapshot before crash"]
+        assert "haproxy" in talk_harness.lab.nodes["pgha1"].processes and talk_harness.lab.acted == [
+            "snapshot before crash"
+        ]
         tester.advance(600.0)
         assert (tester.status.phase, tester.status.elapsed, tester.status.next_step) == ("title", 0.0, "hello")
         tester.show.next()
         assert tester.show.step.id == "hello" and tester.is_at("say") and tester.status.elapsed == 0.0
         tester.show.next()
         assert tester.show.step.id == "predict" and tester.is_at("say"), "the audience waits for nothing"
-        assert tester.status.readiness == "" and hall.lab.acted == ["snapshot before crash"]
+        assert tester.status.readiness == "" and talk_harness.lab.acted == ["snapshot before crash"]
 
 
-async def test_slow_list_of_snapshots_causes_no_second_snapshot(hall, monkeypatch):
+async def test_slow_list_of_snapshots_causes_no_second_snapshot(talk_harness, monkeypatch):
     saved = asyncio.Event()
     listings = []
 
     async def list_slowly():
-        listed = tuple(hall.lab.kept)
+        listed = tuple(talk_harness.lab.kept)
         if asyncio.current_task().get_name() == "reading the snapshots":
             await saved.wait()
             listings.append(listed)
         return listed
 
-    monkeypatch.setattr(hall.lab, "snapshots", list_slowly)
-    async with talk(hall, "crash", titled=True) as tester:
+    monkeypatch.setattr(talk_harness.lab, "snapshots", list_slowly)
+    async with talk(talk_harness, "crash", titled=True) as tester:
         await tester.until(lambda: tester.status.readiness == READY)
         saved.set()
         await tester.until(lambda: listings)
         await tester.go_to("kill", "ready")
-        assert hall.lab.acted == ["snapshot before crash"]
+        assert talk_harness.lab.acted == ["snapshot before crash"]
 
 
-async def test_lesson_without_a_command_does_not_wait_for_the_lab(hall):
-    node = hall.lab.nodes["pgha1"]
+async def test_lesson_without_a_command_does_not_wait_for_the_lab(talk_harness):
+    node = talk_harness.lab.nodes["pgha1"]
     script = node.script
     released = asyncio.Event()
 
@@ -58,21 +60,21 @@ async def test_lesson_without_a_command_does_not_wait_for_the_lab(hall):
             yield piece
 
     node.script = slowly
-    async with talk(hall, "intro", "crash", titled=True) as tester:
+    async with talk(talk_harness, "intro", "crash", titled=True) as tester:
         tester.show.next()
         assert tester.show.step.id == "hello" and tester.is_at("say")
         tester.show.next()
         assert tester.is_at("moving")
         released.set()
         await tester.wait_for("say", "predict")
-        assert [ran.step for ran in hall.runner.ran] == ["install"]
+        assert [ran.step for ran in talk_harness.runner.ran] == ["install"]
 
 
-async def test_failed_preparation_is_reported_and_repeated(hall):
-    node = hall.lab.nodes["pgha1"]
+async def test_failed_preparation_is_reported_and_repeated(talk_harness):
+    node = talk_harness.lab.nodes["pgha1"]
     script = node.script
     node.script = lambda node, command: [CommandResult("exited", 1, 0.1)]
-    async with talk(hall, "intro", "crash", titled=True) as tester:
+    async with talk(talk_harness, "intro", "crash", titled=True) as tester:
         await tester.until(lambda: tester.status.readiness.startswith("✗"))
         assert tester.is_at("title") and "Prepare the lab: failed" in tester.status.warnings[0]
         node.script = script
@@ -81,10 +83,10 @@ async def test_failed_preparation_is_reported_and_repeated(hall):
         assert tester.is_at("title") and tester.status.warnings == ()
 
 
-async def test_only_a_new_talk_waits_on_the_title_page(hall):
-    async with talk(hall, "crash", titled=True) as tester:
+async def test_only_a_new_talk_waits_on_the_title_page(talk_harness):
+    async with talk(talk_harness, "crash", titled=True) as tester:
         await tester.go_to("explain")
-    async with talk(hall, "crash", titled=True) as tester:
+    async with talk(talk_harness, "crash", titled=True) as tester:
         await tester.wait_for("say", "explain")
         assert tester.board.confirmation is None
         tester.show.restart()
@@ -92,8 +94,8 @@ async def test_only_a_new_talk_waits_on_the_title_page(hall):
 
 
 @pytest.mark.parametrize("options", [{"titled": True, "auto": True}, {"titled": True, "loop": True}, {}])
-async def test_unattended_talk_and_the_console_have_no_title_page(hall, options):
-    async with talk(hall, "crash", **options) as tester:
+async def test_unattended_talk_and_the_console_have_no_title_page(talk_harness, options):
+    async with talk(talk_harness, "crash", **options) as tester:
         await tester.wait_for("say", "predict")
 
 

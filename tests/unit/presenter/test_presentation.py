@@ -84,8 +84,8 @@ def start_etcd_silently(node, command):
     return [CommandResult("exited", 0, 0.1)]
 
 
-async def test_step_goes_through_its_phases(bench_with_shells):
-    async with presentation(bench_with_shells, START, READ) as tester:
+async def test_step_goes_through_its_phases(harness_with_shells):
+    async with presentation(harness_with_shells, START, READ) as tester:
         await tester.wait_for("say")
         assert tester.status.does == "type the command" and tester.status.command is not None
         assert (tester.status.command.who, tester.status.command.text) == ("postgres@pgha1", "start etcd")
@@ -102,7 +102,7 @@ async def test_step_goes_through_its_phases(bench_with_shells):
         assert tester.shell.entered == ["start etcd"] and tester.session.state.steps["start"] == "done"
         assert [(held.check, held.ok) for held in tester.status.checks] == [("etcd is running", True)]
         assert [command.text for command in tester.status.commands] == ["start etcd"]
-        assert bench_with_shells.runner.ran == [], "the console ran no command"
+        assert harness_with_shells.runner.ran == [], "the console ran no command"
         tester.show.next()
         await tester.wait_for("say", "read")
         assert tester.status.does == "end the presentation" and tester.status.next_step == ""
@@ -111,9 +111,9 @@ async def test_step_goes_through_its_phases(bench_with_shells):
         assert tester.session.state.steps["read"] == "done"
 
 
-async def test_each_command_has_its_prompt_and_the_last_one_ends_the_step(bench_with_shells, monkeypatch):
+async def test_each_command_has_its_prompt_and_the_last_one_ends_the_step(harness_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "slow", True)
-    async with presentation(bench_with_shells, TWO_COMMANDS) as tester:
+    async with presentation(harness_with_shells, TWO_COMMANDS) as tester:
         await tester.wait_for("say")
         await tester.run_command()
         await tester.until(lambda: tester.shell.entered)
@@ -127,10 +127,10 @@ async def test_each_command_has_its_prompt_and_the_last_one_ends_the_step(bench_
         assert [line for line in tester.session.task_runner.runs["two"].buffer.lines if line] == ["1", "2", "1", "2"]
 
 
-async def test_no_command_follows_a_refusal_of_patronictl(bench_with_shells, monkeypatch):
+async def test_no_command_follows_a_refusal_of_patronictl(harness_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: f"{RESTART_FAILED}\n"))
     async with presentation(
-        bench_with_shells, substitute(TWO_COMMANDS, {"echo first": RESTART, '"1", "2"': "Success"})
+        harness_with_shells, substitute(TWO_COMMANDS, {"echo first": RESTART, '"1", "2"': "Success"})
     ) as tester:
         await tester.wait_for("say")
         await tester.run_command()
@@ -139,9 +139,9 @@ async def test_no_command_follows_a_refusal_of_patronictl(bench_with_shells, mon
         assert any(RESTART_FAILED in warning for warning in tester.status.warnings)
 
 
-async def test_no_command_follows_in_a_shell_that_the_presenter_took(bench_with_shells, monkeypatch):
+async def test_no_command_follows_in_a_shell_that_the_presenter_took(harness_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "slow", True)
-    async with presentation(bench_with_shells, TWO_COMMANDS) as tester:
+    async with presentation(harness_with_shells, TWO_COMMANDS) as tester:
         await tester.wait_for("say")
         await tester.run_command()
         await tester.until(lambda: tester.shell.entered)
@@ -151,8 +151,8 @@ async def test_no_command_follows_in_a_shell_that_the_presenter_took(bench_with_
         assert tester.shell.entered == ["echo first"]
 
 
-async def test_command_of_several_lines_is_typed_whole(bench_with_shells):
-    async with presentation(bench_with_shells, PRINTS) as tester:
+async def test_command_of_several_lines_is_typed_whole(harness_with_shells):
+    async with presentation(harness_with_shells, PRINTS) as tester:
         await tester.wait_for("say")
         tester.show.next()
         await tester.until(lambda: tester.show.player.is_typing)
@@ -164,13 +164,13 @@ async def test_command_of_several_lines_is_typed_whole(bench_with_shells):
         assert tester.shell.who[1:] == ("root", "pgha2") and len(tester.shell.entered) == 1
 
 
-async def test_step_runs_until_its_last_line_has_ended(bench_with_shells, monkeypatch):
+async def test_step_runs_until_its_last_line_has_ended(harness_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
     monkeypatch.setattr(BashTerminal, "slow", True)
     # The lines after a subshell are entered together, and bash reports each line when it begins.
     monkeypatch.setattr(BashTerminal, "begin", lambda self, text: FakeTerminal.begin(self, text.partition("\n")[0]))
     async with presentation(
-        bench_with_shells, substitute(START, {"command: start etcd": "command: |\n  (ls)\n  start"})
+        harness_with_shells, substitute(START, {"command: start etcd": "command: |\n  (ls)\n  start"})
     ) as tester:
         await tester.wait_for("say")
         await tester.run_command()
@@ -180,13 +180,13 @@ async def test_step_runs_until_its_last_line_has_ended(bench_with_shells, monkey
         tester.advance(1.0)
         await asyncio.sleep(0)
         assert "start" not in tester.session.task_runner.runs and tester.is_at("running")
-        bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        harness_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         tester.shell.finish()
         await tester.wait_for("seen")
 
 
-async def test_step_that_only_prints_runs_again(bench_with_shells, monkeypatch):
-    async with presentation(bench_with_shells, PRINTS) as tester:
+async def test_step_that_only_prints_runs_again(harness_with_shells, monkeypatch):
+    async with presentation(harness_with_shells, PRINTS) as tester:
         await tester.wait_for("say")
         await tester.run_command()
         await tester.wait_for("seen")
@@ -199,9 +199,9 @@ async def test_step_that_only_prints_runs_again(bench_with_shells, monkeypatch):
         assert tester.session.state.is_done("prints"), "it stays done"
 
 
-async def test_finished_step_runs_again_only_on_request(bench_with_shells):
-    bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    async with presentation(bench_with_shells, START) as tester:
+async def test_finished_step_runs_again_only_on_request(harness_with_shells):
+    harness_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("say")
         await tester.until(lambda: tester.status.does == "show that the step is already done")
         tester.show.next()
@@ -213,23 +213,23 @@ async def test_finished_step_runs_again_only_on_request(bench_with_shells):
         tester.show.next()
         await tester.wait_for("seen")
         assert tester.shell.entered == ["start etcd"]
-        entries = [entry for entry in bench_with_shells.runner.journal.entries() if entry.get("step") == "start"]
+        entries = [entry for entry in harness_with_shells.runner.journal.entries() if entry.get("step") == "start"]
         assert [entry["event"] for entry in entries][-3:] == ["CommandStarted", "CommandEnded", "StepSeen"]
         assert entries[-1]["state"] == "done", "the journal has the state at the end of the step"
 
 
-async def test_command_that_is_not_needed_is_not_typed(bench_with_shells):
-    bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    async with presentation(bench_with_shells, ONLY_IF_STOPPED) as tester:
+async def test_command_that_is_not_needed_is_not_typed(harness_with_shells):
+    harness_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with presentation(harness_with_shells, ONLY_IF_STOPPED) as tester:
         await tester.wait_for("say")
         await tester.run_command()
         await tester.wait_for("seen")
         assert tester.shell.entered == ["echo started"]
 
 
-async def test_step_without_a_needed_command_only_waits_for_its_checks(bench_with_shells):
-    bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    async with presentation(bench_with_shells, f"{START}\nonly_if:\n  - {ETCD_IS_STOPPED}") as tester:
+async def test_step_without_a_needed_command_only_waits_for_its_checks(harness_with_shells):
+    harness_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with presentation(harness_with_shells, f"{START}\nonly_if:\n  - {ETCD_IS_STOPPED}") as tester:
         await tester.wait_for("say")
         tester.show.next()
         await tester.wait_for("seen")
@@ -239,32 +239,32 @@ async def test_step_without_a_needed_command_only_waits_for_its_checks(bench_wit
         assert [command.text for command in tester.status.commands] == [""]
 
 
-async def test_typed_command_is_not_entered_when_it_is_no_longer_needed(bench_with_shells):
-    async with presentation(bench_with_shells, ONLY_IF_STOPPED) as tester:
+async def test_typed_command_is_not_entered_when_it_is_no_longer_needed(harness_with_shells):
+    async with presentation(harness_with_shells, ONLY_IF_STOPPED) as tester:
         await tester.wait_for("say")
         tester.show.next()
         await tester.wait_for("ready")
-        bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        harness_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         tester.show.next()
         await tester.wait_for("stopped")
         assert tester.shell.entered == []
         assert "The cluster has changed since the command was typed." in " ".join(tester.status.warnings)
 
 
-async def test_step_is_done_only_according_to_a_new_check(bench_with_shells):
-    bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    async with presentation(bench_with_shells, START) as tester:
+async def test_step_is_done_only_according_to_a_new_check(harness_with_shells):
+    harness_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("say")
         await tester.until(lambda: tester.session.state.is_done("start"))
-        bench_with_shells.lab.nodes["pgha1"].processes.clear()
+        harness_with_shells.lab.nodes["pgha1"].processes.clear()
         tester.show.next()
         assert tester.status.does == "nothing until the step is ready"
         await tester.until(lambda: tester.show.player.is_typing)
         assert [result.ok for result in tester.session.state.statuses["start"].results] == [False]
 
 
-async def test_earlier_step_runs_again(bench_with_shells):
-    async with presentation(bench_with_shells, START, PRINTS, READ) as tester:
+async def test_earlier_step_runs_again(harness_with_shells):
+    async with presentation(harness_with_shells, START, PRINTS, READ) as tester:
         await tester.wait_for("say")
         for step in ("start", "prints"):
             await tester.wait_for("say", step)
@@ -281,29 +281,31 @@ async def test_earlier_step_runs_again(bench_with_shells):
         tester.show.next()
         tester.show.next()
         await tester.wait_for("seen")
-        entered = [line for shell in bench_with_shells.lab.nodes["pgha1"].shells for line in shell.entered]
+        entered = [line for shell in harness_with_shells.lab.nodes["pgha1"].shells for line in shell.entered]
         assert entered == ["start etcd", "start etcd"]
         tester.show.next()
         assert tester.is_at("say") and tester.show.step.id == "read", "the presentation returns to its step"
 
 
-async def test_opening_a_postgres_shell_is_not_recorded(bench_with_shells):
-    async with presentation(bench_with_shells, START) as tester:
+async def test_opening_a_postgres_shell_is_not_recorded(harness_with_shells):
+    async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("say")
         await tester.board.open_shell("pgha1", "root")
         tester.board.type_text(BECOMES)
         tester.board.press_enter()
         tester.shell.end(None)
         await tester.until(lambda: tester.board.problem)
-        assert not [entry for entry in bench_with_shells.runner.journal.entries() if entry["event"] == "CommandStarted"]
+        assert not [
+            entry for entry in harness_with_shells.runner.journal.entries() if entry["event"] == "CommandStarted"
+        ]
 
 
 @pytest.mark.parametrize("is_there", [True, False])
-async def test_saved_progress_alone_does_not_skip_a_step(bench_with_shells, is_there):
+async def test_saved_progress_alone_does_not_skip_a_step(harness_with_shells, is_there):
     if is_there:
-        bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    bench_with_shells.done = ["start"]
-    async with presentation(bench_with_shells, START) as tester:
+        harness_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    harness_with_shells.done = ["start"]
+    async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("say")
         assert tester.session.state.steps["start"] == "done"
         assert tester.status.does == "type the command" and tester.status.warnings == ()
@@ -316,11 +318,11 @@ async def test_saved_progress_alone_does_not_skip_a_step(bench_with_shells, is_t
             await tester.until(lambda: tester.show.player.is_typing)
 
 
-async def test_console_runs_steps_that_are_not_typed(bench_with_shells):
-    bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    for node in bench_with_shells.lab.nodes.values():
+async def test_console_runs_steps_that_are_not_typed(harness_with_shells):
+    harness_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    for node in harness_with_shells.lab.nodes.values():
         node.script = lambda node, command: [Output("stdout", f"{node.name}\n"), CommandResult("exited", 0, 0.1)]
-    async with presentation(bench_with_shells, EVERYWHERE, WAITS) as tester:
+    async with presentation(harness_with_shells, EVERYWHERE, WAITS) as tester:
         await tester.wait_for("say")
         assert tester.status.does == "prepare the step"
         tester.show.next()
@@ -330,9 +332,9 @@ async def test_console_runs_steps_that_are_not_typed(bench_with_shells):
         tester.advance(1.0)
         tester.show.next()
         await tester.wait_for("seen")
-        assert [ran.step for ran in bench_with_shells.runner.ran] == ["everywhere"] and tester.board.front is None
+        assert [ran.step for ran in harness_with_shells.runner.ran] == ["everywhere"] and tester.board.front is None
         assert tester.status.commands[-1].who == "postgres on every node"
-        bench_with_shells.lab.nodes["pgha1"].processes.clear()
+        harness_with_shells.lab.nodes["pgha1"].processes.clear()
         tester.show.next()
         await tester.wait_for("say", "waits")
         tester.show.again()
@@ -341,8 +343,8 @@ async def test_console_runs_steps_that_are_not_typed(bench_with_shells):
         assert "etcd is not running on pgha1" in tester.status.warnings[0]
 
 
-async def test_question_is_asked_and_revealed(bench_with_shells):
-    async with presentation(bench_with_shells, QUESTION, READ) as tester:
+async def test_question_is_asked_and_revealed(harness_with_shells):
+    async with presentation(harness_with_shells, QUESTION, READ) as tester:
         await tester.wait_for("say")
         await tester.until(lambda: tester.status.question is not None)
         shown = [event for event in tester.published.events if isinstance(event, QuestionShown)]
@@ -366,8 +368,8 @@ async def test_question_is_asked_and_revealed(bench_with_shells):
         assert tester.status.question is None and tester.show.votes == ()
 
 
-async def test_repeated_question_has_no_votes(bench_with_shells):
-    async with presentation(bench_with_shells, QUESTION, READ) as tester:
+async def test_repeated_question_has_no_votes(harness_with_shells):
+    async with presentation(harness_with_shells, QUESTION, READ) as tester:
         await tester.wait_for("say")
         tester.session.bus.publish(VotesCounted("quorum", (1, 3)))
         tester.show.next()
@@ -379,8 +381,8 @@ async def test_repeated_question_has_no_votes(bench_with_shells):
         assert asked[0] != asked[2]
 
 
-async def test_skipped_question_is_closed(bench_with_shells):
-    async with presentation(bench_with_shells, QUESTION, READ) as tester:
+async def test_skipped_question_is_closed(harness_with_shells):
+    async with presentation(harness_with_shells, QUESTION, READ) as tester:
         await tester.wait_for("say")
         tester.show.skip()
         await tester.wait_for("say", "read")
@@ -390,8 +392,8 @@ async def test_skipped_question_is_closed(bench_with_shells):
         )
 
 
-async def test_going_back_changes_nothing(bench_with_shells):
-    async with presentation(bench_with_shells, START, READ) as tester:
+async def test_going_back_changes_nothing(harness_with_shells):
+    async with presentation(harness_with_shells, START, READ) as tester:
         await tester.wait_for("say")
         await tester.run_command()
         await tester.wait_for("seen")
@@ -413,8 +415,8 @@ async def test_going_back_changes_nothing(bench_with_shells):
         assert tester.show.present() and tester.status.looking == "" and not tester.show.present()
 
 
-async def test_pause_black_and_panes_pause_the_typing(bench_with_shells):
-    async with presentation(bench_with_shells, START) as tester:
+async def test_pause_black_and_panes_pause_the_typing(harness_with_shells):
+    async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("say")
         tester.show.next()
         await tester.until(lambda: tester.show.player.is_typing)
@@ -435,8 +437,8 @@ async def test_pause_black_and_panes_pause_the_typing(bench_with_shells):
         assert not tester.status.paused and tester.is_at("ready")
 
 
-async def test_each_key_types_one_character(bench_with_shells):
-    async with presentation(bench_with_shells, START) as tester:
+async def test_each_key_types_one_character(harness_with_shells):
+    async with presentation(harness_with_shells, START) as tester:
         tester.show.type_by_keys()
         await tester.wait_for("say")
         assert not tester.show.keystroke()
@@ -451,9 +453,9 @@ async def test_each_key_types_one_character(bench_with_shells):
         assert tester.is_at("ready") and tester.shell.typed == b"start etcd" and tester.shell.entered == []
 
 
-async def test_automatic_presentation_turns_pages(bench_with_shells):
+async def test_automatic_presentation_turns_pages(harness_with_shells):
     words = "id: read\nkind: read\npause: 60"
-    async with presentation(bench_with_shells, words, START, auto=True) as tester:
+    async with presentation(harness_with_shells, words, START, auto=True) as tester:
         await tester.until(lambda: tester.is_at("say"))
         tester.board.pages = 3
         tester.advance(0.2)
@@ -482,9 +484,9 @@ async def test_automatic_presentation_turns_pages(bench_with_shells):
         assert tester.is_at("over")
 
 
-async def test_failed_check_stops_the_presentation(bench_with_shells, monkeypatch):
+async def test_failed_check_stops_the_presentation(harness_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
-    async with presentation(bench_with_shells, START, READ, auto=True) as tester:
+    async with presentation(harness_with_shells, START, READ, auto=True) as tester:
         await tester.wait_for("say")
         await tester.run_command()
         await tester.wait_for("stopped")
@@ -498,14 +500,14 @@ async def test_failed_check_stops_the_presentation(bench_with_shells, monkeypatc
         tester.show.back()
         assert tester.is_at("say") and not any("etcd" in warning for warning in tester.status.warnings)
         monkeypatch.undo()
-        tester.bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        tester.harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         await tester.run_command()
         await tester.wait_for("seen")
 
 
-async def test_one_key_continues_after_a_failed_step(bench_with_shells, monkeypatch):
+async def test_one_key_continues_after_a_failed_step(harness_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
-    async with presentation(bench_with_shells, START, READ) as tester:
+    async with presentation(harness_with_shells, START, READ) as tester:
         await tester.wait_for("say")
         await tester.run_command()
         await tester.wait_for("stopped")
@@ -515,21 +517,21 @@ async def test_one_key_continues_after_a_failed_step(bench_with_shells, monkeypa
         assert {status.phase for status in published if status.step == "read"} == {"say"}
 
 
-async def test_repaired_step_runs_before_the_audience(bench_with_shells, monkeypatch):
+async def test_repaired_step_runs_before_the_audience(harness_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
     renamed = {"id: start": "id: database", "start etcd": "start database", "name: etcd": "name: db"}
     database = substitute(START, renamed)
 
     def obeys(line):
-        if "database" in line and "etcd" in bench_with_shells.lab.nodes["pgha1"].processes:
-            bench_with_shells.lab.nodes["pgha1"].processes["db"] = "postgres"
+        if "database" in line and "etcd" in harness_with_shells.lab.nodes["pgha1"].processes:
+            harness_with_shells.lab.nodes["pgha1"].processes["db"] = "postgres"
         return ""
 
     def starts(node, command):
         node.processes["etcd"] = "postgres"
         return [CommandResult("exited", 0, 0.1)]
 
-    async with presentation(bench_with_shells, START, database) as tester:
+    async with presentation(harness_with_shells, START, database) as tester:
         await tester.wait_for("say")
         tester.show.skip()
         await tester.wait_for("say", "database")
@@ -540,26 +542,26 @@ async def test_repaired_step_runs_before_the_audience(bench_with_shells, monkeyp
         await tester.wait_for("stopped")
         assert "Repair the lab: failed" in tester.status.warnings[0], "nothing starts etcd yet"
         assert tester.status.does == "end the presentation, although this one failed"
-        bench_with_shells.lab.nodes["pgha1"].script = starts
+        harness_with_shells.lab.nodes["pgha1"].script = starts
         monkeypatch.setattr(BashTerminal, "obeys", staticmethod(obeys))
         tester.show.repair()
         await tester.wait_for("seen", "database")
-        assert [ran.step for ran in bench_with_shells.runner.ran] == ["start", "start"], (
+        assert [ran.step for ran in harness_with_shells.runner.ran] == ["start", "start"], (
             "the console runs only what is missing"
         )
         assert tester.shell.entered[-1] == "start database"
 
 
-async def test_lost_shell_stops_the_presentation(bench_with_shells, monkeypatch):
+async def test_lost_shell_stops_the_presentation(harness_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "slow", True)
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
-    async with presentation(bench_with_shells, START) as tester:
+    async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("say")
         await tester.run_command()
-        node = bench_with_shells.lab.nodes["pgha1"]
+        node = harness_with_shells.lab.nodes["pgha1"]
         node.link = "down"
         node.link_reason = "ssh does not answer"
-        bench_with_shells.lab.tell(LinkChanged("pgha1", "down", node.link_reason))
+        harness_with_shells.lab.tell(LinkChanged("pgha1", "down", node.link_reason))
         tester.shell.end(None)
         await tester.wait_for("stopped")
         assert tester.status.warnings[0] == "pgha1: ssh does not answer"
@@ -568,10 +570,10 @@ async def test_lost_shell_stops_the_presentation(bench_with_shells, monkeypatch)
 @pytest.mark.parametrize(
     "step", [substitute(START, {"0.2": "60"}), substitute(WAITS, {"0.2": "60"})], ids=["typed", "waits"]
 )
-async def test_node_that_dies_ends_the_wait_for_checks(bench_with_shells, monkeypatch, step):
+async def test_node_that_dies_ends_the_wait_for_checks(harness_with_shells, monkeypatch, step):
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
-    async with presentation(bench_with_shells, step, READ) as tester:
-        bench_with_shells.feed(views.nodes())
+    async with presentation(harness_with_shells, step, READ) as tester:
+        harness_with_shells.feed(views.nodes())
         await tester.wait_for("say")
         if "kind: wait" in step:
             tester.show.next()
@@ -579,7 +581,7 @@ async def test_node_that_dies_ends_the_wait_for_checks(bench_with_shells, monkey
         else:
             await tester.run_command()
         now = tester.now
-        bench_with_shells.feed(views.nodes(containers=4))
+        harness_with_shells.feed(views.nodes(containers=4))
         assert tester.is_at("stopped") and tester.now == now
         assert tester.status.warnings[0] == "pgha5 is down, so this step cannot finish."
         await tester.session.task_runner.wait()
@@ -587,10 +589,10 @@ async def test_node_that_dies_ends_the_wait_for_checks(bench_with_shells, monkey
         await tester.wait_for("say", "read")
 
 
-async def test_wait_for_a_node_that_was_down_before_ends_too(bench_with_shells):
-    async with presentation(bench_with_shells, substitute(WAITS, {"pgha1": "pgha5", "0.2": "60"})) as tester:
-        bench_with_shells.lab.put("exited", "pgha5")
-        bench_with_shells.feed(views.nodes(containers=4))
+async def test_wait_for_a_node_that_was_down_before_ends_too(harness_with_shells):
+    async with presentation(harness_with_shells, substitute(WAITS, {"pgha1": "pgha5", "0.2": "60"})) as tester:
+        harness_with_shells.lab.put("exited", "pgha5")
+        harness_with_shells.feed(views.nodes(containers=4))
         await tester.wait_for("say")
         began = tester.now
         tester.show.next()
@@ -598,19 +600,19 @@ async def test_wait_for_a_node_that_was_down_before_ends_too(bench_with_shells):
         assert tester.now - began < 60, "the time limit of the check"
 
 
-async def test_stopped_node_stops_the_step_with_its_reason(bench_with_shells):
-    bench_with_shells.lab.put("exited", "pgha1")
-    async with presentation(bench_with_shells, START) as tester:
+async def test_stopped_node_stops_the_step_with_its_reason(harness_with_shells):
+    harness_with_shells.lab.put("exited", "pgha1")
+    async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("say")
         tester.show.next()
         await tester.wait_for("stopped")
-        assert tester.status.warnings[0] == f"pgha1: {bench_with_shells.lab.nodes['pgha1'].link_reason}"
+        assert tester.status.warnings[0] == f"pgha1: {harness_with_shells.lab.nodes['pgha1'].link_reason}"
 
 
-async def test_slow_prompt_is_reported_and_awaited(bench_with_shells):
-    node = bench_with_shells.lab.nodes["pgha1"]
+async def test_slow_prompt_is_reported_and_awaited(harness_with_shells):
+    node = harness_with_shells.lab.nodes["pgha1"]
     node.opens = FakeTerminal
-    async with presentation(bench_with_shells, START) as tester:
+    async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("say")
         tester.show.next()
         await tester.until(lambda: node.shells)
@@ -622,11 +624,11 @@ async def test_slow_prompt_is_reported_and_awaited(bench_with_shells):
         assert node.shells[-1].typed == b"start etcd" and tester.status.wait is None
 
 
-async def test_command_may_take_longer_on_a_slow_machine(bench_with_shells, monkeypatch):
+async def test_command_may_take_longer_on_a_slow_machine(harness_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "slow", True)
     monkeypatch.setattr(step_player, "MEASURE_EVERY_SECONDS", 0.01)
-    bench_with_shells.lab.slowdown = 10
-    async with presentation(bench_with_shells, f"{START}\ntimeout: 20") as tester:
+    harness_with_shells.lab.slowdown = 10
+    async with presentation(harness_with_shells, f"{START}\ntimeout: 20") as tester:
         await tester.wait_for("say")
         await tester.run_command()
         await tester.until(lambda: tester.status.wait and tester.status.wait.text.endswith("slow machine"))
@@ -636,10 +638,10 @@ async def test_command_may_take_longer_on_a_slow_machine(bench_with_shells, monk
         assert tester.status.warnings[0] == "The command had not ended after 125 s."
 
 
-async def test_endless_command_stops_the_presentation(bench_with_shells, monkeypatch):
+async def test_endless_command_stops_the_presentation(harness_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "slow", True)
     async with presentation(
-        bench_with_shells, substitute(START, {"command: start": "timeout: 20\ncommand: start"}), READ
+        harness_with_shells, substitute(START, {"command: start": "timeout: 20\ncommand: start"}), READ
     ) as tester:
         await tester.wait_for("say")
         await tester.run_command()
@@ -648,14 +650,14 @@ async def test_endless_command_stops_the_presentation(bench_with_shells, monkeyp
         tester.advance(2.0)
         await tester.wait_for("stopped")
         assert tester.status.warnings[0] == "The command had not ended after 25 s."
-        assert bench_with_shells.lab.nodes["pgha1"].shells[-1].typed.endswith(b"\x03")
+        assert harness_with_shells.lab.nodes["pgha1"].shells[-1].typed.endswith(b"\x03")
         tester.show.skip()
         await tester.wait_for("say", "read")
 
 
-async def test_guard_stops_a_dangerous_command(bench_with_shells):
-    bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    async with presentation(bench_with_shells, GUARDED) as tester:
+async def test_guard_stops_a_dangerous_command(harness_with_shells):
+    harness_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with presentation(harness_with_shells, GUARDED) as tester:
         await tester.wait_for("say")
         tester.show.next()
         await tester.wait_for("stopped")
@@ -663,13 +665,13 @@ async def test_guard_stops_a_dangerous_command(bench_with_shells):
             "It would take the data of a server that runs. Found: etcd is running"
         )
         assert tester.board.front is None, "no command was typed"
-        bench_with_shells.lab.nodes["pgha1"].processes.clear()
+        harness_with_shells.lab.nodes["pgha1"].processes.clear()
         tester.show.back()
         tester.show.next()
         await tester.until(lambda: tester.show.player.is_typing)
         tester.show.next()
         # Minutes may pass before the command is run.
-        bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        harness_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         tester.show.next()
         await tester.wait_for("stopped")
         assert tester.shell.entered == []
@@ -677,8 +679,8 @@ async def test_guard_stops_a_dangerous_command(bench_with_shells):
         await tester.until(lambda: tester.shell.line == b"")
 
 
-async def test_presenter_uses_the_shell(bench_with_shells):
-    async with presentation(bench_with_shells, START) as tester:
+async def test_presenter_uses_the_shell(harness_with_shells):
+    async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("say")
         tester.show.next()
         await tester.until(lambda: tester.show.player.is_typing)
@@ -701,11 +703,11 @@ async def test_presenter_uses_the_shell(bench_with_shells):
         assert tester.shell.entered == ["start etcd"]
 
 
-async def test_notes_have_no_checks_of_a_step_that_has_not_run(bench_with_shells):
+async def test_notes_have_no_checks_of_a_step_that_has_not_run(harness_with_shells):
     guard = (
         "\nguard:\n  - process: {on: [pgha1], name: patroni}\n    otherwise: Start it.\nguard_reason: It needs Patroni."
     )
-    async with presentation(bench_with_shells, START + guard) as tester:
+    async with presentation(harness_with_shells, START + guard) as tester:
         await tester.wait_for("say")
         await tester.until(lambda: tester.session.state.statuses["start"].results)
         assert tester.status.checks == ()
@@ -714,25 +716,25 @@ async def test_notes_have_no_checks_of_a_step_that_has_not_run(bench_with_shells
         assert tester.show.is_refused and tester.status.checks == ()
 
 
-async def test_presentation_continues_where_the_last_one_ended(bench_with_shells):
+async def test_presentation_continues_where_the_last_one_ended(harness_with_shells):
     steps = START, PRINTS, READ
-    async with presentation(bench_with_shells, *steps) as tester:
+    async with presentation(harness_with_shells, *steps) as tester:
         await tester.wait_for("say")
         tester.advance(100.0)
         await tester.run_command()
         await tester.wait_for("seen")
         # A killed console closes nothing.
-    async with presentation(bench_with_shells, *steps) as tester:
+    async with presentation(harness_with_shells, *steps) as tester:
         await tester.wait_for("say", "prints")
         assert tester.status.warnings == (CONTINUED,) and tester.status.elapsed >= 100
-        assert bench_with_shells.runner.ran == [] and tester.board.front is None, "nothing runs again"
+        assert harness_with_shells.runner.ran == [] and tester.board.front is None, "nothing runs again"
         tester.show.back()
         assert (tester.status.looking, tester.show.history.page[1]) == ("start", "seen")
         tester.show.present()
         tester.show.skip()
         await tester.wait_for("say", "read")
         assert not tester.show.is_continued and tester.status.warnings == ()
-    async with presentation(bench_with_shells, *steps) as tester:
+    async with presentation(harness_with_shells, *steps) as tester:
         await tester.wait_for("say", "read")
         tester.show.restart()
         await tester.answer("past the start of lesson 1", yes=False)
@@ -740,28 +742,28 @@ async def test_presentation_continues_where_the_last_one_ended(bench_with_shells
         assert tester.status.elapsed < 100 and not tester.show.is_continued
 
 
-async def test_completed_or_chosen_presentation_starts_at_its_beginning(bench_with_shells):
-    async with presentation(bench_with_shells, READ, START) as tester:
+async def test_completed_or_chosen_presentation_starts_at_its_beginning(harness_with_shells):
+    async with presentation(harness_with_shells, READ, START) as tester:
         await tester.wait_for("say", "read")
-    async with presentation(bench_with_shells, READ, START) as tester:
+    async with presentation(harness_with_shells, READ, START) as tester:
         await tester.wait_for("say", "read")
         assert not tester.show.is_continued, "the first page is no place to continue"
         tester.show.next()
         await tester.wait_for("say", "start")
-    async with presentation(bench_with_shells, READ, START, start=tester.show.playlist.steps[0]) as tester:
+    async with presentation(harness_with_shells, READ, START, start=tester.show.playlist.steps[0]) as tester:
         await tester.wait_for("say", "read")
         tester.show.skip()
         tester.show.skip()
         assert tester.is_at("over")
-    async with presentation(bench_with_shells, READ, START) as tester:
+    async with presentation(harness_with_shells, READ, START) as tester:
         await tester.wait_for("say", "read")
         assert not tester.show.is_continued
 
 
-async def test_automatic_jump_runs_the_prerequisites(bench_with_shells):
-    async with presentation(bench_with_shells, START, READ, QUESTION, auto=True) as tester:
+async def test_automatic_jump_runs_the_prerequisites(harness_with_shells):
+    async with presentation(harness_with_shells, START, READ, QUESTION, auto=True) as tester:
         await tester.wait_for("say")
-        bench_with_shells.lab.nodes["pgha1"].script = start_etcd_silently
+        harness_with_shells.lab.nodes["pgha1"].script = start_etcd_silently
         tester.show.jump("quorum")
         assert tester.is_at("moving")
         tester.show.jump("read")
@@ -772,7 +774,7 @@ async def test_automatic_jump_runs_the_prerequisites(bench_with_shells):
             tester.show.jump("nowhere")
 
 
-async def test_end_of_the_presentation_stops_a_jump(bench_with_shells):
+async def test_end_of_the_presentation_stops_a_jump(harness_with_shells):
     started = asyncio.Event()
 
     async def hang(node, command):
@@ -780,9 +782,9 @@ async def test_end_of_the_presentation_stops_a_jump(bench_with_shells):
         started.set()
         await asyncio.Event().wait()
 
-    async with presentation(bench_with_shells, START, PRINTS) as tester:
+    async with presentation(harness_with_shells, START, PRINTS) as tester:
         await tester.wait_for("say")
-        bench_with_shells.lab.nodes["pgha1"].script = hang
+        harness_with_shells.lab.nodes["pgha1"].script = hang
         tester.show.jump("prints")
         tester.show.next()
         await until(started.is_set)
@@ -791,26 +793,26 @@ async def test_end_of_the_presentation_stops_a_jump(bench_with_shells):
         assert not tester.session.state.is_done("start")
 
 
-async def test_half_a_presentation_does_not_stop_the_next_one(bench_with_shells):
+async def test_half_a_presentation_does_not_stop_the_next_one(harness_with_shells):
     """It has ended in the middle of a lesson that puts everything back with its last step."""
-    lessons = bench_with_shells.folder.parent / "lessons"
+    lessons = harness_with_shells.folder.parent / "lessons"
     back = substitute(WAITS, {"id: waits": "id: back", "wait\n": "command\nnode: pgha1\ncommand: start etcd\n"})
     write_course(lessons, PRINTS, back, lesson="earlier")
     file = lessons / "01-earlier.md"
     file.write_text(file.read_text().replace("credit:", "end: back\ncredit:"))
-    async with presentation(bench_with_shells, READ) as tester:
+    async with presentation(harness_with_shells, READ) as tester:
         await tester.wait_for("say", "prints")
         await tester.run_command()
         await tester.wait_for("seen")
-    bench_with_shells.lab.nodes["pgha1"].script = start_etcd_silently
-    async with presentation(bench_with_shells, READ, first=1) as tester:
+    harness_with_shells.lab.nodes["pgha1"].script = start_etcd_silently
+    async with presentation(harness_with_shells, READ, first=1) as tester:
         await tester.wait_for("say", "read")
         assert tester.session.state.is_done("back")
 
 
-async def test_jump_to_an_earlier_lesson_keeps_the_history(bench_with_shells):
-    write_course(bench_with_shells.folder.parent / "lessons", "id: earlier\nkind: read", lesson="earlier")
-    async with presentation(bench_with_shells, READ, first=1) as tester:
+async def test_jump_to_an_earlier_lesson_keeps_the_history(harness_with_shells):
+    write_course(harness_with_shells.folder.parent / "lessons", "id: earlier\nkind: read", lesson="earlier")
+    async with presentation(harness_with_shells, READ, first=1) as tester:
         await tester.wait_for("say", "read")
         tester.show.jump("earlier")
         await tester.wait_for("say", "earlier")
@@ -818,9 +820,9 @@ async def test_jump_to_an_earlier_lesson_keeps_the_history(bench_with_shells):
         assert tester.status.looking == "read"
 
 
-async def test_failed_prerequisite_stops_the_presentation(bench_with_shells):
-    bench_with_shells.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
-    async with presentation(bench_with_shells, START, PRINTS) as tester:
+async def test_failed_prerequisite_stops_the_presentation(harness_with_shells):
+    harness_with_shells.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
+    async with presentation(harness_with_shells, START, PRINTS) as tester:
         await tester.wait_for("say")
         tester.show.jump("prints")
         tester.show.next()
@@ -833,64 +835,64 @@ async def test_failed_prerequisite_stops_the_presentation(bench_with_shells):
         await tester.wait_for("say", "prints")
 
 
-async def test_loop_restores_the_lab(bench_with_shells):
-    async with presentation(bench_with_shells, START, READ, loop=True, tempo=TypingSpeed(instant=True)) as tester:
-        await tester.until(lambda: "restore" in " ".join(bench_with_shells.lab.acted))
-        own = [verb for verb in bench_with_shells.lab.acted if SNAPSHOT in verb]
+async def test_loop_restores_the_lab(harness_with_shells):
+    async with presentation(harness_with_shells, START, READ, loop=True, tempo=TypingSpeed(instant=True)) as tester:
+        await tester.until(lambda: "restore" in " ".join(harness_with_shells.lab.acted))
+        own = [verb for verb in harness_with_shells.lab.acted if SNAPSHOT in verb]
         assert own[:2] == [f"snapshot {SNAPSHOT}", f"restore {SNAPSHOT}"]
         before = tester.now
-        await tester.until(lambda: bench_with_shells.lab.acted.count(f"restore {SNAPSHOT}") == 2)
-        assert bench_with_shells.lab.acted.count(f"snapshot {SNAPSHOT}") == 1, (
+        await tester.until(lambda: harness_with_shells.lab.acted.count(f"restore {SNAPSHOT}") == 2)
+        assert harness_with_shells.lab.acted.count(f"snapshot {SNAPSHOT}") == 1, (
             "one snapshot serves the whole presentation"
         )
         assert tester.status.elapsed <= tester.now - before
-    async with presentation(bench_with_shells, START, loop=True, tempo=TypingSpeed(instant=True)) as tester:
+    async with presentation(harness_with_shells, START, loop=True, tempo=TypingSpeed(instant=True)) as tester:
         await tester.until(lambda: tester.show.phase != "moving")
-        assert f"remove snapshot {SNAPSHOT}" in bench_with_shells.lab.acted, (
+        assert f"remove snapshot {SNAPSHOT}" in harness_with_shells.lab.acted, (
             "the snapshot of an earlier presentation is removed"
         )
 
 
-async def test_loop_restarts_after_a_failed_step(bench_with_shells, monkeypatch):
+async def test_loop_restarts_after_a_failed_step(harness_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
-    async with presentation(bench_with_shells, START, loop=True, tempo=TypingSpeed(instant=True)) as tester:
+    async with presentation(harness_with_shells, START, loop=True, tempo=TypingSpeed(instant=True)) as tester:
         await tester.wait_for("stopped")
         tester.advance(RESTART_SECONDS - 1)
         assert tester.is_at("stopped")
         tester.advance(2.0)
-        await tester.until(lambda: f"restore {SNAPSHOT}" in bench_with_shells.lab.acted)
+        await tester.until(lambda: f"restore {SNAPSHOT}" in harness_with_shells.lab.acted)
 
 
-async def test_loop_saves_again_after_a_failed_snapshot(bench_with_shells, monkeypatch):
+async def test_loop_saves_again_after_a_failed_snapshot(harness_with_shells, monkeypatch):
     async def fail(*_, **__):
         raise LabError("The copy took too long.")
 
-    monkeypatch.setattr(bench_with_shells.lab, "snapshot", fail)
-    async with presentation(bench_with_shells, START, loop=True, tempo=TypingSpeed(instant=True)) as tester:
+    monkeypatch.setattr(harness_with_shells.lab, "snapshot", fail)
+    async with presentation(harness_with_shells, START, loop=True, tempo=TypingSpeed(instant=True)) as tester:
         await tester.wait_for("stopped")
-        monkeypatch.delattr(bench_with_shells.lab, "snapshot")
+        monkeypatch.delattr(harness_with_shells.lab, "snapshot")
         tester.advance(RESTART_SECONDS + 1)
-        await tester.until(lambda: any(SNAPSHOT in verb for verb in bench_with_shells.lab.acted))
-        assert next(verb for verb in bench_with_shells.lab.acted if SNAPSHOT in verb) == f"snapshot {SNAPSHOT}"
+        await tester.until(lambda: any(SNAPSHOT in verb for verb in harness_with_shells.lab.acted))
+        assert next(verb for verb in harness_with_shells.lab.acted if SNAPSHOT in verb) == f"snapshot {SNAPSHOT}"
 
 
-async def test_notices_are_warnings_for_the_presenter(bench_with_shells):
-    async with presentation(bench_with_shells, START) as tester:
+async def test_notices_are_warnings_for_the_presenter(harness_with_shells):
+    async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("say")
         for number in range(5):
             tester.session.bus.publish(NoticePosted(f"word {number}", "warning"))
         assert tester.status.warnings[-3:] == ("word 2", "word 3", "word 4")
 
 
-async def test_read_only_console_cannot_present(bench_with_shells):
-    bench_with_shells.driver = "The lab is controlled by another console."
-    async with presentation(bench_with_shells, START) as tester:
+async def test_read_only_console_cannot_present(harness_with_shells):
+    harness_with_shells.driver = "The lab is controlled by another console."
+    async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("stopped")
         assert "read-only" in tester.status.warnings[0]
 
 
-async def test_status_has_elapsed_and_planned_time(bench_with_shells):
-    async with presentation(bench_with_shells, READ, START) as tester:
+async def test_status_has_elapsed_and_planned_time(harness_with_shells):
+    async with presentation(harness_with_shells, READ, START) as tester:
         await tester.wait_for("say")
         assert tester.status.planned == pytest.approx(300.0) == tester.status.remaining, "the lesson's five minutes"
         tester.advance(61.5)

@@ -46,8 +46,8 @@ from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.course import write_course
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.fake_lab.node import FakeNode, Piece
+from tests.support.fake_lab.setup_step_lesson import LESSON, play_on
 from tests.support.fake_lab.sources import FakeSources
-from tests.support.fake_lab.staged_lesson import LESSON, play_on
 
 START = """id: start-{program}
 kind: command

@@ -44,33 +44,33 @@ def reach(runner, step_id):
     return step
 
 
-async def test_pause_is_ended_and_the_step_gets_its_result(hall, monkeypatch):
+async def test_pause_is_ended_and_the_step_gets_its_result(talk_harness, monkeypatch):
     monkeypatch.setattr(findings, "STALL_SECONDS", 0.01)
-    node = hall.lab.nodes["pgha1"]
-    async with talk(hall, "crash") as tester:
+    node = talk_harness.lab.nodes["pgha1"]
+    async with talk(talk_harness, "crash") as tester:
         await tester.go_to("recover", "ready")
-        cluster_of_three(hall.lab, hall.sources)
-        pause(hall.lab, hall.sources)
+        cluster_of_three(talk_harness.lab, talk_harness.sources)
+        pause(talk_harness.lab, talk_harness.sources)
         name, reading = views.patroni()
-        hall.feed((name, replace(reading, value=replace(reading.value, paused=True))))
+        talk_harness.feed((name, replace(reading, value=replace(reading.value, paused=True))))
         assert PAUSED in tester.status.warnings
         monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
         tester.show.next()
         await tester.wait_for("stopped")
         await tester.until(lambda: any(RESUME in finding.fix for finding in tester.status.findings))
         assert all(finding.is_repairable == (RESUME in finding.fix) for finding in tester.status.findings)
-        ran = list(hall.runner.ran)
+        ran = list(talk_harness.runner.ran)
         node.processes["rsync"] = "postgres"
         tester.show.repair()
         await tester.wait_for("seen", "recover")
-        assert RESUME in node.ran and hall.runner.ran == ran and tester.shell.entered.count("start rsync") == 1
+        assert RESUME in node.ran and talk_harness.runner.ran == ran and tester.shell.entered.count("start rsync") == 1
         assert tester.status.findings == ()
 
 
 @pytest.mark.parametrize("yes", [False, True])
-async def test_failure_is_repeated_only_after_a_yes(hall, yes):
-    processes = hall.lab.nodes["pgha1"].processes
-    async with talk(hall, "crash") as tester:
+async def test_failure_is_repeated_only_after_a_yes(talk_harness, yes):
+    processes = talk_harness.lab.nodes["pgha1"].processes
+    async with talk(talk_harness, "crash") as tester:
         await tester.go_to("explain")
         del processes["pgbouncer"]
         tester.show.repair()
@@ -83,8 +83,8 @@ async def test_failure_is_repeated_only_after_a_yes(hall, yes):
             assert tester.is_at("say") and "pgbouncer" not in processes
 
 
-async def test_repair_does_not_enter_a_command_that_was_only_typed(hall):
-    async with talk(hall, "crash") as tester:
+async def test_repair_does_not_enter_a_command_that_was_only_typed(talk_harness):
+    async with talk(talk_harness, "crash") as tester:
         await tester.go_to("kill", "ready")
         tester.show.repair()
         await tester.wait_for("say", "kill")

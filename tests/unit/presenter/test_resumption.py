@@ -13,9 +13,9 @@ from pghalab.presenter.status import PresentationChanged
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.support.course.shipped import shipped_course
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.fake_lab.board import BashTerminal
-from tests.support.fake_lab.staged_lesson import LESSON, play_on
+from tests.support.fake_lab.setup_step_lesson import LESSON, play_on
 from tests.support.session.lifecycle import PublishedEvents
 from tests.support.session.presentation import PresentationTester
 
@@ -29,28 +29,28 @@ PLAIN = LESSON.replace("needed_until: solve\n", "")
 class Stage:
     """Presents a lesson several times on one lab, and notes the warnings at each start of the services."""
 
-    def __init__(self, bench, monkeypatch):
-        self.bench = bench
+    def __init__(self, harness, monkeypatch):
+        self.harness = harness
         self.tester = None
         self.starts = []
 
         async def start_services(*_):
             self.starts.append(self.tester.status.warnings)
-            bench.lab.put("running")
+            harness.lab.put("running")
 
         monkeypatch.setattr(runner_module, "start_services", start_services)
 
     async def present(self, lesson):
         await self.close()
         self.starts.clear()
-        folder = self.bench.folder.parent / "lessons"
+        folder = self.harness.folder.parent / "lessons"
         folder.mkdir(exist_ok=True)
         (folder / "01-staged.md").write_text(lesson.replace("credit:", "begins_with: nodes\ncredit:"))
-        session = Session(SessionState("pgha"), connect=self.bench.connect, lessons=folder)
+        session = Session(SessionState("pgha"), connect=self.harness.connect, lessons=folder)
         published = PublishedEvents(session)
         await session.open()
-        await published.until(lambda: self.bench.opened)
-        self.tester = PresentationTester(self.bench, session, published)
+        await published.until(lambda: self.harness.opened)
+        self.tester = PresentationTester(self.harness, session, published)
         self.tester.show.open()
         await self.tester.until(lambda: not self.tester.is_at("moving"))
         return self.tester
@@ -75,7 +75,7 @@ async def stage(tmp_path, lab, sources, monkeypatch):
     monkeypatch.setattr(BashTerminal, "slow", True)
     for node in lab.nodes.values():
         node.opens = BashTerminal
-    made = Stage(Bench(tmp_path / "state", lab, sources), monkeypatch)
+    made = Stage(SessionHarness(tmp_path / "state", lab, sources), monkeypatch)
     yield made
     await made.close()
 
@@ -89,7 +89,7 @@ async def test_failure_of_an_interrupted_step_stays(stage, lab, lesson):
     assert (tester.show.step.id, tester.show.phase, tester.status.warnings) == ("start", "seen", (CONTINUED,))
     tester = await stage.present(lesson)
     assert (tester.show.step.title, tester.show.phase) == ("Look", "say")
-    assert stage.starts == [] and stage.bench.runner.ran == [] and "etcd" in lab.nodes["pgha2"].processes
+    assert stage.starts == [] and stage.harness.runner.ran == [] and "etcd" in lab.nodes["pgha2"].processes
 
 
 async def test_step_without_its_effect_is_presented_again(stage):

@@ -12,67 +12,67 @@ from tests.support.fake_lab.talk import talk
 PAST_BUILD = "The lab is past the start of lesson 2, “Build”"
 
 
-async def rehearse(hall):
-    async with talk(hall, "build", titled=True) as tester:
+async def rehearse(talk_harness):
+    async with talk(talk_harness, "build", titled=True) as tester:
         await tester.go_to("install", "seen")
-    hall.lab.acted.clear()
+    talk_harness.lab.acted.clear()
 
 
-async def test_nothing_changes_without_a_yes(hall):
-    await rehearse(hall)
-    async with talk(hall, "intro", "build", titled=True) as tester:
+async def test_nothing_changes_without_a_yes(talk_harness):
+    await rehearse(talk_harness)
+    async with talk(talk_harness, "intro", "build", titled=True) as tester:
         await tester.until(lambda: tester.board.confirmation)
         assert tester.is_at("title") and tester.status.does == "answer no"
         tester.show.confirmations.press("back")
         tester.show.confirmations.press("next")
         await tester.until(lambda: tester.status.readiness.startswith("✓"))
-        assert hall.lab.acted == [] and tester.session.state.is_done("install")
+        assert talk_harness.lab.acted == [] and tester.session.state.is_done("install")
 
 
-async def test_lab_is_saved_and_then_restored(hall):
-    await rehearse(hall)
-    async with talk(hall, "build", titled=True) as tester:
+async def test_lab_is_saved_and_then_restored(talk_harness):
+    await rehearse(talk_harness)
+    async with talk(talk_harness, "build", titled=True) as tester:
         await tester.answer(PAST_BUILD, yes=True)
         await tester.until(lambda: tester.status.readiness.startswith("✓"))
-        assert hall.lab.acted == [f"snapshot {SNAPSHOT}", "restore before-build"]
+        assert talk_harness.lab.acted == [f"snapshot {SNAPSHOT}", "restore before-build"]
         assert not tester.session.state.is_done("install")
         assert any(f"restore {SNAPSHOT}" in warning for warning in tester.status.warnings)
 
 
-async def test_new_nodes_keep_all_snapshots(hall, monkeypatch):
+async def test_new_nodes_keep_all_snapshots(talk_harness, monkeypatch):
     monkeypatch.setenv(DISABLE_VARIABLE, "1")
-    await hall.lab.snapshot(SNAPSHOT)
-    await rehearse(hall)
-    async with talk(hall, "build", titled=True) as tester:
+    await talk_harness.lab.snapshot(SNAPSHOT)
+    await rehearse(talk_harness)
+    async with talk(talk_harness, "build", titled=True) as tester:
         await tester.answer(PAST_BUILD, yes=True)
-        await tester.until(lambda: "rmvolumes" in hall.lab.acted)
-        assert hall.lab.acted[:3] == [f"snapshot {SNAPSHOT}-2", "down", "rmvolumes"]
+        await tester.until(lambda: "rmvolumes" in talk_harness.lab.acted)
+        assert talk_harness.lab.acted[:3] == [f"snapshot {SNAPSHOT}-2", "down", "rmvolumes"]
 
 
-async def test_unfinished_lesson_is_put_back(hall):
-    async with talk(hall, "crash", titled=True) as tester:
+async def test_unfinished_lesson_is_put_back(talk_harness):
+    async with talk(talk_harness, "crash", titled=True) as tester:
         await tester.go_to("explain")
         tester.show.restart()
         await tester.answer("past the start of lesson 4", yes=True)
         await tester.until(lambda: tester.status.readiness.startswith("✓"))
-        assert "pgbouncer" not in hall.lab.nodes["pgha1"].processes and not tester.session.state.is_done("kill")
-        assert f"snapshot {SNAPSHOT}" in hall.lab.acted
+        assert "pgbouncer" not in talk_harness.lab.nodes["pgha1"].processes and not tester.session.state.is_done("kill")
+        assert f"snapshot {SNAPSHOT}" in talk_harness.lab.acted
 
 
 @pytest.mark.parametrize("options", [{"auto": True}, {"loop": True}])
-async def test_unattended_talk_asks_nothing(hall, options):
-    await rehearse(hall)
-    async with talk(hall, "build", titled=True, **options) as tester:
+async def test_unattended_talk_asks_nothing(talk_harness, options):
+    await rehearse(talk_harness)
+    async with talk(talk_harness, "build", titled=True, **options) as tester:
         await tester.wait_for("say", "plan")
 
 
-async def test_jump_backwards_offers_to_go_back(hall):
-    async with talk(hall, "build", "switch", titled=True) as tester:
+async def test_jump_backwards_offers_to_go_back(talk_harness):
+    async with talk(talk_harness, "build", "switch", titled=True) as tester:
         await tester.go_to("why")
         tester.show.jump("build")
         await tester.answer(PAST_BUILD, yes=True)
         await tester.wait_for("say", "plan")
-        assert tester.show.detour is None and "restore before-build" in hall.lab.acted
+        assert tester.show.detour is None and "restore before-build" in talk_harness.lab.acted
 
 
 async def test_built_cluster_is_found_without_any_progress(lab, sources, tmp_path):

@@ -11,7 +11,7 @@ from pghalab.session.events import ClusterUpdated, CourseRead
 from pghalab.session.repair import has_stopped
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.fake_lab.course import write_course
 from tests.support.fake_lab.sources import cluster_of_three
 from tests.support.fake_lab.wired import Wired
@@ -30,8 +30,8 @@ checks:
 
 
 class Watched:
-    def __init__(self, bench, wired, session, published):
-        self.bench = bench
+    def __init__(self, harness, wired, session, published):
+        self.harness = harness
         self.wired = wired
         self.session = session
         self.published = published
@@ -47,9 +47,9 @@ async def watched(tmp_path, lab, sources, monkeypatch):
     monkeypatch.setattr(polling, "FIRST_RETRY_SECONDS", 0.02)
     cluster_of_three(lab, sources)
     wired = Wired(lab, sources, monkeypatch)
-    bench = Bench(tmp_path / "state", lab, sources, watches=True)
+    harness = SessionHarness(tmp_path / "state", lab, sources, watches=True)
     write_course(tmp_path / "lessons", LEADS, SHOWN)
-    session = Session(SessionState("pgha"), connect=bench.connect, lessons=tmp_path / "lessons")
+    session = Session(SessionState("pgha"), connect=harness.connect, lessons=tmp_path / "lessons")
     published = PublishedEvents(session)
     await session.open()
     state = session.state
@@ -57,7 +57,7 @@ async def watched(tmp_path, lab, sources, monkeypatch):
     await published.until(lambda: state.cluster.etcd.value and state.cluster.etcd.value.alive == 5)
     session.progress_actions.open_step("leads")
     await published.until(lambda: state.is_done("leads"))
-    yield Watched(bench, wired, session, published)
+    yield Watched(harness, wired, session, published)
     await session.close()
 
 
@@ -80,8 +80,8 @@ async def test_leader_change_is_recorded(watched):
     changes = [event.change for event in watched.published.events if isinstance(event, ClusterUpdated)]
     assert state.cluster.events[-1] in changes
     assert state.cluster.patroni.value is not None and state.cluster.patroni.value.leader == "pgha2"
-    assert "leader changed: pgha1 -> pgha2" in [one.text for one in read_recent_events(watched.bench.runner.journal)]
-    journal = watched.bench.runner.journal
+    assert "leader changed: pgha1 -> pgha2" in [one.text for one in read_recent_events(watched.harness.runner.journal)]
+    journal = watched.harness.runner.journal
     states = ClusterStateReader()
     changes = [entry for entry in journal.cluster_file.entries() if not states.apply(entry, entry["at"])]
     assert "leader changed: pgha1 -> pgha2" in [entry["text"] for entry in changes if entry["event"] == "Happened"]
@@ -90,7 +90,7 @@ async def test_leader_change_is_recorded(watched):
 
 async def test_stopped_member_is_an_event(watched):
     state = watched.session.state
-    node = watched.bench.lab.nodes["pgha5"]
+    node = watched.harness.lab.nodes["pgha5"]
 
     def word():
         return next(row.etcd for row in state.cluster.nodes.value or () if row.name == "pgha5")
@@ -103,7 +103,7 @@ async def test_stopped_member_is_an_event(watched):
     await watched.session.step_watcher.check_now("shown")
     assert not state.is_done("shown")
     # The process is there, and does not answer yet: the check's word reaches the pane before any answer.
-    watched.bench.sources.silent.add("pgha5")
+    watched.harness.sources.silent.add("pgha5")
     node.processes["etcd"] = "postgres"
     node.ages["etcd"] = 0
     watched.session.step_watcher.check_soon()
@@ -112,7 +112,7 @@ async def test_stopped_member_is_an_event(watched):
 
 
 async def test_stopped_lab_keeps_its_steps(watched):
-    lab = watched.bench.lab
+    lab = watched.harness.lab
     state = watched.session.state
     lab.put("exited")
     await watched.published.until(lambda: {f"{name} is down (exited)" for name in lab.nodes} <= set(watched.events()))

@@ -41,12 +41,12 @@ def choose_move(learner, rng):
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-async def test_finished_step_is_never_opened(bench, seed):
+async def test_finished_step_is_never_opened(harness, seed):
     rng = random.Random(seed)
     moves = []
     finished = set()
     opened = set()
-    async with learning(bench) as learner:
+    async with learning(harness) as learner:
 
         def compare(event):
             if isinstance(event, StatesChanged):
@@ -74,11 +74,11 @@ async def test_finished_step_is_never_opened(bench, seed):
         await settle()
         assert not opened, "\n".join(moves)
         assert len(finished) > 1, "the moves have completed nothing"
-        assert all(bench.runner.progress.record(step).done for step in finished)
+        assert all(harness.runner.progress.record(step).done for step in finished)
 
 
-async def test_command_that_is_judged_after_the_end_changes_nothing(bench):
-    async with learning(bench) as learner:
+async def test_command_that_is_judged_after_the_end_changes_nothing(harness):
+    async with learning(harness) as learner:
         await learner.take("one-kill", "one-repair", "one-history")
         learner.may_run.clear()
         learner.terminal.begin("show history")
@@ -90,31 +90,31 @@ async def test_command_that_is_judged_after_the_end_changes_nothing(bench):
         learner.may_run.set()
         await learner.session.setup_steps.wait()
         await learner.wait_for_checks()
-        assert learner.list_open() == [] and bench.runner.find_unfinished_lesson() is None
+        assert learner.list_open() == [] and harness.runner.find_unfinished_lesson() is None
 
 
-async def test_failure_typed_after_the_end_is_put_back_again(bench):
-    async with learning(bench) as learner:
+async def test_failure_typed_after_the_end_is_put_back_again(harness):
+    async with learning(harness) as learner:
         await learner.take("one-kill", "one-repair", "one-history")
         await learner.close_shop()
         await learner.type_step("one-history")
-        assert bench.runner.find_unfinished_lesson() is None, "it only reads"
+        assert harness.runner.find_unfinished_lesson() is None, "it only reads"
         await learner.type_step("one-kill")
-        assert learner.list_open() == [] and bench.runner.find_unfinished_lesson().id == "one"
+        assert learner.list_open() == [] and harness.runner.find_unfinished_lesson().id == "one"
         await learner.close_shop()
-        assert "etcd" in learner.node.processes and bench.runner.find_unfinished_lesson() is None
+        assert "etcd" in learner.node.processes and harness.runner.find_unfinished_lesson() is None
 
 
-async def test_failed_repetition_keeps_the_output(bench):
-    async with learning(bench) as learner:
+async def test_failed_repetition_keeps_the_output(harness):
+    async with learning(harness) as learner:
         await learner.take("one-history")
         await learner.type(learner.terminal, "show history", "refused\n", 1)
         assert learner.session.task_runner.runs["one-history"].outcome == "failed"
-        assert "timeline 2" in bench.runner.get_output("one-history")
+        assert "timeline 2" in harness.runner.get_output("one-history")
 
 
-async def test_exercise_is_not_done_before_its_fault(bench):
-    async with learning(bench) as learner:
+async def test_exercise_is_not_done_before_its_fault(harness):
+    async with learning(harness) as learner:
         await learner.take()
         learner.show("one-repair")
         await learner.session.step_watcher.check_open_step(learner.session.state.backend)
@@ -127,11 +127,11 @@ async def test_exercise_is_not_done_before_its_fault(bench):
         assert learner.state.is_done("one-repair")
 
 
-async def test_no_key_is_offered_to_undo_a_typed_kill(bench):
-    async with learning(bench) as learner:
+async def test_no_key_is_offered_to_undo_a_typed_kill(harness):
+    async with learning(harness) as learner:
         await learner.take()
         learner.show("one-history")
-        bench.feed(views.nodes(etcd=2), views.etcd(alive=2))
+        harness.feed(views.nodes(etcd=2), views.etcd(alive=2))
         assert find_repair(learner.state).by == "start"
         # Until its checks have answered, the step is not done.
         learner.show("one-kill")

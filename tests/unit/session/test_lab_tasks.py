@@ -13,7 +13,7 @@ from pghalab.session.lab_tasks import export
 from pghalab.session.repair import find_repair
 from tests.support.course.preparation import starts, starts_etcd
 from tests.support.course.sample_steps import READ
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.fake_lab.sources import FakeSources
 from tests.support.session.lifecycle import opened
@@ -23,11 +23,11 @@ STEPS = (READ, starts("pgha1"), starts("pgha2"), starts("pgha3"))
 
 
 @pytest.fixture
-def bench(tmp_path, monkeypatch):
+def harness(tmp_path, monkeypatch):
     lab = FakeLab()
     for node in lab.nodes.values():
         node.script = starts_etcd
-    return Bench(tmp_path / "state", lab, FakeSources())
+    return SessionHarness(tmp_path / "state", lab, FakeSources())
 
 
 async def jumped(session):
@@ -36,8 +36,8 @@ async def jumped(session):
     return session.task_runner.lab_output.lines
 
 
-async def test_missing_steps_are_run(bench):
-    async with opened(bench, *STEPS) as (session, published):
+async def test_missing_steps_are_run(harness):
+    async with opened(harness, *STEPS) as (session, published):
         session.progress_actions.open_step("pgha3")
         assert await jumped(session) == ["2 steps are missing before “Step 4”", "1/2  Step 2", "2/2  Step 3"]
         part = session.task_runner.lab_wait.progress
@@ -48,11 +48,11 @@ async def test_missing_steps_are_run(bench):
         assert await jumped(session) == []
 
 
-async def test_waiting_steps_are_not_counted(bench):
+async def test_waiting_steps_are_not_counted(harness):
     # Whether it has to be run shows only once the step before it is done: etcd comes up on pgha2 while it waits.
     later = "id: later\nkind: wait\nchecks:\n  - process: {on: [pgha2], name: etcd}\n    within: 5"
     steps = (starts("pgha1"), later, starts("pgha3"), starts("pgha4"))
-    async with opened(bench, *steps) as (session, published):
+    async with opened(harness, *steps) as (session, published):
         session.progress_actions.open_step("pgha4")
         assert start_entry(session, find_entry("Run prerequisites"))
         await published.until(
@@ -60,7 +60,7 @@ async def test_waiting_steps_are_not_counted(bench):
         )
         part = session.task_runner.lab_wait.progress
         assert (part.number, part.of) == (1, 2)
-        bench.lab.nodes["pgha2"].processes["etcd"] = "postgres"
+        harness.lab.nodes["pgha2"].processes["etcd"] = "postgres"
         await session.task_runner.wait()
         assert session.task_runner.lab_output.lines == [
             "2 steps are missing before “Step 4”",
@@ -70,26 +70,26 @@ async def test_waiting_steps_are_not_counted(bench):
         ]
 
 
-async def test_failed_step_ends_the_jump(bench):
-    bench.lab.nodes["pgha1"].script = lambda node, command: []
-    async with opened(bench, *STEPS) as (session, _):
+async def test_failed_step_ends_the_jump(harness):
+    harness.lab.nodes["pgha1"].script = lambda node, command: []
+    async with opened(harness, *STEPS) as (session, _):
         session.progress_actions.open_step("pgha3")
         lines = await jumped(session)
         assert lines[1] == "1/2  Step 2" and lines[2].startswith("    Step 2: failed: ")
         assert lines[3:] == ["Run the step again."]
         assert session.task_runner.lab_outcome()[1] is True
-        assert bench.lab.nodes["pgha2"].ran.count("start etcd") == 0
+        assert harness.lab.nodes["pgha2"].ran.count("start etcd") == 0
 
 
-async def test_jump_needs_an_open_step(bench):
-    async with opened(bench, *STEPS) as (session, published):
+async def test_jump_needs_an_open_step(harness):
+    async with opened(harness, *STEPS) as (session, published):
         assert not start_entry(session, find_entry("Run prerequisites"))
         assert published.notices() == ["No step is open. Open the step for which to prepare the lab."]
 
 
-async def test_banner_names_the_failed_step_instead_of_what_is_missing(bench):
-    bench.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("timeout", None, 60.0)]
-    async with opened(bench, *STEPS) as (session, _):
+async def test_banner_names_the_failed_step_instead_of_what_is_missing(harness):
+    harness.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("timeout", None, 60.0)]
+    async with opened(harness, *STEPS) as (session, _):
         session.step_watcher._find_obstacle = AsyncMock(return_value="no pg_hba.conf entry")
         session.progress_actions.open_step("pgha3")
         await until(lambda: session.state.obstacle)
@@ -97,11 +97,11 @@ async def test_banner_names_the_failed_step_instead_of_what_is_missing(bench):
         assert find_repair(session.state).problem.startswith("The step “Step 2” failed: the command timed out after")
 
 
-async def test_activity_shows_a_slow_machine(bench):
-    bench.lab.slowdown = 10
-    bench.lab.speed.clock = lambda: 0.0
-    async with opened(bench, *STEPS) as (session, _):
-        await bench.lab.speed.is_slow()
+async def test_activity_shows_a_slow_machine(harness):
+    harness.lab.slowdown = 10
+    harness.lab.speed.clock = lambda: 0.0
+    async with opened(harness, *STEPS) as (session, _):
+        await harness.lab.speed.is_slow()
         assert session.run_prerequisites("pgha3")
         assert " · slow machine · " in session.task_runner.activity()
 

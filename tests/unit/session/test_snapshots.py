@@ -23,7 +23,7 @@ from pghalab.session.steps import step_watcher
 from tests.support.course.preparation import starts, starts_etcd
 from tests.support.course.sample_steps import READ
 from tests.support.course.shipped import shipped_course
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.fake_lab.containers import new_containers
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.fake_lab.shell import FakeTerminal, mark
@@ -38,17 +38,17 @@ COURSE = shipped_course()
 
 
 @pytest.fixture
-def bench(tmp_path, monkeypatch):
+def harness(tmp_path, monkeypatch):
     monkeypatch.setenv("PGHALAB_NO_SNAPSHOTS", "1")
     lab = FakeLab()
     for node in lab.nodes.values():
         node.script = starts_etcd
-    return Bench(tmp_path / "state", lab, FakeSources())
+    return SessionHarness(tmp_path / "state", lab, FakeSources())
 
 
-def etcd_is_gone(bench, *nodes):
+def etcd_is_gone(harness, *nodes):
     for name in nodes:
-        bench.lab.nodes[name].processes.pop("etcd", None)
+        harness.lab.nodes[name].processes.pop("etcd", None)
 
 
 async def restored(session, name):
@@ -57,28 +57,28 @@ async def restored(session, name):
     return session.task_runner.lab_output.lines
 
 
-async def test_restore_resets_the_progress(bench):
-    async with opened(bench, *STEPS) as (session, published):
+async def test_restore_resets_the_progress(harness):
+    async with opened(harness, *STEPS) as (session, published):
         await finished(session, published, "pgha1")
         session.progress_actions.open_step("pgha1")
         assert session.snapshot_controller.save("mine")
         await session.task_runner.wait()
-        assert bench.lab.kept[-1].place == CoursePosition("", "pgha1", ("pgha1",))
+        assert harness.lab.kept[-1].place == CoursePosition("", "pgha1", ("pgha1",))
         await finished(session, published, "pgha2")
         session.progress_actions.mark_read("read")
-        etcd_is_gone(bench, "pgha2")
+        etcd_is_gone(harness, "pgha2")
         lines = await restored(session, "mine")
         assert lines[-1] == ("1 step is marked as not done")
         assert session.state.steps == {"read": "done", "pgha1": "done", "pgha2": "todo"}
         assert set(session.task_runner.runs) == {"pgha1"}
-        assert Progress.load(bench.folder / "progress.json").record("pgha2").done is False
+        assert Progress.load(harness.folder / "progress.json").record("pgha2").done is False
 
 
-async def test_evaluation_before_a_restore_is_ignored(bench, monkeypatch):
-    async with opened(bench, *STEPS) as (session, published):
+async def test_evaluation_before_a_restore_is_ignored(harness, monkeypatch):
+    async with opened(harness, *STEPS) as (session, published):
         await finished(session, published, "pgha1")
         runner = session.state.backend.runner
-        node = bench.lab.nodes["pgha1"]
+        node = harness.lab.nodes["pgha1"]
         run = node.run
         looking = asyncio.Event()
         go_on = asyncio.Event()
@@ -93,38 +93,38 @@ async def test_evaluation_before_a_restore_is_ignored(bench, monkeypatch):
         look = asyncio.create_task(runner.evaluate("pgha1"))
         await looking.wait()
         assert runner.tracker.reset_to((), "", {}) == ["pgha1"]
-        etcd_is_gone(bench, "pgha1")
+        etcd_is_gone(harness, "pgha1")
         go_on.set()
         assert not (await look).done and runner.progress.done() == ()
 
 
-async def test_restarted_lesson_has_one_snapshot(bench, monkeypatch):
+async def test_restarted_lesson_has_one_snapshot(harness, monkeypatch):
     monkeypatch.delenv("PGHALAB_NO_SNAPSHOTS", raising=False)
-    async with opened(bench, *STEPS) as (session, published):
+    async with opened(harness, *STEPS) as (session, published):
         await finished(session, published, "pgha1")
-        assert [each.name for each in bench.lab.kept] == ["before-one"]
-        etcd_is_gone(bench, "pgha1")
+        assert [each.name for each in harness.lab.kept] == ["before-one"]
+        etcd_is_gone(harness, "pgha1")
         plan = await session.snapshot_controller.plan_restart()
         assert plan.snapshot is not None and plan.lesson.id == "one" and plan.others == ()
         await restored(session, plan.snapshot.name)
         assert session.state.steps["pgha1"] == "todo"
         await finished(session, published, "pgha1")
-        assert [each.name for each in bench.lab.kept] == ["before-one"]
+        assert [each.name for each in harness.lab.kept] == ["before-one"]
 
 
-async def test_lesson_without_a_snapshot_resets_only_progress(bench):
-    async with opened(bench, *STEPS) as (session, published):
+async def test_lesson_without_a_snapshot_resets_only_progress(harness):
+    async with opened(harness, *STEPS) as (session, published):
         await finished(session, published, "pgha1")
         plan = await session.snapshot_controller.plan_restart()
         assert plan.snapshot is None and "the changes that “A lesson” made in the lab remain" in plan.describe(str)
-        etcd_is_gone(bench, "pgha1")
+        etcd_is_gone(harness, "pgha1")
         assert session.progress_actions.reset_progress(plan.lesson)
-        assert set(session.state.steps.values()) == {"todo"} and bench.lab.acted == []
+        assert set(session.state.steps.values()) == {"todo"} and harness.lab.acted == []
 
 
 @pytest.mark.parametrize("has_snapshot", [True, False])
-async def test_restart_forgets_typed_commands_and_failed_runs(bench, has_snapshot):
-    async with shell_tester(bench, *STEPS) as tester:
+async def test_restart_forgets_typed_commands_and_failed_runs(harness, has_snapshot):
+    async with shell_tester(harness, *STEPS) as tester:
         session = tester.session
         assert session.snapshot_controller.save("mine")
         await session.task_runner.wait()
@@ -132,7 +132,7 @@ async def test_restart_forgets_typed_commands_and_failed_runs(bench, has_snapsho
         _, wrong = await tester.open("pgha2")
         await tester.type(wrong, "start etcd")
         assert [found.name for found in await session.diagnose("pgha1")] == ["typed-elsewhere"]
-        bench.lab.nodes["pgha2"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
+        harness.lab.nodes["pgha2"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
         assert (await finished(session, tester.published, "pgha2")).outcome == "failed"
         if has_snapshot:
             await restored(session, "mine")
@@ -141,13 +141,13 @@ async def test_restart_forgets_typed_commands_and_failed_runs(bench, has_snapsho
         assert await session.diagnose("pgha1") == () and session.task_runner.runs == {}
 
 
-async def test_no_snapshot_or_restore_while_a_step_runs(bench):
+async def test_no_snapshot_or_restore_while_a_step_runs(harness):
     until = asyncio.Event()
 
     async def runs(backend, report):
         await until.wait()
 
-    async with opened(bench, *STEPS) as (session, published):
+    async with opened(harness, *STEPS) as (session, published):
         assert session.task_runner.run_lab_command("Something", runs)
         assert (
             not session.snapshot_controller.save("mine")
@@ -161,11 +161,11 @@ async def test_no_snapshot_or_restore_while_a_step_runs(bench):
             await session.snapshot_controller.plan_restart()
         until.set()
         await session.task_runner.wait()
-        assert bench.lab.acted == []
+        assert harness.lab.acted == []
 
 
-async def test_refused_restore_keeps_the_progress(bench):
-    async with opened(bench, *STEPS) as (session, published):
+async def test_refused_restore_keeps_the_progress(harness):
+    async with opened(harness, *STEPS) as (session, published):
         await finished(session, published, "pgha1")
         lines = await restored(session, "nothing")
         assert "The lab has no snapshot nothing." in lines[-1] and session.state.steps["pgha1"] == "done"
@@ -300,55 +300,55 @@ KEPT = "snapshot before one"
 
 
 @pytest.fixture
-def saving_bench(tmp_path, monkeypatch):
+def saving_harness(tmp_path, monkeypatch):
     monkeypatch.delenv(DISABLE_VARIABLE, raising=False)
     lab = FakeLab()
     for node in lab.nodes.values():
         node.script = starts_etcd
-    yield Bench(tmp_path / "state", lab, FakeSources())
+    yield SessionHarness(tmp_path / "state", lab, FakeSources())
 
 
-async def test_snapshot_before_the_first_command_of_a_lesson(saving_bench):
-    async with opened(saving_bench, *STEPS) as (session, published):
+async def test_snapshot_before_the_first_command_of_a_lesson(saving_harness):
+    async with opened(saving_harness, *STEPS) as (session, published):
         await finished(session, published, "read")
-        assert saving_bench.lab.acted == []
+        assert saving_harness.lab.acted == []
         assert (await finished(session, published, "pgha1")).outcome == "done"
-        assert saving_bench.lab.acted == [KEPT]
+        assert saving_harness.lab.acted == [KEPT]
         await finished(session, published, "pgha2")
-        assert saving_bench.lab.acted == [KEPT]
+        assert saving_harness.lab.acted == [KEPT]
 
 
-async def test_rebuilt_lab_has_a_snapshot_again(saving_bench):
-    new_containers(saving_bench.lab, 1, "ssh-ed25519 first")
-    async with opened(saving_bench, *STEPS) as (session, published):
+async def test_rebuilt_lab_has_a_snapshot_again(saving_harness):
+    new_containers(saving_harness.lab, 1, "ssh-ed25519 first")
+    async with opened(saving_harness, *STEPS) as (session, published):
         await finished(session, published, "pgha1")
-        saving_bench.lab.kept.clear()
+        saving_harness.lab.kept.clear()
         assert session.task_runner.run_lab_command(
             "Remove all", lambda backend, report: backend.lab.down(report, volumes=True)
         )
         await session.task_runner.wait()
-        saving_bench.lab.put("running")
-        new_containers(saving_bench.lab, 2, "ssh-ed25519 second")
+        saving_harness.lab.put("running")
+        new_containers(saving_harness.lab, 2, "ssh-ed25519 second")
         await session.state.backend.runner.recognise_cluster()
         assert (await finished(session, published, "pgha1")).outcome == "done"
-        assert saving_bench.lab.acted == [KEPT, "down volumes", KEPT]
+        assert saving_harness.lab.acted == [KEPT, "down volumes", KEPT]
 
 
-async def test_no_snapshot_of_a_started_lesson(saving_bench):
-    saving_bench.done = ["pgha1"]
-    async with opened(saving_bench, *STEPS) as (session, published):
+async def test_no_snapshot_of_a_started_lesson(saving_harness):
+    saving_harness.done = ["pgha1"]
+    async with opened(saving_harness, *STEPS) as (session, published):
         await finished(session, published, "pgha2")
-        assert saving_bench.lab.acted == []
+        assert saving_harness.lab.acted == []
 
 
-async def test_snapshot_when_a_shell_is_entered(saving_bench):
-    async with opened(saving_bench, *STEPS) as (session, published):
+async def test_snapshot_when_a_shell_is_entered(saving_harness):
+    async with opened(saving_harness, *STEPS) as (session, published):
         session.auto_snapshots.save_in_background("read")
-        assert saving_bench.lab.acted == [], "the shell does not wait for the snapshot"
-        await published.until(lambda: saving_bench.lab.acted == [KEPT])
+        assert saving_harness.lab.acted == [], "the shell does not wait for the snapshot"
+        await published.until(lambda: saving_harness.lab.acted == [KEPT])
         session.auto_snapshots.save_in_background("pgha1")
         assert (await finished(session, published, "pgha1")).outcome == "done"
-        assert saving_bench.lab.acted == [KEPT]
+        assert saving_harness.lab.acted == [KEPT]
 
 
 @pytest.fixture
@@ -365,22 +365,22 @@ async def read_first_page(session):
     await session.auto_snapshots.wait()
 
 
-async def test_snapshot_is_saved_as_soon_as_the_lab_is_ready(saving_bench, needs_cluster):
-    async with opened(saving_bench, *STEPS) as (session, published):
+async def test_snapshot_is_saved_as_soon_as_the_lab_is_ready(saving_harness, needs_cluster):
+    async with opened(saving_harness, *STEPS) as (session, published):
         session.progress_actions.set_place("read")
         await read_first_page(session)
-        assert session.state.obstacle and saving_bench.lab.acted == []
-        cluster_of_three(saving_bench.lab, saving_bench.sources)
+        assert session.state.obstacle and saving_harness.lab.acted == []
+        cluster_of_three(saving_harness.lab, saving_harness.sources)
         await read_first_page(session)
-        assert saving_bench.lab.acted == [KEPT]
+        assert saving_harness.lab.acted == [KEPT]
         await finished(session, published, "pgha1")
-        assert saving_bench.lab.acted == [KEPT]
+        assert saving_harness.lab.acted == [KEPT]
 
 
 @pytest.mark.parametrize("reason", ["browsing", "begun", "task", "unknown"])
-async def test_no_early_snapshot(saving_bench, needs_cluster, reason):
-    cluster_of_three(saving_bench.lab, saving_bench.sources)
-    async with opened(saving_bench, *STEPS) as (session, _):
+async def test_no_early_snapshot(saving_harness, needs_cluster, reason):
+    cluster_of_three(saving_harness.lab, saving_harness.sources)
+    async with opened(saving_harness, *STEPS) as (session, _):
         if reason != "browsing":
             session.progress_actions.set_place("read")
         if reason == "begun":
@@ -388,18 +388,18 @@ async def test_no_early_snapshot(saving_bench, needs_cluster, reason):
         elif reason == "task":
             session.task_runner.run_lab_command("Prepare", lambda backend, report: asyncio.Event().wait())
         elif reason == "unknown":
-            saving_bench.lab.nodes["pgha2"].slow = 100_000
+            saving_harness.lab.nodes["pgha2"].slow = 100_000
         await read_first_page(session)
-        assert saving_bench.lab.acted == []
+        assert saving_harness.lab.acted == []
 
 
-async def test_snapshot_in_the_background_is_shown_and_can_be_stopped(saving_bench, monkeypatch):
+async def test_snapshot_in_the_background_is_shown_and_can_be_stopped(saving_harness, monkeypatch):
     async def slow(report, **_):
         report(ProgressLine("", 2, 4, "copying the volumes"))
         await asyncio.Event().wait()
 
-    monkeypatch.setattr(saving_bench.lab, "snapshot", slow)
-    async with opened(saving_bench, *STEPS) as (session, published):
+    monkeypatch.setattr(saving_harness.lab, "snapshot", slow)
+    async with opened(saving_harness, *STEPS) as (session, published):
         snapshots = session.auto_snapshots
         snapshots.save_in_background("pgha1")
         await published.until(lambda: snapshots.saving.describe().endswith(" s · 2 of 4: copying the volumes"))
@@ -408,7 +408,7 @@ async def test_snapshot_in_the_background_is_shown_and_can_be_stopped(saving_ben
         assert snapshots.saving is None
 
 
-async def test_step_waits_for_the_snapshot(saving_bench, monkeypatch):
+async def test_step_waits_for_the_snapshot(saving_harness, monkeypatch):
     may = asyncio.Event()
     order = []
 
@@ -416,80 +416,80 @@ async def test_step_waits_for_the_snapshot(saving_bench, monkeypatch):
         await may.wait()
         order.append("kept")
 
-    monkeypatch.setattr(saving_bench.lab, "snapshot", slow)
-    async with opened(saving_bench, *STEPS) as (session, published):
+    monkeypatch.setattr(saving_harness.lab, "snapshot", slow)
+    async with opened(saving_harness, *STEPS) as (session, published):
         session.auto_snapshots.save_in_background("pgha1")
         session.task_runner.run_step("pgha1")
         await published.until(lambda: session.task_runner.runs["pgha1"].preparation == "saving a snapshot")
-        assert saving_bench.runner.ran == []
+        assert saving_harness.runner.ran == []
         may.set()
-        await published.until(lambda: saving_bench.runner.ran)
+        await published.until(lambda: saving_harness.runner.ran)
         assert order == ["kept"]
 
 
 @pytest.mark.parametrize("state", ["absent", "paused"])
-async def test_no_snapshot_unless_all_nodes_run(saving_bench, state):
-    async with opened(saving_bench, *STEPS) as (session, published):
-        saving_bench.lab.put(state, "pgha3")
+async def test_no_snapshot_unless_all_nodes_run(saving_harness, state):
+    async with opened(saving_harness, *STEPS) as (session, published):
+        saving_harness.lab.put(state, "pgha3")
         await finished(session, published, "pgha1")
-        assert saving_bench.lab.acted == []
+        assert saving_harness.lab.acted == []
 
 
-async def test_snapshot_is_saved_once_all_nodes_run(saving_bench):
-    async with opened(saving_bench, *STEPS) as (session, published):
-        saving_bench.lab.put("exited", "pgha3")
+async def test_snapshot_is_saved_once_all_nodes_run(saving_harness):
+    async with opened(saving_harness, *STEPS) as (session, published):
+        saving_harness.lab.put("exited", "pgha3")
         session.auto_snapshots.save_in_background("pgha1")
         await session.auto_snapshots.wait()
-        saving_bench.lab.put("running", "pgha3")
+        saving_harness.lab.put("running", "pgha3")
         await finished(session, published, "pgha1")
-        assert saving_bench.lab.acted == [KEPT]
+        assert saving_harness.lab.acted == [KEPT]
 
 
-async def test_snapshot_that_was_stopped_is_saved_before_the_next_run(saving_bench, monkeypatch):
+async def test_snapshot_that_was_stopped_is_saved_before_the_next_run(saving_harness, monkeypatch):
     async def slow(**_):
         await asyncio.Event().wait()
 
-    async with opened(saving_bench, *STEPS) as (session, published):
+    async with opened(saving_harness, *STEPS) as (session, published):
         with monkeypatch.context() as patch:
-            patch.setattr(saving_bench.lab, "snapshot", slow)
+            patch.setattr(saving_harness.lab, "snapshot", slow)
             session.task_runner.run_step("pgha1")
             await published.until(lambda: session.task_runner.runs["pgha1"].preparation)
             session.task_runner.stop()
             await session.task_runner.wait()
         assert (await finished(session, published, "pgha1")).outcome == "done"
-        assert saving_bench.lab.acted == [KEPT]
+        assert saving_harness.lab.acted == [KEPT]
 
 
-async def test_snapshots_can_be_turned_off(saving_bench, monkeypatch):
+async def test_snapshots_can_be_turned_off(saving_harness, monkeypatch):
     monkeypatch.setenv(DISABLE_VARIABLE, "1")
-    async with opened(saving_bench, *STEPS) as (session, published):
+    async with opened(saving_harness, *STEPS) as (session, published):
         await finished(session, published, "pgha1")
-        assert saving_bench.lab.acted == []
+        assert saving_harness.lab.acted == []
 
 
-async def test_lab_that_was_moved_to_the_lesson_needs_no_snapshot(saving_bench):
-    lab = saving_bench.lab
+async def test_lab_that_was_moved_to_the_lesson_needs_no_snapshot(saving_harness):
+    lab = saving_harness.lab
     await lab.snapshot("lesson", place=CoursePosition(KEPT.rpartition(" ")[2]))
     lab.kept = [replace(each, origin="class-lesson") for each in lab.kept]
     lab.acted = []
-    async with opened(saving_bench, *STEPS) as (session, published):
+    async with opened(saving_harness, *STEPS) as (session, published):
         assert (await finished(session, published, "pgha1")).outcome == "done"
         assert lab.acted == []
 
 
-async def test_failed_snapshot_does_not_stop_the_step(saving_bench, monkeypatch):
+async def test_failed_snapshot_does_not_stop_the_step(saving_harness, monkeypatch):
     async def full(**_):
         raise LabError("The disk is full.", kind="no-space")
 
-    monkeypatch.setattr(saving_bench.lab, "snapshot", full)
-    async with opened(saving_bench, *STEPS) as (session, published):
+    monkeypatch.setattr(saving_harness.lab, "snapshot", full)
+    async with opened(saving_harness, *STEPS) as (session, published):
         assert (await finished(session, published, "pgha1")).outcome == "done"
         assert published.notices() == ["No snapshot was saved before this lesson: The disk is full."]
         assert session.task_runner.runs["pgha1"].preparation == ""
 
 
-async def test_no_snapshot_while_a_typed_command_runs(saving_bench):
-    async with shell_tester(saving_bench, *STEPS) as tester:
+async def test_no_snapshot_while_a_typed_command_runs(saving_harness):
+    async with shell_tester(saving_harness, *STEPS) as tester:
         _, terminal = await tester.open("pgha2")
         terminal.begin("dd if=/dev/zero of=big")
         await tester.published.until(lambda: tester.session.command_tracker.describe_running_command())
@@ -498,16 +498,16 @@ async def test_no_snapshot_while_a_typed_command_runs(saving_bench):
         assert tester.published.notices()[-1] == why == tester.session.snapshot_controller.refusal_to_save()
         assert (await finished(tester.session, tester.published, "pgha1")).outcome == "done"
         assert tester.published.notices()[-1] == f"No snapshot was saved before this lesson: {why}"
-        assert saving_bench.lab.acted == []
+        assert saving_harness.lab.acted == []
         terminal.finish()
         await tester.published.until(lambda: not tester.session.command_tracker.describe_running_command())
         assert tester.session.snapshot_controller.save("whole")
         await tester.session.task_runner.wait()
-        assert saving_bench.lab.acted == ["snapshot whole"]
+        assert saving_harness.lab.acted == ["snapshot whole"]
 
 
-async def test_snapshot_is_made_up_for_after_the_command(saving_bench):
-    async with shell_tester(saving_bench, *STEPS) as tester:
+async def test_snapshot_is_made_up_for_after_the_command(saving_harness):
+    async with shell_tester(saving_harness, *STEPS) as tester:
         _, terminal = await tester.open("pgha2")
         terminal.begin("top")
         await tester.published.until(lambda: tester.session.command_tracker.describe_running_command())
@@ -518,11 +518,11 @@ async def test_snapshot_is_made_up_for_after_the_command(saving_bench):
         terminal.finish()
         await tester.published.until(lambda: not tester.session.command_tracker.describe_running_command())
         tester.session.auto_snapshots.save_in_background("pgha1")
-        await tester.published.until(lambda: saving_bench.lab.acted == [KEPT])
+        await tester.published.until(lambda: saving_harness.lab.acted == [KEPT])
 
 
-async def test_idle_nested_shell_allows_a_snapshot(saving_bench):
-    async with shell_tester(saving_bench, *STEPS) as tester:
+async def test_idle_nested_shell_allows_a_snapshot(saving_harness):
+    async with shell_tester(saving_harness, *STEPS) as tester:
         _, outer = await tester.open("pgha2", "root")
         outer.begin("ssh pgha3")
         within = FakeTerminal("postgres", "pgha3", (80, 24), 99)
@@ -540,13 +540,13 @@ async def test_idle_nested_shell_allows_a_snapshot(saving_bench):
         await tester.published.until(lambda: not tester.session.command_tracker.describe_running_command())
 
 
-async def test_restore_does_not_count_stage_work(bench):
+async def test_restore_does_not_count_setup_steps(harness):
     lesson = COURSE.first_failure
-    await output_of(save_without_console, bench.lab)
-    progress = Progress(lab_folder(bench.lab.settings.name) / "progress.json")
+    await output_of(save_without_console, harness.lab)
+    progress = Progress(lab_folder(harness.lab.settings.name) / "progress.json")
     setup_step = next(step for step in lesson.steps if step not in lesson.pages)
     page = next(step for step in lesson.pages if step.kind.acts)
     for step in (setup_step, page):
         progress.mark_done(step.id)
     progress.save()
-    assert "1 step is marked as not done" in await output_of(restore_without_console, bench.lab)
+    assert "1 step is marked as not done" in await output_of(restore_without_console, harness.lab)

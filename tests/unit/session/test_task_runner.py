@@ -69,7 +69,7 @@ async def test_error_is_reported(error, words):
     assert isinstance(notice, NoticePosted) and notice.severity == "error" and notice.text.startswith(words)
 
 
-async def test_output_and_results_are_published_at_once(bench):
+async def test_output_and_results_are_published_at_once(harness):
     gate = asyncio.Event()
     seen = []
 
@@ -79,8 +79,8 @@ async def test_output_and_results_are_published_at_once(bench):
         await gate.wait()
         yield CommandResult("exited", 0, 0.1)
 
-    async with opened(bench, START) as (session, events):
-        bench.lab.nodes["pgha1"].script = prints
+    async with opened(harness, START) as (session, events):
+        harness.lab.nodes["pgha1"].script = prints
 
         def note(event):
             if isinstance(event, (RunProgressed, OutputContinued)):
@@ -95,7 +95,7 @@ async def test_output_and_results_are_published_at_once(bench):
         assert list(dict.fromkeys(entry[1:] for entry in seen))[-2:] == [(True, False), (True, True)]
 
 
-async def test_further_output_is_published_as_output_only(bench):
+async def test_further_output_is_published_as_output_only(harness):
     gate = asyncio.Event()
 
     async def prints(node, command):
@@ -104,8 +104,8 @@ async def test_further_output_is_published_as_output_only(bench):
         yield Output("stdout", "b\n")
         await asyncio.Event().wait()
 
-    async with opened(bench, START) as (session, _):
-        bench.lab.nodes["pgha1"].script = prints
+    async with opened(harness, START) as (session, _):
+        harness.lab.nodes["pgha1"].script = prints
         seen = []
 
         def note(event):
@@ -121,21 +121,21 @@ async def test_further_output_is_published_as_output_only(bench):
         assert seen == [(OutputContinued(), ["a", "b"])]
 
 
-async def test_activity_counts_the_seconds_of_a_running_command(bench):
+async def test_activity_counts_the_seconds_of_a_running_command(harness):
     async def endless(node, command):
         yield Output("stdout", "a\n")
         await asyncio.Event().wait()
 
-    async with opened(bench, START) as (session, events):
-        bench.lab.nodes["pgha1"].script = endless
+    async with opened(harness, START) as (session, events):
+        harness.lab.nodes["pgha1"].script = endless
         session.task_runner.run_step("start")
         await events.until(lambda: session.task_runner.active.buffer.total)
         assert session.task_runner.activity().endswith(" s")
         await until(lambda: not session.task_runner.activity().endswith(" 0 s"), 10)
 
 
-async def test_task_stopped_before_its_start_publishes_its_end(bench):
-    async with opened(bench, START) as (session, events):
+async def test_task_stopped_before_its_start_publishes_its_end(harness):
+    async with opened(harness, START) as (session, events):
         session.task_runner.run_step("start")
         session.task_runner.stop()
         await session.task_runner.wait()
@@ -147,12 +147,12 @@ async def test_task_stopped_before_its_start_publishes_its_end(bench):
 
 
 @pytest.mark.usefixtures("no_garbage")
-async def test_full_disk_is_reported_as_such(bench, caplog):
+async def test_full_disk_is_reported_as_such(harness, caplog):
     async def full(backend, report):
         report("writing\n")
         raise OSError(errno.ENOSPC, "No space left on device", "/state/settings.json")
 
-    async with opened(bench, READ) as (session, _):
+    async with opened(harness, READ) as (session, _):
         assert session.task_runner.run_lab_command("Up", full)
         await session.task_runner.wait()
         lines = session.task_runner.lab_output.lines
@@ -160,26 +160,26 @@ async def test_full_disk_is_reported_as_such(bench, caplog):
         assert session.task_runner.lab_outcome()[1] and not caplog.records
 
 
-async def test_reported_failure_is_shown_once(bench):
+async def test_reported_failure_is_shown_once(harness):
     async def fails(backend, report):
         report("It does not start.\n")
         raise LabError("It does not start.", kind="reported")
 
-    async with opened(bench, READ) as (session, _):
+    async with opened(harness, READ) as (session, _):
         assert session.task_runner.run_lab_command("Prepare the lab", fails)
         await session.task_runner.wait()
         assert list(session.task_runner.lab_output.lines) == ["It does not start."]
         assert session.task_runner.lab_outcome()[1]
 
 
-async def test_open_step_is_checked_unless_paused(bench, monkeypatch):
+async def test_open_step_is_checked_unless_paused(harness, monkeypatch):
     monkeypatch.setattr(StepWatcher, "run", AsyncMock())
-    async with opened(bench, START, READ) as (session, _):
+    async with opened(harness, START, READ) as (session, _):
 
         async def check():
-            bench.runner.looked.clear()
+            harness.runner.looked.clear()
             await session.step_watcher.check_open_step(session.state.backend)
-            return list(bench.runner.looked)
+            return list(harness.runner.looked)
 
         assert await check() == []
         session.state.shown = "read"
@@ -190,7 +190,7 @@ async def test_open_step_is_checked_unless_paused(bench, monkeypatch):
         assert await check() == []
 
 
-async def test_open_step_is_not_checked_while_a_step_runs(bench, monkeypatch):
+async def test_open_step_is_not_checked_while_a_step_runs(harness, monkeypatch):
     watch = StepWatcher.run
     monkeypatch.setattr(StepWatcher, "run", AsyncMock())
     monkeypatch.setattr(step_watcher, "OPEN_STEP_INTERVAL", 0.01)
@@ -202,41 +202,41 @@ async def test_open_step_is_not_checked_while_a_step_runs(bench, monkeypatch):
         await ends.wait()
         yield CommandResult("exited", 0, 0.1)
 
-    async with opened(bench, START) as (session, events):
-        bench.lab.nodes["pgha1"].script = waits
+    async with opened(harness, START) as (session, events):
+        harness.lab.nodes["pgha1"].script = waits
         session.state.shown = "start"
         session.task_runner.run_step("start")
         await started.wait()
         # The run itself checks whether the step is done already.
-        bench.runner.looked.clear()
+        harness.runner.looked.clear()
         watching = asyncio.create_task(watch(session.step_watcher, session.state.backend))
         # Many times the interval. A slower machine checks less often, which cannot fail the test.
         await asyncio.sleep(0.2)
-        assert bench.runner.looked == []
+        assert harness.runner.looked == []
         ends.set()
-        await events.until(lambda: "start" in bench.runner.looked)
+        await events.until(lambda: "start" in harness.runner.looked)
         watching.cancel()
 
 
-async def test_text_read_before_the_lab_is_open_counts(bench, tmp_path):
+async def test_text_read_before_the_lab_is_open_counts(harness, tmp_path):
     write_course(tmp_path / "lessons", READ, START)
-    session = Session(SessionState("pgha"), connect=bench.connect, lessons=tmp_path / "lessons")
+    session = Session(SessionState("pgha"), connect=harness.connect, lessons=tmp_path / "lessons")
     await session.read_course()
     session.progress_actions.mark_read("read")
     session.progress_actions.open_step("start")
     await session.open()
-    assert (session.state.steps["read"], bench.runner.progress.shown) == ("done", "start")
+    assert (session.state.steps["read"], harness.runner.progress.shown) == ("done", "start")
     await session.close()
 
 
-async def test_cluster_events_survive_a_restart(bench):
+async def test_cluster_events_survive_a_restart(harness):
     for text in ("pgha1 leads", "pgha2 leads"):
-        async with opened(bench, READ) as (session, events):
-            bench.feed(("event", ClusterEvent(1.0, "leader", text, True)))
+        async with opened(harness, READ) as (session, events):
+            harness.feed(("event", ClusterEvent(1.0, "leader", text, True)))
             await events.until(lambda session=session, text=text: session.state.cluster.events[-1].text == text)
             assert session.state.cluster.events[0].text == "pgha1 leads"
-    bench.driver = "another console"
-    async with opened(bench, READ) as (session, events):
-        bench.feed(("event", ClusterEvent(1.0, "leader", "seen by both", True)))
+    harness.driver = "another console"
+    async with opened(harness, READ) as (session, events):
+        harness.feed(("event", ClusterEvent(1.0, "leader", "seen by both", True)))
         await events.until(lambda: len(session.state.cluster.events) == 3)
-    assert len(read_recent_events(bench.runner.journal)) == 2
+    assert len(read_recent_events(harness.runner.journal)) == 2

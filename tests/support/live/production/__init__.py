@@ -1,10 +1,10 @@
-"""A cluster with a past, as a DBA inherits it. Recipes that change or copy data are tested on it.
+"""A production-like cluster, as a DBA inherits it. Recipes that change or copy data are tested on it.
 
-    async def test_recipe(past):
-        await past.run("pgha1", commands)
-        await past.assert_whole()
+    async def test_recipe(production):
+        await production.run("pgha1", commands)
+        await production.assert_whole()
 
-The fixture `past` is the tutorial's cluster in synchronous mode, after two changes of the leader. pgha1 leads.
+The fixture `production` is the tutorial's cluster in synchronous mode, after two changes of the leader. pgha1 leads.
 
 | part             | where                                                                                        |
 |------------------|----------------------------------------------------------------------------------------------|
@@ -16,10 +16,11 @@ The fixture `past` is the tutorial's cluster in synchronous mode, after two chan
 | own subscription | the cluster reads the table `prices` from the partner                                        |
 | application      | on pgha4, adds an invoice and a price four times a second                                    |
 
-For another cluster, create a `Past` with its servers and paths. Then call `add_past`, or some functions of `parts`.
+For another cluster, create a `ProductionCluster` with its servers and paths.
+Then call `add_production_features`, or some functions of `parts`.
 """
 
-from tests.support.live.production.cluster import Past
-from tests.support.live.production.parts import add_past
+from tests.support.live.production.cluster import ProductionCluster
+from tests.support.live.production.parts import add_production_features
 
-__all__ = ["Past", "add_past"]
+__all__ = ["ProductionCluster", "add_production_features"]

@@ -20,7 +20,7 @@ INVOICES = "select number from invoices"
 
 
 @dataclass
-class Past(Reader):
+class ProductionCluster(Reader):
     """Runs commands and queries on a cluster. Nodes have the names of the lessons."""
 
     runner: Runner

@@ -46,8 +46,8 @@ class Server:
 
 
 @asynccontextmanager
-async def followed(session, bench, last=None):
-    server = Server(bench.folder, last)
+async def followed(session, harness, last=None):
+    server = Server(harness.folder, last)
     task = asyncio.ensure_future(server.client.run())
     try:
         yield server
@@ -57,10 +57,10 @@ async def followed(session, bench, last=None):
             await task
 
 
-async def test_skipped_and_failed_steps_are_reported_until_they_are_done(bench):
-    bench.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
+async def test_skipped_and_failed_steps_are_reported_until_they_are_done(harness):
+    harness.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
     steps = START, START.replace("id: start", "id: passed"), READ
-    async with opened(bench, *steps) as (session, published):
+    async with opened(harness, *steps) as (session, published):
         reporter = reporting(session)
         session.progress_actions.open_step("start")
         await finished(session, published, "start")
@@ -68,20 +68,20 @@ async def test_skipped_and_failed_steps_are_reported_until_they_are_done(bench):
         session.progress_actions.open_step("read")
         last = reporter.build_status()
         assert last.undone == (UndoneStep("start", "1 Step 1", failed=True), UndoneStep("passed", "1 Step 2"))
-    async with opened(bench, *steps) as (session, published):
+    async with opened(harness, *steps) as (session, published):
         reporting(session)
-        async with followed(session, bench, last) as server:
+        async with followed(session, harness, last) as server:
             session.progress_actions.open_step("read")
             await server.until(lambda seen: seen.undone == last.undone)
-            bench.runner.tracker.mark_done("start")
+            harness.runner.tracker.mark_done("start")
             await server.until(lambda seen: seen.undone == last.undone[1:])
 
 
-async def test_only_lessons_of_the_class_have_skipped_steps(bench):
-    session = Session(SessionState("pgha"), connect=bench.connect)
+async def test_only_lessons_of_the_class_have_skipped_steps(harness):
+    session = Session(SessionState("pgha"), connect=harness.connect)
     await session.open()
     try:
-        await until(lambda: bench.opened)
+        await until(lambda: harness.opened)
         reporter = reporting(session)
         for step in ("switchover-shop", "etcd-start-pgha1", "lost-count", "failover-question"):
             session.progress_actions.open_step(step)
@@ -91,20 +91,20 @@ async def test_only_lessons_of_the_class_have_skipped_steps(bench):
     assert "14 Restart the replicas" in titles and all(title.startswith("14 ") for title in titles)
 
 
-async def test_first_hidden_answer_reaches_the_journal(bench):
-    async with opened(bench, ASKS) as (session, _):
+async def test_first_hidden_answer_reaches_the_journal(harness):
+    async with opened(harness, ASKS) as (session, _):
         session.progress_actions.set_presented_question("asks")
         for choice in (0, 1):
             session.progress_actions.answer("asks", choice)
         session.progress_actions.set_presented_question("")
-    assert [entry["choice"] for entry in bench.runner.journal.entries() if entry["event"] == "Answered"] == [0, 1]
+    assert [entry["choice"] for entry in harness.runner.journal.entries() if entry["event"] == "Answered"] == [0, 1]
 
 
-async def test_step_failures_and_hints_are_reported(bench):
-    bench.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
-    async with opened(bench, READ, START) as (session, published):
+async def test_step_failures_and_hints_are_reported(harness):
+    harness.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
+    async with opened(harness, READ, START) as (session, published):
         reporter = reporting(session)
-        async with followed(session, bench) as server:
+        async with followed(session, harness) as server:
             session.progress_actions.open_step("start")
             await server.until(lambda seen: seen.step == "start")
             assert (server.status.at, server.status.of, server.status.since) == (2, 2, 1000.0)
@@ -121,8 +121,8 @@ async def test_step_failures_and_hints_are_reported(bench):
             assert (server.status.since, server.status.failures) == (1000.0, 1)
 
 
-async def test_finished_step_that_is_opened_later_starts_again(bench):
-    async with opened(bench, READ, START) as (session, _):
+async def test_finished_step_that_is_opened_later_starts_again(harness):
+    async with opened(harness, READ, START) as (session, _):
         reporter = reporting(session)
         session.progress_actions.open_step("read")
         session.progress_actions.mark_read("read")
@@ -133,10 +133,10 @@ async def test_finished_step_that_is_opened_later_starts_again(bench):
         assert reporter.build_status().since == 2000.0
 
 
-async def test_help_and_messages(bench):
-    async with opened(bench, READ) as (session, published):
+async def test_help_and_messages(harness):
+    async with opened(harness, READ) as (session, published):
         reporter = reporting(session)
-        async with followed(session, bench) as server:
+        async with followed(session, harness) as server:
             reporter.ask_for_help()
             reporter.ask_for_help()
             await server.until(lambda seen: seen.help_since == 1000.0)
@@ -150,12 +150,12 @@ async def test_help_and_messages(bench):
     assert not server.client.connected and not server.client.set_help(needed=False)
 
 
-async def test_presented_question_is_judged_when_it_ends(bench):
-    async with opened(bench, ASKS) as (session, published):
+async def test_presented_question_is_judged_when_it_ends(harness):
+    async with opened(harness, ASKS) as (session, published):
         reporting(session)
         actions = session.progress_actions
         actions.open_step("asks")
-        async with followed(session, bench) as server:
+        async with followed(session, harness) as server:
             server.client.set_question("asks")
             await published.until(lambda: session.state.hides_answer("asks"))
             assert not actions.answer("asks", 0) and not actions.answer("asks", 1)
@@ -165,24 +165,24 @@ async def test_presented_question_is_judged_when_it_ends(bench):
             await published.until(lambda: session.state.is_done("asks"))
             server.client.set_question("asks")
             assert not session.state.hides_answer("asks")
-        record = bench.runner.progress.record("asks")
+        record = harness.runner.progress.record("asks")
         assert (record.first_answer, record.choice) == (0, 1)
 
 
-async def test_answer_is_shown_if_the_server_of_the_class_ends(bench):
-    async with opened(bench, ASKS) as (session, published):
+async def test_answer_is_shown_if_the_server_of_the_class_ends(harness):
+    async with opened(harness, ASKS) as (session, published):
         reporting(session)
-        async with followed(session, bench) as server:
+        async with followed(session, harness) as server:
             server.client.set_question("asks")
             await published.until(lambda: session.state.hides_answer("asks"))
             session.progress_actions.answer("asks", 1)
         await published.until(lambda: session.state.is_done("asks"))
 
 
-async def test_message_waits_for_a_closed_console(bench):
-    async with opened(bench, READ) as (session, published):
+async def test_message_waits_for_a_closed_console(harness):
+    async with opened(harness, READ) as (session, published):
         reporting(session)
-        server = Server(bench.folder)
+        server = Server(harness.folder)
         server.client.send_notice("We continue at two.")
         task = asyncio.ensure_future(server.client.run())
         await published.until(lambda: any("at two" in notice for notice in published.notices()))
@@ -190,8 +190,8 @@ async def test_message_waits_for_a_closed_console(bench):
         await asyncio.gather(task, return_exceptions=True)
 
 
-async def test_first_answers_are_reported(bench):
-    async with opened(bench, ASKS, READ) as (session, _):
+async def test_first_answers_are_reported(harness):
+    async with opened(harness, ASKS, READ) as (session, _):
         session.progress_actions.answer("asks", 0)
         reporter = reporting(session)
         session.progress_actions.open_step("asks")
@@ -202,48 +202,48 @@ async def test_first_answers_are_reported(bench):
         )
 
 
-async def test_new_console_continues_with_the_last_status(bench):
+async def test_new_console_continues_with_the_last_status(harness):
     last = ParticipantStatus(step="read", since=500.0, failures=3, hints=1, help_since=600.0)
-    async with opened(bench, READ) as (session, _):
+    async with opened(harness, READ) as (session, _):
         reporting(session)
         session.progress_actions.open_step("read")
-        async with followed(session, bench, last) as server:
+        async with followed(session, harness, last) as server:
             await server.until(lambda seen: seen.step == "read")
             assert (server.status.since, server.status.failures, server.status.hints) == (500.0, 3, 1)
             assert server.status.help_since == 600.0
         # The console survives a restart of the server, whose status may be older.
-        async with followed(session, bench, last) as server:
+        async with followed(session, harness, last) as server:
             await server.until(lambda seen: seen.step == "read")
             assert server.status.failures == 3
 
 
-async def test_console_diagnoses_its_lab(bench, monkeypatch):
-    async with opened(bench, READ, START) as (session, _):
+async def test_console_diagnoses_its_lab(harness, monkeypatch):
+    async with opened(harness, READ, START) as (session, _):
         reporting(session)
         session.progress_actions.open_step("start")
-        async with followed(session, bench) as server:
+        async with followed(session, harness) as server:
             with pytest.raises(LabError, match="console is closed"):
                 await server.client.diagnose()
             await server.until(lambda seen: seen.step == "start")
-            bench.feed(views.nodes(containers=4))
+            harness.feed(views.nodes(containers=4))
             problems = await server.client.diagnose()
             assert LabProblem("pgha5 is down (exited)") in problems
 
 
-async def test_lab_is_diagnosed_before_a_step_is_open(bench):
-    async with opened(bench, READ) as (session, _):
+async def test_lab_is_diagnosed_before_a_step_is_open(harness):
+    async with opened(harness, READ) as (session, _):
         reporter = reporting(session)
-        bench.feed(views.nodes(containers=4))
+        harness.feed(views.nodes(containers=4))
         assert LabProblem("pgha5 is down (exited)") in await reporter.find_problems()
 
 
-async def test_instructor_gets_the_error_and_the_wrong_line_once(bench, lab):
+async def test_instructor_gets_the_error_and_the_wrong_line_once(harness, lab):
     edit_patroni_yaml(lab, "pgha1", "data_dir", "data-dir")
     put_recorded_logs(lab.nodes["pgha1"], "patroni", "data-dir")
-    async with opened(bench, READ, START) as (session, _):
+    async with opened(harness, READ, START) as (session, _):
         reporting(session)
         session.progress_actions.open_step("start")
-        async with followed(session, bench) as server:
+        async with followed(session, harness) as server:
             await server.until(lambda seen: seen.step == "start")
             (problem,) = (one for one in await server.client.diagnose() if "KeyError" in one.text)
     assert "line 62\n-   data-dir" in problem.fix
@@ -266,8 +266,8 @@ TWO_LINES = START.replace("command: start etcd", f"command: |\n  mkdir /data\n  
         ("pgha1", "cat /pgha/config/etcd.yaml", 0, 0),
     ],
 )
-async def test_failed_typed_attempt_is_counted_once(bench, node, typed, status, failures):
-    async with shell_tester(bench, TWO_LINES) as tester:
+async def test_failed_typed_attempt_is_counted_once(harness, node, typed, status, failures):
+    async with shell_tester(harness, TWO_LINES) as tester:
         reporter = reporting(tester.session)
         tester.session.progress_actions.open_step("start")
         _, shell = await tester.open(node, "postgres")
@@ -276,13 +276,13 @@ async def test_failed_typed_attempt_is_counted_once(bench, node, typed, status, 
         assert [reporter.build_status().failures for _ in range(2)] == [failures] * 2
 
 
-async def test_typed_attempt_with_a_late_effect_has_not_failed(bench):
-    async with shell_tester(bench, TWO_LINES) as tester:
+async def test_typed_attempt_with_a_late_effect_has_not_failed(harness):
+    async with shell_tester(harness, TWO_LINES) as tester:
         reporter = reporting(tester.session)
         tester.session.progress_actions.open_step("start")
         _, shell = await tester.open("pgha1", "postgres")
         await tester.type(shell, NOHUP.replace("yaml", "yml"), "")
         assert reporter.build_status().failures == 0
-        bench.runner.tracker.mark_done("start")
+        harness.runner.tracker.mark_done("start")
         reporter._clock.now += 60
         assert reporter.build_status().failures == 0

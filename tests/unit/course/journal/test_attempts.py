@@ -28,10 +28,10 @@ PATIENT = substitute(START, {"within: 0.2": "within: 60"})
 
 
 class Reports:
-    """All that is made of the journal of a bench."""
+    """The reports that are built from a session's journal."""
 
-    def __init__(self, bench):
-        export = select_entries("pgha", LabNames(), bench.runner.course, bench.runner.journal, "")
+    def __init__(self, harness):
+        export = select_entries("pgha", LabNames(), harness.runner.course, harness.runner.journal, "")
         self.handout = "".join(to_handout(export))
         self.runbook = "".join(to_markdown(export))
         self.commands = [unescape(text) for text in re.findall('(?s)<pre class="command">(.*?)</pre>', self.handout)]
@@ -45,10 +45,10 @@ async def open_shell(tester, step, node="pgha1"):
     return (await tester.open(node))[1]
 
 
-async def test_stray_command_finishes_nothing(bench):
-    async with shell_tester(bench, PRINTS, START) as tester:
+async def test_stray_command_finishes_nothing(harness):
+    async with shell_tester(harness, PRINTS, START) as tester:
         await tester.type(await open_shell(tester, "prints"), "ls", "patroni.pgpass\n")
-    reports = Reports(bench)
+    reports = Reports(harness)
     assert reports.commands == ["etcdctl member list", "start etcd"] and "patroni.pgpass" not in reports.handout
     assert re.findall("<strong>(Not [a-z]+)", reports.handout) == ["Not done", "Not run"]
     assert reports.handout.count("<p>After.</p>") == 2, "the explanations stay"
@@ -57,33 +57,33 @@ async def test_stray_command_finishes_nothing(bench):
 
 
 @pytest.mark.parametrize("command", ["etcdctl member list", "etcdctl member list -w table"])
-async def test_stray_commands_around_the_real_one(bench, command):
-    async with shell_tester(bench, PRINTS) as tester:
+async def test_stray_commands_around_the_real_one(harness, command):
+    async with shell_tester(harness, PRINTS) as tester:
         terminal = await open_shell(tester, "prints", "pgha2")
         for line, printed in (("ls", "file\n"), (command, "pgha1 started\n"), ("ls", "file\n")):
             await tester.type(terminal, line, printed)
-    reports = Reports(bench)
+    reports = Reports(harness)
     assert reports.commands == list(dict.fromkeys([command, "etcdctl member list"]))
     assert reports.outcomes == [("ls", ""), (command, "done"), ("ls", "")]
     assert "Not done" not in reports.handout and "None of these" not in reports.runbook
     assert (reports.result.lessons, reports.result.begun) == ((1,), ())
 
 
-async def test_stray_command_before_the_effect_appears(bench):
-    async with shell_tester(bench, PATIENT) as tester:
+async def test_stray_command_before_the_effect_appears(harness):
+    async with shell_tester(harness, PATIENT) as tester:
         terminal = await open_shell(tester, "start")
         terminal.ran("start etcd")
         terminal.ran("ls", "file\n")
         await tester.published.until(lambda: len(tester.typed) == 2)
-        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         await tester.wait_for_checks()
-    reports = Reports(bench)
+    reports = Reports(harness)
     assert reports.commands == ["start etcd"] and reports.outcomes == [("start etcd", "done"), ("ls", "")]
     assert reports.runbook.index("✓") < reports.runbook.index("```sh\nls")
 
 
-async def test_step_that_is_done_while_its_command_runs(bench):
-    async with shell_tester(bench, PRINTS) as tester:
+async def test_step_that_is_done_while_its_command_runs(harness):
+    async with shell_tester(harness, PRINTS) as tester:
         terminal = await open_shell(tester, "prints", "pgha2")
         await tester.type(terminal, "ls", "file\n")
         terminal.begin("psql")
@@ -91,12 +91,12 @@ async def test_step_that_is_done_while_its_command_runs(bench):
         await tester.published.until(lambda: tester.session.state.is_done("prints"))
         terminal.finish()
         await tester.published.until(lambda: len(tester.typed) == 2)
-    reports = Reports(bench)
+    reports = Reports(harness)
     assert reports.commands[0] == "psql" and reports.outcomes == [("ls", ""), ("psql", "done")]
 
 
-async def test_command_stays_with_its_step_if_the_user_moves_on(bench):
-    async with shell_tester(bench, PRINTS, ASKS) as tester:
+async def test_command_stays_with_its_step_if_the_user_moves_on(harness):
+    async with shell_tester(harness, PRINTS, ASKS) as tester:
         terminal = await open_shell(tester, "prints", "pgha2")
         terminal.begin("etcdctl member list")
         await tester.published.until(lambda: tester.session.command_tracker.running_command() is not None)
@@ -106,59 +106,59 @@ async def test_command_stays_with_its_step_if_the_user_moves_on(bench):
         await tester.published.until(lambda: tester.typed)
         await tester.wait_for_checks()
         assert tester.session.state.steps == {"prints": "done", "asks": "todo"}
-    assert Reports(bench).outcomes == [("etcdctl member list", "done")]
+    assert Reports(harness).outcomes == [("etcdctl member list", "done")]
 
 
-async def test_command_of_several_lines_stays_whole(bench):
-    async with shell_tester(bench, substitute(START, {"start etcd": "|\n  cd /tmp\n  start etcd"})) as tester:
+async def test_command_of_several_lines_stays_whole(harness):
+    async with shell_tester(harness, substitute(START, {"start etcd": "|\n  cd /tmp\n  start etcd"})) as tester:
         terminal = await open_shell(tester, "start")
         await tester.type(terminal, "ls")
         await tester.type(terminal, "cd /tmp")
-        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         await tester.type(terminal, "start etcd")
-    assert Reports(bench).commands == ["cd /tmp\nstart etcd"]
+    assert Reports(harness).commands == ["cd /tmp\nstart etcd"]
 
 
-async def test_step_done_by_other_commands_credits_none_of_them(bench):
-    async with shell_tester(bench, START) as tester:
+async def test_step_done_by_other_commands_credits_none_of_them(harness):
+    async with shell_tester(harness, START) as tester:
         terminal = await open_shell(tester, "start")
         await tester.type(terminal, "etcd &")
         await tester.type(terminal, "ls")
-        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         await tester.session.step_watcher.check_now("start")
         assert tester.session.task_runner.runs["start"].command == "etcd &", "the console does not credit `ls`"
-    reports = Reports(bench)
+    reports = Reports(harness)
     assert "Done by hand" in reports.handout and reports.commands == ["etcd &", "start etcd"]
     assert reports.outcomes == [("etcd &", ""), ("ls", ""), ("", "done")] and reports.result.lessons == (1,)
 
 
-async def test_own_command_that_fails_its_checks_is_not_done(bench):
-    async with shell_tester(bench, START) as tester:
+async def test_own_command_that_fails_its_checks_is_not_done(harness):
+    async with shell_tester(harness, START) as tester:
         terminal = await open_shell(tester, "start")
         await tester.type(terminal, "start etcd")
         await tester.type(terminal, "ls")
-    reports = Reports(bench)
+    reports = Reports(harness)
     assert reports.outcomes == [("start etcd", "failed"), ("ls", "")] and reports.result.lessons == ()
     assert "<strong>Not done: " in reports.handout and "ls" not in reports.commands
 
 
-async def test_edited_command_that_fails_stands_beside_the_right_one(bench):
-    bench.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", 0, 0.1)]
-    async with shell_tester(bench, START) as tester:
+async def test_edited_command_that_fails_stands_beside_the_right_one(harness):
+    harness.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", 0, 0.1)]
+    async with shell_tester(harness, START) as tester:
         terminal = await open_shell(tester, "start")
         await tester.type(terminal, "patronictl list")
         tester.session.task_runner.run_step("start", RunOptions(command="true"))
         await tester.session.task_runner.wait()
-    reports = Reports(bench)
+    reports = Reports(harness)
     assert reports.commands == ["true", "start etcd"] and "<strong>Not done: " in reports.handout
 
 
-async def test_failed_repetition_does_not_replace_the_command_that_worked(bench):
-    async with shell_tester(bench, PRINTS) as tester:
+async def test_failed_repetition_does_not_replace_the_command_that_worked(harness):
+    async with shell_tester(harness, PRINTS) as tester:
         terminal = await open_shell(tester, "prints", "pgha2")
         await tester.type(terminal, "etcdctl member list", "pgha1 started\n")
         await tester.type(terminal, "etcdctl member list", "refused\n", 1)
-    reports = Reports(bench)
+    reports = Reports(harness)
     assert "pgha1 started" in reports.handout and "refused" not in reports.handout
     assert [outcome for _, outcome in reports.outcomes] == ["done", "failed"]
 

@@ -9,7 +9,7 @@ from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
-from tests.support.fake_lab.backend import Bench, runner_on
+from tests.support.fake_lab.backend import SessionHarness, runner_on
 from tests.support.fake_lab.course import write_course
 from tests.support.session.lifecycle import PublishedEvents, opened
 
@@ -41,7 +41,7 @@ def events(entries, name):
 
 
 async def test_answers_and_comparisons_are_noted(lab, sources, tmp_path):
-    async with opened(Bench(tmp_path / "state", lab, sources), ASKED, LISTED) as (session, _):
+    async with opened(SessionHarness(tmp_path / "state", lab, sources), ASKED, LISTED) as (session, _):
         runner = session.state.backend.runner
         assert not session.progress_actions.answer("asked", 0)
         assert runner.statuses["asked"].state == "todo"
@@ -80,9 +80,9 @@ async def test_versions_are_noted_before_the_first_step_and_once_they_are_known(
 
 
 async def test_new_step_state_and_lab_command_are_recorded(lab, sources, tmp_path):
-    bench = Bench(tmp_path / "state", lab, sources)
+    harness = SessionHarness(tmp_path / "state", lab, sources)
     write_course(tmp_path / "lessons", SEEN)
-    session = Session(SessionState("pgha"), connect=bench.connect, lessons=tmp_path / "lessons")
+    session = Session(SessionState("pgha"), connect=harness.connect, lessons=tmp_path / "lessons")
     published = PublishedEvents(session)
     await session.open()
     lab.nodes["pgha1"].processes["etcd"] = "postgres"
@@ -90,7 +90,7 @@ async def test_new_step_state_and_lab_command_are_recorded(lab, sources, tmp_pat
     await published.until(lambda: session.state.steps.get("seen") == "done")
     session.task_runner.run_lab_command("Stop", lambda _, report: lab.stop(report))
     await session.task_runner.wait()
-    kept = list(bench.runner.journal.entries())
+    kept = list(harness.runner.journal.entries())
     await session.close()
     (seen,) = events(kept, "StepSeen")
     assert (seen["step"], seen["state"]) == ("seen", "done")

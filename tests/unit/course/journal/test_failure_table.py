@@ -10,7 +10,7 @@ from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.support.course.journal_entries import COURSE, ran, select
 from tests.support.course.shipped import shipped_recording
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.waiting import until
 
 REPORT = "confirmed rows  900\nlost rows       794 (1 to 794)\nlongest gap     25.4 s, 10:45:09.3 to 10:45:34.7, a to b"
@@ -72,16 +72,16 @@ def test_recorded_course_measures_every_failure():
 
 
 async def test_console_counts_only_steps_that_are_done(tmp_path, lab, sources):
-    bench = Bench(tmp_path / "state", lab, sources)
-    session = Session(SessionState("pgha"), connect=bench.connect)
+    harness = SessionHarness(tmp_path / "state", lab, sources)
+    session = Session(SessionState("pgha"), connect=harness.connect)
     await session.open()
     try:
         await until(lambda: session.state.backend is not None and not session.state.opening)
-        bench.runner.progress.set_output(COURSE.step("lost-count"), REPORT)
+        harness.runner.progress.set_output(COURSE.step("lost-count"), REPORT)
         assert not any(failure.is_measured for failure in session.state.failures)
-        bench.runner.tracker.mark_done("lost-count")
+        harness.runner.tracker.mark_done("lost-count")
         assert [failure.outage for failure in session.state.failures if failure.is_measured] == [25.4]
-        bench.runner.progress.record("lost-count").outage = 30.1
+        harness.runner.progress.record("lost-count").outage = 30.1
         assert [failure.outage for failure in session.state.failures if failure.is_measured] == [30.1]
     finally:
         await session.close()

@@ -45,9 +45,9 @@ def prints(*pieces):
     return [*pieces, CommandResult("exited", 0, 0.1)]
 
 
-async def test_run_is_compared(bench):
-    async with opened(bench, LOOK) as (session, _):
-        node = bench.lab.nodes["pgha2"]
+async def test_run_is_compared(harness):
+    async with opened(harness, LOOK) as (session, _):
+        node = harness.lab.nodes["pgha2"]
         node.script = lambda node, command: prints(Output("stdout", PRINTED[:8]), Output("stderr", PRINTED[8:]))
         assert await ran(session, "look") == "as expected; 1 value differs, as allowed"
         node.script = lambda node, command: prints(Output("stdout", "at 11:00:00\n"))
@@ -55,10 +55,10 @@ async def test_run_is_compared(bench):
         assert session.state.steps["look"] == "done", "only the checks decide"
 
 
-async def test_missing_line_is_explained_by_the_cluster(bench):
-    async with opened(bench, LOOK) as (session, _):
+async def test_missing_line_is_explained_by_the_cluster(harness):
+    async with opened(harness, LOOK) as (session, _):
         session.state.cluster = ClusterState(Reading((health("pgha4", container="exited"),), None, 0.0))
-        bench.lab.nodes["pgha2"].script = lambda node, command: prints(Output("stdout", "at 11:00:00\n"))
+        harness.lab.nodes["pgha2"].script = lambda node, command: prints(Output("stdout", "at 11:00:00\n"))
         await ran(session, "look")
         found = session.task_runner.runs["look"].comparison
         assert [row.note for row in found.rows if row.verdict == "missing"] == [
@@ -74,8 +74,8 @@ async def test_missing_line_is_explained_by_the_cluster(bench):
         ("look", "etcdctl  member list", "as expected; 1 value differs, as allowed"),
     ],
 )
-async def test_typed_command_is_compared(bench, step, command, words):
-    async with shell_tester(bench, LIST, LOOK) as tester:
+async def test_typed_command_is_compared(harness, step, command, words):
+    async with shell_tester(harness, LIST, LOOK) as tester:
         tester.session.progress_actions.open_step(step)
         _, terminal = await tester.open()
         await tester.type(terminal, command, PRINTED)
@@ -84,11 +84,11 @@ async def test_typed_command_is_compared(bench, step, command, words):
         assert summarize(run.comparison) == words
 
 
-async def test_other_output_format_is_not_compared(bench):
+async def test_other_output_format_is_not_compared(harness):
     simple = "4ec2b2668990565b, started, pgha2, http://192.168.50.11:2380, http://192.168.50.11:2379, false"
     listed = LIST.replace("  at 10:00:00\n  pgha4 started", f"  {simple}")
     table = f"| {simple.replace(',', ' |')} |\n"
-    async with shell_tester(bench, listed) as tester:
+    async with shell_tester(harness, listed) as tester:
         tester.session.progress_actions.open_step("list")
         _, terminal = await tester.open()
         await tester.type(terminal, "etcdctl -w table member list", table)
@@ -100,11 +100,11 @@ async def test_other_output_format_is_not_compared(bench):
         assert run.comparison is not None and summarize(run.comparison) == "1 line is missing, 1 extra line"
 
 
-async def test_lines_of_a_step_are_compared_together(bench):
+async def test_lines_of_a_step_are_compared_together(harness):
     lines = "command: |\n  etcdctl member list |\n    head -1\n  date +at"
     several = LIST.replace("command: etcdctl member list", lines)
     several = several.replace("contains: [started]", "contains: [pgha4]")
-    async with shell_tester(bench, several) as tester:
+    async with shell_tester(harness, several) as tester:
         tester.session.progress_actions.open_step("list")
         _, terminal = await tester.open()
         await tester.type(terminal, "ls", "mine.sh\n")
@@ -116,18 +116,18 @@ async def test_lines_of_a_step_are_compared_together(bench):
         assert summarize(run.comparison) == "as expected; 1 value differs, as allowed"
 
 
-async def test_lines_of_a_step_without_an_output_check_are_compared_together(bench):
+async def test_lines_of_a_step_without_an_output_check_are_compared_together(harness):
     several = LIST.replace("command: etcdctl member list", "command: |\n  line=4\n  etcdctl member list")
     writes = several.partition("checks:")[0] + "checks:\n  - process: {on: [pgha2], name: patroni}\n    within: 2"
-    async with shell_tester(bench, writes) as tester:
-        bench.lab.nodes["pgha2"].processes.pop("patroni", None)
+    async with shell_tester(harness, writes) as tester:
+        harness.lab.nodes["pgha2"].processes.pop("patroni", None)
         tester.session.progress_actions.open_step("list")
         _, terminal = await tester.open()
         terminal.begin("line=4")
         terminal.begin("LANG=C etcdctl member list")
         await tester.published.until(lambda: tester.typed)
         await tester.wait_for_checks()
-        bench.lab.nodes["pgha2"].processes["patroni"] = "postgres"
+        harness.lab.nodes["pgha2"].processes["patroni"] = "postgres"
         tester.session.step_watcher.check_soon()
         await tester.published.until(lambda: tester.session.state.steps["list"] == "done")
         assert tester.session.task_runner.runs["list"].facts.startswith("typed in postgres@pgha2")
@@ -145,15 +145,15 @@ def is_running(shell, line):
     return running is not None and running.command == line
 
 
-async def test_lines_are_compared_with_the_leader_of_their_time(bench):
+async def test_lines_are_compared_with_the_leader_of_their_time(harness):
     several = LIST.replace("command: etcdctl member list", "command: |\n  echo {{leader}}\n  etcdctl member list")
-    bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    async with shell_tester(bench, several) as tester:
+    harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with shell_tester(harness, several) as tester:
         session = tester.session
         session.progress_actions.open_step("list")
         shell, terminal = await tester.open()
         for leader, line, printed in (("pgha1", "echo pgha1", ""), ("pgha3", "etcdctl member list", PRINTED)):
-            bench.feed_leader(leader)
+            harness.feed_leader(leader)
             terminal.begin(line)
             await tester.published.until(partial(is_running, shell, line))
             terminal.say(printed.encode())
@@ -164,16 +164,16 @@ async def test_lines_are_compared_with_the_leader_of_their_time(bench):
         assert session.task_runner.runs["list"].command == "echo pgha1\netcdctl member list"
 
 
-async def test_different_command_is_not_compared(bench):
+async def test_different_command_is_not_compared(harness):
     starts = LIST.replace("id: list", "id: start").partition("checks:")[0] + (
         "checks:\n  - process: {on: [pgha2], name: patroni}\n    within: 2"
     )
-    async with shell_tester(bench, starts) as tester:
-        bench.lab.nodes["pgha2"].processes.pop("patroni", None)
+    async with shell_tester(harness, starts) as tester:
+        harness.lab.nodes["pgha2"].processes.pop("patroni", None)
         tester.session.progress_actions.open_step("start")
         _, terminal = await tester.open()
         await tester.type(terminal, "true", "")
-        bench.lab.nodes["pgha2"].processes["patroni"] = "postgres"
+        harness.lab.nodes["pgha2"].processes["patroni"] = "postgres"
         await tester.type(terminal, "~/mine.sh", "of my own\n")
         await tester.published.until(lambda: tester.session.state.steps["start"] == "done")
         run = tester.session.task_runner.runs.get("start")

@@ -130,7 +130,7 @@ def test_pattern_needs_a_description(tmp_path):
 
 
 @pytest.mark.parametrize(("text", "is_reported"), [("", False), ("Prose.", True), ("After.", True)])
-def test_only_stage_work_without_text_can_be_no_page(tmp_path, text, is_reported):
+def test_only_a_setup_step_without_text_can_be_no_page(tmp_path, text, is_reported):
     write_course(tmp_path, "id: a\nkind: lab\nnode: pgha1\ncommand: ls\nexpect: x\nno_check: x\npage: false")
     path = tmp_path / "01-one.md"
     lines = [line for line in path.read_text().splitlines() if line == text or line not in ("Prose.", "After.")]

@@ -30,7 +30,7 @@ def test_every_exercise_conceals_its_cause_until_the_last_hint(record):
         assert get_concealment(lesson, step, record) == Concealment(), step.id
 
 
-def test_stage_work_of_another_course_may_hide_a_fault(record):
+def test_setup_step_of_another_course_may_hide_a_fault(record):
     lesson = shipped_course().lesson_of("week-buffers")
     lesson = replace(lesson, steps=tuple(replace(step, id=f"acme/{step.id}") for step in lesson.steps))
     exercise = next(step for step in lesson.steps if step.kind.exercise)

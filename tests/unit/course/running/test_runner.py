@@ -73,9 +73,8 @@ async def test_command_runs_and_is_logged(make, lab):
     assert (started.node, started.user, started.command) == ("pgha1", "postgres", "start etcd")
     assert started.log.read_text() == "starting\n"
     assert runner.statuses["start"].state == "done"
-    assert [entry["event"] for entry in runner.journal.entries()] == [
-        kind.__name__ for kind in kinds if kind is not OutputPrinted
-    ]
+    stored_names = [entry["event"] for entry in runner.journal.entries()]
+    assert stored_names == ["StepStarted", "CommandStarted", "CommandEnded", "ChecksSeen", "StepEnded"]
     lab.nodes["pgha1"].processes.clear()
     assert make(START).statuses["start"].done, "it stays done"
 

@@ -25,12 +25,12 @@ from tests.support.session.shells import shell_tester
 from tests.support.waiting import until
 
 
-async def test_step_is_an_entry_with_command_output_and_checks(bench):
-    async with opened(bench, START) as (session, _), following(session, bench) as page:
+async def test_step_is_an_entry_with_command_output_and_checks(harness):
+    async with opened(harness, START) as (session, _), following(session, harness) as page:
         session.progress_actions.open_step("start")
         await page.until(lambda: page.entry("start", command="start etcd", where="postgres@pgha1", output=""))
         assert page.entries["start"]["text"].endswith("Prose.")
-        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         assert session.task_runner.run_step("start", RunOptions(again=True))
         await page.until(lambda: page.entry("start", status="done") and page.entries["start"]["checks"])
         assert {check["result"] for check in page.entries["start"]["checks"]} == {"holds"}
@@ -49,8 +49,8 @@ def read_lines(lines):
     return ["".join(cell.text for cell in line) for line in lines]
 
 
-async def test_page_has_the_map_of_the_console_and_an_alarm_while_the_shop_is_down(bench):
-    async with opened(bench, START) as (session, _):
+async def test_page_has_the_map_of_the_console_and_an_alarm_while_the_shop_is_down(harness):
+    async with opened(harness, START) as (session, _):
         feed = PageFeed(session)
         session.state.cluster = cluster = observe(2)
         status = feed._build_status()
@@ -75,12 +75,12 @@ def test_map_covers_private_names_and_keeps_its_columns():
     assert read_lines(covered.small) == expected
 
 
-async def test_goal_replaces_the_checks_and_is_reached_by_this_run_only(bench_with_shells):
-    bench = bench_with_shells
+async def test_goal_replaces_the_checks_and_is_reached_by_this_run_only(harness_with_shells):
+    harness = harness_with_shells
     goal = "pgha1 has its etcd"
-    async with presentation(bench, f"{START}\n    goal: {goal}") as tester:
+    async with presentation(harness, f"{START}\n    goal: {goal}") as tester:
         serve_page(tester.session).presentation = tester.show
-        async with connected(bench) as page:
+        async with connected(harness) as page:
             await tester.wait_for("say")
             await page.until(lambda: page.entry("start", checks=[{"text": goal, "result": "pending"}]))
             await tester.run_command()
@@ -93,11 +93,11 @@ async def test_goal_replaces_the_checks_and_is_reached_by_this_run_only(bench_wi
             await page.until(lambda: page.entry("start", checks=[{"text": goal, "result": "pending"}]))
 
 
-async def test_page_follows_the_title_page_and_marks_a_command_that_did_not_run(bench_with_shells):
-    bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    async with presentation(bench_with_shells, START, titled=True) as tester:
+async def test_page_follows_the_title_page_and_marks_a_command_that_did_not_run(harness_with_shells):
+    harness_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with presentation(harness_with_shells, START, titled=True) as tester:
         serve_page(tester.session).presentation = tester.show
-        async with connected(bench_with_shells) as page:
+        async with connected(harness_with_shells) as page:
             await page.until(lambda: page.entry("_title"))
             assert page.entries["_title"]["text"].startswith("- A lesson\n\nFollows ")
             assert page.page["current"] == "_title" and "start" not in page.entries
@@ -107,31 +107,31 @@ async def test_page_follows_the_title_page_and_marks_a_command_that_did_not_run(
             await page.until(lambda: page.entry("start", status=LEFT_OUT, output=""))
 
 
-async def test_entry_is_headed_by_the_lessons_title_and_marks_a_solution(bench_with_shells):
+async def test_entry_is_headed_by_the_lessons_title_and_marks_a_solution(harness_with_shells):
     exercise = START.replace("kind: command", "kind: repair") + "\nhints: [Start it.]"
-    async with presentation(bench_with_shells, exercise) as tester:
+    async with presentation(harness_with_shells, exercise) as tester:
         serve_page(tester.session).presentation = tester.show
         step = tester.show.step.id
-        async with connected(bench_with_shells) as page:
+        async with connected(harness_with_shells) as page:
             await page.until(lambda: page.entry(step, lesson="A lesson", command="", is_solution=False))
             await tester.run_command()
             await tester.wait_for("seen")
             await page.until(lambda: page.entry(step, is_solution=True))
 
 
-async def test_server_that_starts_later_shows_earlier_steps(bench):
-    async with opened(bench, ASKS, START) as (session, _):
+async def test_server_that_starts_later_shows_earlier_steps(harness):
+    async with opened(harness, ASKS, START) as (session, _):
         serve_page(session)
         for step in ("asks", "start"):
             session.progress_actions.open_step(step)
             session.bus.notice("something happened")
-        async with connected(bench) as page:
+        async with connected(harness) as page:
             await page.until(lambda: len(page.entries) == 2)
             assert page.page["current"] == "start"
 
 
-async def test_output_of_a_typed_command_arrives_without_secrets(bench):
-    async with shell_tester(bench, PRINTS) as tester, following(tester.session, bench) as page:
+async def test_output_of_a_typed_command_arrives_without_secrets(harness):
+    async with shell_tester(harness, PRINTS) as tester, following(tester.session, harness) as page:
         tester.session.progress_actions.open_step("prints")
         _, terminal = await tester.open()
         terminal.begin("etcdctl member list")
@@ -141,17 +141,17 @@ async def test_output_of_a_typed_command_arrives_without_secrets(bench):
         terminal.finish()
 
 
-async def test_running_command_names_the_leader_of_its_start(bench):
-    bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+async def test_running_command_names_the_leader_of_its_start(harness):
+    harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
     async with (
-        shell_tester(bench, PRINTS.replace("member list", "--leader {{leader}}")) as tester,
-        following(tester.session, bench) as page,
+        shell_tester(harness, PRINTS.replace("member list", "--leader {{leader}}")) as tester,
+        following(tester.session, harness) as page,
     ):
         session = tester.session
         session.progress_actions.open_step("prints")
         _, terminal = await tester.open()
         for leader in ("pgha2", "pgha3"):
-            bench.feed_leader(leader)
+            harness.feed_leader(leader)
             if leader == "pgha2":
                 terminal.begin("etcdctl --leader pgha2")
                 await tester.published.until(session.command_tracker.running_command)
@@ -160,8 +160,8 @@ async def test_running_command_names_the_leader_of_its_start(bench):
         terminal.finish()
 
 
-async def test_other_commands_of_the_presenter_are_not_shown(bench):
-    async with shell_tester(bench, PRINTS) as tester, connected(bench) as page:
+async def test_other_commands_of_the_presenter_are_not_shown(harness):
+    async with shell_tester(harness, PRINTS) as tester, connected(harness) as page:
         feed = serve_page(tester.session)
         tester.session.progress_actions.open_step("prints")
         _, terminal = await tester.open()
@@ -174,8 +174,8 @@ async def test_other_commands_of_the_presenter_are_not_shown(bench):
         terminal.finish()
 
 
-async def test_votes_are_hidden_until_the_question_is_answered(bench):
-    async with opened(bench, ASKS) as (session, published), following(session, bench) as page:
+async def test_votes_are_hidden_until_the_question_is_answered(harness):
+    async with opened(harness, ASKS) as (session, published), following(session, harness) as page:
         session.bus.publish(QuestionShown("asks", "How many?", ("one", "two"), 5.0))
         await page.until(lambda: page.entry("asks") and page.entries["asks"]["question"]["open"])
         page.send({"votes": {"step": "early", "counts": [9, 9]}})
@@ -191,13 +191,13 @@ async def test_votes_are_hidden_until_the_question_is_answered(bench):
         assert page.entries["asks"]["question"]["right"] == 1 and page.entries["asks"]["explanation"] == "Yes."
 
 
-async def test_failure_in_a_presentation_is_not_shown(bench_with_shells, monkeypatch):
-    bench = bench_with_shells
+async def test_failure_in_a_presentation_is_not_shown(harness_with_shells, monkeypatch):
+    harness = harness_with_shells
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: "permission denied\n"))
-    async with presentation(bench, START) as tester:
+    async with presentation(harness, START) as tester:
         feed = serve_page(tester.session)
         feed.presentation = tester.show
-        async with connected(bench) as page:
+        async with connected(harness) as page:
             await tester.wait_for("say")
             # etcd does not start, so the check fails.
             await tester.run_command()
@@ -213,13 +213,13 @@ async def test_failure_in_a_presentation_is_not_shown(bench_with_shells, monkeyp
             assert [check["result"] for check in page.entries["start"]["checks"]] == ["fails"]
 
 
-async def test_explanation_follows_the_result_of_a_presented_step(bench_with_shells):
-    bench = bench_with_shells
-    bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    async with presentation(bench, START) as tester:
+async def test_explanation_follows_the_result_of_a_presented_step(harness_with_shells):
+    harness = harness_with_shells
+    harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with presentation(harness, START) as tester:
         feed = serve_page(tester.session)
         feed.presentation = tester.show
-        async with connected(bench) as page:
+        async with connected(harness) as page:
             await tester.wait_for("say")
             await page.until(lambda: page.entry("start", explanation=""))
             tester.show.next()
@@ -227,11 +227,11 @@ async def test_explanation_follows_the_result_of_a_presented_step(bench_with_she
             await page.until(lambda: page.entry("start", explanation="After."))
 
 
-async def test_votes_of_two_servers_count_together(bench):
+async def test_votes_of_two_servers_count_together(harness):
     async with (
-        opened(bench, ASKS) as (session, published),
-        following(session, bench) as first,
-        connected(bench) as second,
+        opened(harness, ASKS) as (session, published),
+        following(session, harness) as first,
+        connected(harness) as second,
     ):
         session.bus.publish(QuestionShown("asks", "How many?", ("one", "two"), 5.0))
         for page, counts in ((first, [1, 2]), (second, [3, 0])):
@@ -240,11 +240,11 @@ async def test_votes_of_two_servers_count_together(bench):
         await published.until(lambda: VotesCounted("asks", (4, 2)) in published.events)
 
 
-async def test_address_of_a_stopped_server_is_forgotten(bench):
-    async with opened(bench, START) as (session, published), following(session, bench) as first:
+async def test_address_of_a_stopped_server_is_forgotten(harness):
+    async with opened(harness, START) as (session, published), following(session, harness) as first:
         first.send({"address": "http://127.0.0.1:1/abcd2345/"})
         await published.until(lambda: session.state.page_address)
-        async with connected(bench) as second:
+        async with connected(harness) as second:
             second.send({"address": "http://127.0.0.1:2/abcd2345/"})
             await published.until(lambda: ":2/" in session.state.page_address)
         await published.until(lambda: ":1/" in session.state.page_address)
@@ -253,21 +253,21 @@ async def test_address_of_a_stopped_server_is_forgotten(bench):
 @pytest.mark.parametrize(
     "message", [{"do": "next"}, {"viewers": -1}, {"votes": {"step": "x", "counts": ["1"]}}, {"address": "x" * 1000}]
 )
-async def test_unexpected_messages_end_the_connection(bench, message):
-    async with opened(bench, START) as (session, _), following(session, bench) as page:
+async def test_unexpected_messages_end_the_connection(harness, message):
+    async with opened(harness, START) as (session, _), following(session, harness) as page:
         page.send(message)
         async with asyncio.timeout(5):
             while await page.reader.readline():
                 pass
 
 
-async def test_failed_update_ends_the_connection(bench, monkeypatch, caplog):
+async def test_failed_update_ends_the_connection(harness, monkeypatch, caplog):
     def fails():
         raise RuntimeError("a fault of ours")
 
-    async with opened(bench, START) as (session, _):
+    async with opened(harness, START) as (session, _):
         feed = serve_page(session)
-        async with connected(bench) as page:
+        async with connected(harness) as page:
             await page.until(lambda: page.page)
             monkeypatch.setattr(feed, "update", fails)
             async with asyncio.timeout(5):
@@ -276,12 +276,12 @@ async def test_failed_update_ends_the_connection(bench, monkeypatch, caplog):
     assert "a fault of ours" in caplog.text
 
 
-async def test_client_keeps_the_page_and_reports_to_the_console(bench):
+async def test_client_keeps_the_page_and_reports_to_the_console(harness):
     page = AudiencePageState()
-    client = FeedClient(bench.folder, page, "http://127.0.0.1:1/abcd2345/")
+    client = FeedClient(harness.folder, page, "http://127.0.0.1:1/abcd2345/")
     running = asyncio.ensure_future(client.run())
     try:
-        async with opened(bench, START) as (session, published):
+        async with opened(harness, START) as (session, published):
             serve_page(session)
             session.progress_actions.open_step("start")
             await published.until(lambda: b'"step": "start"' in page.changes_since(0)[1])

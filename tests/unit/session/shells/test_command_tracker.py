@@ -11,8 +11,8 @@ from tests.support.substitution import substitute
 
 
 @pytest.mark.parametrize(("node", "user"), [("pgha1", "postgres"), ("pgha2", "root")])
-async def test_command_typed_on_wrong_node_is_reported(bench, node, user):
-    async with shell_tester(bench, PRINTS) as tester:
+async def test_command_typed_on_wrong_node_is_reported(harness, node, user):
+    async with shell_tester(harness, PRINTS) as tester:
         tester.session.progress_actions.open_step("prints")
         _, wrong = await tester.open(node, user)
         await tester.type(wrong, "ls", "")
@@ -26,8 +26,8 @@ async def test_command_typed_on_wrong_node_is_reported(bench, node, user):
         assert await tester.session.diagnose("prints") == (), "it was typed where it belongs"
 
 
-async def test_patronictl_without_configuration_is_reported(bench):
-    async with shell_tester(bench, PRINTS) as tester:
+async def test_patronictl_without_configuration_is_reported(harness):
+    async with shell_tester(harness, PRINTS) as tester:
         tester.session.progress_actions.open_step("prints")
         _, shell = await tester.open("pgha2", "postgres")
         refused = "Error: Can not find suitable configuration of distributed configuration store\n"
@@ -38,8 +38,8 @@ async def test_patronictl_without_configuration_is_reported(bench):
         assert await tester.session.diagnose("prints") == ()
 
 
-async def test_systemctl_is_reported(bench):
-    async with shell_tester(bench, PRINTS) as tester:
+async def test_systemctl_is_reported(harness):
+    async with shell_tester(harness, PRINTS) as tester:
         tester.session.progress_actions.open_step("prints")
         _, shell = await tester.open("pgha2", "postgres")
         published = []
@@ -50,9 +50,9 @@ async def test_systemctl_is_reported(bench):
         assert NoticePosted(f"{found.problem} {found.fix}", "warning") in published
 
 
-async def test_wrong_node_gets_no_advice_to_start_the_service_there(bench):
+async def test_wrong_node_gets_no_advice_to_start_the_service_there(harness):
     step = substitute(START, {"command: start etcd": "command: sudo systemctl start etcd"})
-    async with shell_tester(bench, step) as tester:
+    async with shell_tester(harness, step) as tester:
         tester.session.progress_actions.open_step("start")
         _, shell = await tester.open("pgha2", "postgres")
         published = []
@@ -62,24 +62,24 @@ async def test_wrong_node_gets_no_advice_to_start_the_service_there(bench):
         assert not [event for event in published if isinstance(event, NoticePosted)]
 
 
-async def test_wrong_node_does_not_matter_once_the_step_is_done(bench):
+async def test_wrong_node_does_not_matter_once_the_step_is_done(harness):
     step = substitute(START, {"command: start etcd": "command: |\n  cd /tmp\n  start etcd"})
-    async with shell_tester(bench, step) as tester:
+    async with shell_tester(harness, step) as tester:
         tester.session.progress_actions.open_step("start")
         _, terminal = await tester.open("pgha2", "root")
         await tester.type(terminal, "start etcd", "")
         (found,) = await tester.session.diagnose("start")
         assert found.name == "typed-elsewhere"
-        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         await tester.type(terminal, "start etcd", "")
         assert tester.session.state.steps["start"] == "done"
         assert await tester.session.diagnose("start") == (), "the effect counts, not the terminal"
 
 
-async def test_command_with_another_replica_counts(bench, lab, sources):
+async def test_command_with_another_replica_counts(harness, lab, sources):
     cluster_of_three(lab, sources)
     step = substitute(PRINTS, {"etcdctl member list": 'psql -h {{replica}} -c "select 1"', "pgha2": "pgha1"})
-    async with shell_tester(bench, step) as tester:
+    async with shell_tester(harness, step) as tester:
         tester.session.progress_actions.open_step("prints")
         _, terminal = await tester.open("pgha1")
         await tester.type(terminal, 'psql -h {{replica}} -c "select 1"', "could not translate host name\n", 2)
@@ -99,11 +99,11 @@ checks:
   - process: {on: [pgha1], name: etcd}"""
 
 
-async def test_crash_by_hand_completes_only_the_step_on_the_screen(bench):
+async def test_crash_by_hand_completes_only_the_step_on_the_screen(harness):
     """The next step measures the same crash with other settings, so it must not be skipped."""
-    processes = bench.lab.nodes["pgha1"].processes
+    processes = harness.lab.nodes["pgha1"].processes
     processes["etcd"] = "postgres"
-    async with shell_tester(bench, CRASH, CRASH.replace("id: crash", "id: again")) as tester:
+    async with shell_tester(harness, CRASH, CRASH.replace("id: crash", "id: again")) as tester:
         steps = tester.session.state.steps
         tester.session.progress_actions.open_step("crash")
         _, terminal = await tester.open("pgha1")
@@ -121,10 +121,10 @@ async def test_crash_by_hand_completes_only_the_step_on_the_screen(bench):
         assert not tester.session.state.is_done("again") and steps["again"] == "todo"
 
 
-async def test_output_of_all_lines_is_kept_if_one_is_a_loop(bench):
+async def test_output_of_all_lines_is_kept_if_one_is_a_loop(harness):
     """bash stores a loop of several lines as one line."""
     lines = "|\n  etcdctl version\n  for n in 1 2; do\n    sleep $n\n  done\n  etcdctl member list"
-    async with shell_tester(bench, substitute(PRINTS, {"etcdctl member list": lines})) as tester:
+    async with shell_tester(harness, substitute(PRINTS, {"etcdctl member list": lines})) as tester:
         tester.session.progress_actions.open_step("prints")
         _, terminal = await tester.open("pgha2", "postgres")
         await tester.type(terminal, "etcdctl version", "3.5\n")
@@ -133,10 +133,10 @@ async def test_output_of_all_lines_is_kept_if_one_is_a_loop(bench):
         assert tester.session.state.backend.runner.get_output("prints").split() == ["3.5", "pgha1", "started"]
 
 
-async def test_command_with_a_continued_line_is_the_own_one(bench):
+async def test_command_with_a_continued_line_is_the_own_one(harness):
     """bash stores it without the backslash."""
     lines = "|\n  etcdctl \\\n    member list"
-    async with shell_tester(bench, substitute(PRINTS, {"etcdctl member list": lines})) as tester:
+    async with shell_tester(harness, substitute(PRINTS, {"etcdctl member list": lines})) as tester:
         tester.session.progress_actions.open_step("prints")
         _, terminal = await tester.open("pgha2", "postgres")
         await tester.type(terminal, "etcdctl   member list", "pgha1 started\n")
@@ -146,10 +146,10 @@ async def test_command_with_a_continued_line_is_the_own_one(bench):
 @pytest.mark.parametrize(
     ("command", "is_compared"), [("etcdctl member list | grep pgha1", True), ("etcdctl member list", False)]
 )
-async def test_only_the_steps_own_command_can_print_unexpected_output(bench, command, is_compared):
+async def test_only_the_steps_own_command_can_print_unexpected_output(harness, command, is_compared):
     """A user who types from memory leaves out the filter, and is still right."""
     step = substitute(PRINTS, {"command: etcdctl member list": "command: etcdctl member list | grep pgha1"})
-    async with shell_tester(bench, f"{step}\nexpect: pgha1 started") as tester:
+    async with shell_tester(harness, f"{step}\nexpect: pgha1 started") as tester:
         tester.session.progress_actions.open_step("prints")
         _, terminal = await tester.open("pgha2", "postgres")
         await tester.type(terminal, command, "pgha1 started\npgha2 started\n")
@@ -157,18 +157,18 @@ async def test_only_the_steps_own_command_can_print_unexpected_output(bench, com
         assert (tester.session.task_runner.runs["prints"].comparison is not None) == is_compared
 
 
-async def test_output_that_looks_like_an_echo_completes_the_step(bench):
-    async with shell_tester(bench, PRINTS) as tester:
+async def test_output_that_looks_like_an_echo_completes_the_step(harness):
+    async with shell_tester(harness, PRINTS) as tester:
         tester.session.progress_actions.open_step("prints")
         shell, terminal = await tester.open("pgha2", "postgres")
         shell.write(b"etcdctl member list\rpg")
         await tester.type(terminal, "etcdctl member list", "pgha1 started\n")
         assert tester.session.state.is_done("prints")
-        assert bench.runner.progress.record("prints").output == "pgha1 started\n"
+        assert harness.runner.progress.record("prints").output == "pgha1 started\n"
 
 
-async def test_echo_of_keys_typed_ahead_is_not_reported_as_a_difference(bench):
-    async with shell_tester(bench, f"{PRINTS}\nexpect: pgha1 started") as tester:
+async def test_echo_of_keys_typed_ahead_is_not_reported_as_a_difference(harness):
+    async with shell_tester(harness, f"{PRINTS}\nexpect: pgha1 started") as tester:
         tester.session.progress_actions.open_step("prints")
         shell, terminal = await tester.open("pgha2", "postgres")
         shell.write(b"etcdctl member list\rls")
@@ -178,8 +178,8 @@ async def test_echo_of_keys_typed_ahead_is_not_reported_as_a_difference(bench):
 
 
 @pytest.mark.parametrize(("kind", "names"), [("command", ["typo"]), ("repair\nhints: [Think.]", [])])
-async def test_typo_is_pointed_at_unless_that_gives_an_exercise_away(bench, kind, names):
-    async with shell_tester(bench, substitute(PRINTS, {"kind: command": f"kind: {kind}"})) as tester:
+async def test_typo_is_pointed_at_unless_that_gives_an_exercise_away(harness, kind, names):
+    async with shell_tester(harness, substitute(PRINTS, {"kind: command": f"kind: {kind}"})) as tester:
         tester.session.progress_actions.open_step("prints")
         _, shell = await tester.open("pgha2", "postgres")
         await tester.type(shell, "etcdctl membr list", "Error: unknown command\n", 1)
@@ -190,8 +190,8 @@ SWITCHES = f"id: switch\nkind: command\nnode: pgha1\ncommand: {SWITCHOVER}\n{NEV
 
 
 @pytest.mark.parametrize("typed", [SWITCHOVER, "patronictl switchover"])
-async def test_typed_refusal_is_the_reason_at_once(bench, typed):
-    async with shell_tester(bench, SWITCHES) as tester:
+async def test_typed_refusal_is_the_reason_at_once(harness, typed):
+    async with shell_tester(harness, SWITCHES) as tester:
         tester.session.progress_actions.open_step("switch")
         _, terminal = await tester.open("pgha1")
         published = []
@@ -202,6 +202,6 @@ async def test_typed_refusal_is_the_reason_at_once(bench, typed):
         found, *_ = await tester.session.diagnose("switch")
         assert NO_CANDIDATE in found.problem
         assert NoticePosted(f"{found.problem} {found.fix}", "warning") in published
-        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         await tester.type(terminal, typed, "")
         assert tester.session.state.is_done("switch")

@@ -15,15 +15,15 @@ from pghalab.session import session as session_module
 from pghalab.session.events import CommandTyped, NoticePosted
 from pghalab.session.shells.ipc_server import ShellReporter
 from tests.support.course.sample_steps import LISTED, PRINTS
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.fake_lab.shell import FakeTerminal
 from tests.support.session.shells import shell_tester
 
 
 @pytest.fixture
-def bench(tmp_path, lab, sources, monkeypatch):
+def harness(tmp_path, lab, sources, monkeypatch):
     monkeypatch.setattr(json_lines, "RECONNECT_SECONDS", 0.02)
-    return Bench(tmp_path / "state", lab, sources)
+    return SessionHarness(tmp_path / "state", lab, sources)
 
 
 @asynccontextmanager
@@ -49,9 +49,12 @@ async def connected(reporter):
 
 
 @pytest.mark.parametrize("depth", [0, 120], ids=["near", "with a path that is too long for a socket"])
-async def test_command_in_another_terminal_counts(bench, depth):
-    bench.folder = bench.folder / ("x" * depth) if depth else bench.folder
-    async with shell_tester(bench, PRINTS) as tester, shell_in_another_terminal(bench.folder) as (terminal, reporter):
+async def test_command_in_another_terminal_counts(harness, depth):
+    harness.folder = harness.folder / ("x" * depth) if depth else harness.folder
+    async with (
+        shell_tester(harness, PRINTS) as tester,
+        shell_in_another_terminal(harness.folder) as (terminal, reporter),
+    ):
         tester.session.progress_actions.open_step("prints")
         await connected(reporter)
         await type_member(terminal, reporter)
@@ -61,16 +64,16 @@ async def test_command_in_another_terminal_counts(bench, depth):
         assert [(event.run.node, event.run.user, event.run.command, event.run.status) for event in events] == [
             ("pgha2", "postgres", "member", 0)
         ]
-        kept = [entry["event"] for entry in bench.runner.journal.entries()]
+        kept = [entry["event"] for entry in harness.runner.journal.entries()]
         assert kept[:3] == ["CommandStarted", "CommandEnded", "StepSeen"]
 
 
-async def test_reporter_reconnects(bench):
-    async with shell_in_another_terminal(bench.folder) as (terminal, reporter):
+async def test_reporter_reconnects(harness):
+    async with shell_in_another_terminal(harness.folder) as (terminal, reporter):
         await type_member(terminal, reporter)
         assert reporter.console is None
         for _ in range(2):
-            async with shell_tester(bench, PRINTS) as tester:
+            async with shell_tester(harness, PRINTS) as tester:
                 tester.session.progress_actions.open_step("prints")
                 await connected(reporter)
                 await type_member(FakeTerminal("postgres", "pgha2", (80, 24), 7), reporter)
@@ -80,45 +83,45 @@ async def test_reporter_reconnects(bench):
                     await asyncio.sleep(0.01)
 
 
-async def test_read_only_console_has_no_socket(bench):
-    bench.driver = "another console"
-    async with shell_tester(bench, PRINTS) as tester:
+async def test_read_only_console_has_no_socket(harness):
+    harness.driver = "another console"
+    async with shell_tester(harness, PRINTS) as tester:
         assert tester.session.state.read_only
-        assert await ipc.connect(bench.folder) is None and not (bench.folder / "door").exists()
+        assert await ipc.connect(harness.folder) is None and not (harness.folder / "door").exists()
 
 
-async def test_socket_closes_when_another_console_has_control(bench, monkeypatch):
+async def test_socket_closes_when_another_console_has_control(harness, monkeypatch):
     monkeypatch.setattr(session_module, "RETRY_SECONDS", 0.01)
     answer: list[bool | None] = [None]
 
     def claim():
-        bench.driver = "another console" if answer[0] is False else ""
+        harness.driver = "another console" if answer[0] is False else ""
         return answer[0]
 
-    bench.claim = claim
-    async with shell_tester(bench, PRINTS) as tester:
-        reader, writer = await connect(bench.folder)
+    harness.claim = claim
+    async with shell_tester(harness, PRINTS) as tester:
+        reader, writer = await connect(harness.folder)
         answer[0] = False
         await tester.published.until(lambda: tester.session.state.read_only)
         async with asyncio.timeout(5):
             assert await is_closed(reader)
         writer.close()
-        assert await ipc.connect(bench.folder) is None
+        assert await ipc.connect(harness.folder) is None
 
 
 @pytest.mark.parametrize(
     "message",
     [b"hello\n", b'{"iam": "nobody"}\n', b'{"enter": "?"}\n', b"[" * 100_000 + b"\n", b"x" * (ipc.MAX_LINE_BYTES + 10)],
 )
-async def test_invalid_message_disconnects_only_its_sender(bench, message):
-    async with shell_tester(bench, PRINTS) as tester:
-        found = await connect(bench.folder)
+async def test_invalid_message_disconnects_only_its_sender(harness, message):
+    async with shell_tester(harness, PRINTS) as tester:
+        found = await connect(harness.folder)
         found[1].write(message)
         async with asyncio.timeout(5):
             assert await is_closed(found[0])
         found[1].close()
         tester.session.progress_actions.open_step("prints")
-        async with shell_in_another_terminal(bench.folder) as (terminal, reporter):
+        async with shell_in_another_terminal(harness.folder) as (terminal, reporter):
             await connected(reporter)
             await type_member(terminal, reporter)
             await tester.published.until(lambda: tester.session.state.steps["prints"] == "done")
@@ -127,7 +130,7 @@ async def test_invalid_message_disconnects_only_its_sender(bench, message):
         )
 
 
-async def test_named_client_reaches_its_handler(bench):
+async def test_named_client_reaches_its_handler(harness):
     heard = []
     left = asyncio.Event()
 
@@ -139,9 +142,9 @@ async def test_named_client_reaches_its_handler(bench):
         finally:
             left.set()
 
-    async with shell_tester(bench, PRINTS) as tester:
+    async with shell_tester(harness, PRINTS) as tester:
         tester.session.ipc_server.add_handler("notes", host)
-        reader, writer = await connect(bench.folder)
+        reader, writer = await connect(harness.folder)
         writer.write(b'{"iam": "notes"}\n{"do": "next"}\n')
         async with asyncio.timeout(5):
             assert await reader.readline() == b'"welcome"\n'

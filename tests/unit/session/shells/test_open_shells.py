@@ -19,15 +19,15 @@ from pghalab.session.session import Session
 from pghalab.session.state import DONE_BY_CHECKS, SessionState
 from pghalab.terminal import TerminalEmulator
 from tests.support.course.sample_steps import LISTED, PRINTS, START, starts_etcd
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.fake_lab.sources import cluster_of_three
 from tests.support.session.shells import shell_tester
 from tests.support.substitution import substitute
 
 
-async def test_shell_waits_for_the_first_connection(bench, monkeypatch):
-    async with shell_tester(bench, START) as tester:
-        node = bench.lab.nodes["pgha2"]
+async def test_shell_waits_for_the_first_connection(harness, monkeypatch):
+    async with shell_tester(harness, START) as tester:
+        node = harness.lab.nodes["pgha2"]
 
         async def unconnected(*_):
             raise LabError("not connected yet.", node="pgha2", kind="connecting")
@@ -44,13 +44,13 @@ async def test_shell_waits_for_the_first_connection(bench, monkeypatch):
         assert node.shells[0].typed == b"early\r"
 
 
-async def test_shell_passes_input_and_output(bench):
-    async with shell_tester(bench, START) as tester:
+async def test_shell_passes_input_and_output(harness):
+    async with shell_tester(harness, START) as tester:
         shell = tester.session.shells.open("pgha2", "postgres", (80, 24), tester.draw)
         shell.write(b"early\r")
         shell.resize(100, 30)
         await tester.published.until(lambda: shell.state == "open")
-        (terminal,) = bench.lab.nodes["pgha2"].shells
+        (terminal,) = harness.lab.nodes["pgha2"].shells
         assert terminal.typed == b"early\r" and terminal.sizes[-1] == (100, 30)
         terminal.say(b"\x1b[1mhello")
         await tester.published.until(lambda: tester.drawn == b"\x1b[1mhello")
@@ -66,8 +66,8 @@ async def test_shell_passes_input_and_output(bench):
         assert tester.session.shells.all == []
 
 
-async def test_slow_drawing_pauses_the_node(bench):
-    async with shell_tester(bench, START) as tester:
+async def test_slow_drawing_pauses_the_node(harness):
+    async with shell_tester(harness, START) as tester:
         may = asyncio.Event()
         drawn = []
 
@@ -76,8 +76,8 @@ async def test_slow_drawing_pauses_the_node(bench):
             await may.wait()
 
         tester.session.shells.open("pgha1", "root", (80, 24), draw)
-        await tester.published.until(lambda: bench.lab.nodes["pgha1"].shells)
-        (terminal,) = bench.lab.nodes["pgha1"].shells
+        await tester.published.until(lambda: harness.lab.nodes["pgha1"].shells)
+        (terminal,) = harness.lab.nodes["pgha1"].shells
         for piece in (b"one", b"two", b"three"):
             terminal.say(piece)
         await tester.published.until(lambda: drawn)
@@ -88,21 +88,21 @@ async def test_slow_drawing_pauses_the_node(bench):
         await tester.published.until(lambda: len(drawn) == 3)
 
 
-async def test_shell_that_cannot_open_has_a_reason(bench):
-    async with shell_tester(bench, START) as tester:
+async def test_shell_that_cannot_open_has_a_reason(harness):
+    async with shell_tester(harness, START) as tester:
         with pytest.raises(LabError, match="no node pgha9"):
             tester.session.shells.open("pgha9", "root", (80, 24), tester.draw)
         tester.link("pgha1", "down", "it does not answer.")
         shell = tester.session.shells.open("pgha1", "root", (80, 24), tester.draw)
         await tester.published.until(lambda: shell.state == "closed")
         assert tester.shell_events() == [ShellClosed(1, "pgha1", "root", None, "pgha1: it does not answer.")]
-    closed = Session(SessionState("pgha"), connect=bench.connect)
+    closed = Session(SessionState("pgha"), connect=harness.connect)
     with pytest.raises(LabError, match="not open yet"):
         closed.shells.open("pgha1", "root", (80, 24), tester.draw)
 
 
-async def test_busy_node_gets_another_attempt(bench):
-    node = bench.lab.nodes["pgha1"]
+async def test_busy_node_gets_another_attempt(harness):
+    node = harness.lab.nodes["pgha1"]
     opens = node.opens
     attempts = []
 
@@ -113,14 +113,14 @@ async def test_busy_node_gets_another_attempt(bench):
         return opens(*args)
 
     node.opens = slow
-    async with shell_tester(bench, START) as tester:
+    async with shell_tester(harness, START) as tester:
         shell = tester.session.shells.open("pgha1", "root", (80, 24), tester.draw)
         await tester.published.until(lambda: shell.state == "open")
         assert len(attempts) == 2
 
 
-async def test_shell_reopens_when_its_node_returns(bench):
-    async with shell_tester(bench, START) as tester:
+async def test_shell_reopens_when_its_node_returns(harness):
+    async with shell_tester(harness, START) as tester:
         shell, terminal = await tester.open()
         shell.write(b"select 1")
         terminal.end(None)
@@ -137,7 +137,7 @@ async def test_shell_reopens_when_its_node_returns(bench):
         tester.link("pgha2", "connecting")
         tester.link("pgha2", "up")
         await tester.published.until(lambda: shell.state == "open")
-        again = bench.lab.nodes["pgha2"].shells[-1]
+        again = harness.lab.nodes["pgha2"].shells[-1]
         assert again is not terminal and again.typed == b"" and terminal.closed
         assert tester.shell_events()[-1] == ShellOpened(1, "pgha2", "postgres", again=True)
         assert b"pgha2 is back. This is a new shell" in tester.drawn
@@ -146,9 +146,9 @@ async def test_shell_reopens_when_its_node_returns(bench):
 
 
 @pytest.mark.parametrize("program", [b"", b"\x1b[?1049h\x1b[2J\x1b[3;5Hvim"], ids=["a command", "a program's screen"])
-async def test_lost_shell_keeps_its_output(bench, program):
+async def test_lost_shell_keeps_its_output(harness, program):
     pane = TerminalEmulator(60, 12, lambda reply: None)
-    async with shell_tester(bench, START) as tester:
+    async with shell_tester(harness, START) as tester:
         shell, terminal = await tester.open()
         terminal.say(b"first\r\nsecond\r\n$ sleep 60\r\n" + program)
         await tester.published.until(lambda: tester.drawn.endswith(program) and b"sleep" in tester.drawn)
@@ -162,29 +162,29 @@ async def test_lost_shell_keeps_its_output(bench, program):
     assert shown == ["$ first", "second", "$ sleep 60", "[pghalab: connection to this shell lost: it is frozen.]"]
 
 
-async def test_short_link_loss_reopens_the_shell(bench):
-    async with shell_tester(bench, START) as tester:
+async def test_short_link_loss_reopens_the_shell(harness):
+    async with shell_tester(harness, START) as tester:
         shell, terminal = await tester.open()
         tester.link("pgha2", "down", "it was lost.")
         tester.link("pgha2", "up")
         terminal.end(None)
-        await tester.published.until(lambda: len(bench.lab.nodes["pgha2"].shells) == 2 and shell.state == "open")
+        await tester.published.until(lambda: len(harness.lab.nodes["pgha2"].shells) == 2 and shell.state == "open")
         kinds = [type(event) for event in tester.shell_events() if not isinstance(event, ShellMarked)]
         assert kinds == [ShellOpened, ShellLost, ShellOpened]
 
 
-async def test_killed_shell_stays_closed(bench, monkeypatch):
+async def test_killed_shell_stays_closed(harness, monkeypatch):
     monkeypatch.setattr("pghalab.session.shells.open_shells.LINK_REPORT_SECONDS", 0.05)
-    async with shell_tester(bench, START) as tester:
+    async with shell_tester(harness, START) as tester:
         shell, terminal = await tester.open()
         terminal.end(None)
         await tester.published.until(lambda: shell.state == "closed")
         assert tester.shell_events()[-1] == ShellClosed(1, "pgha2", "postgres", None, "it was killed by a signal")
-        assert len(bench.lab.nodes["pgha2"].shells) == 1
+        assert len(harness.lab.nodes["pgha2"].shells) == 1
 
 
-async def test_close_ends_the_terminal(bench):
-    async with shell_tester(bench, START) as tester:
+async def test_close_ends_the_terminal(harness):
+    async with shell_tester(harness, START) as tester:
         one, terminal = await tester.open()
         two, other = await tester.open("pgha1", "root")
         assert [shell.number for shell in tester.session.shells.all] == [1, 2]
@@ -197,13 +197,13 @@ async def test_close_ends_the_terminal(bench):
     assert other.closed and two.state == "closed"
 
 
-async def test_typed_command_is_in_the_journal(bench):
-    async with shell_tester(bench, START) as tester:
+async def test_typed_command_is_in_the_journal(harness):
+    async with shell_tester(harness, START) as tester:
         tester.session.progress_actions.open_step("start")
         _, terminal = await tester.open("pgha1", "root")
         typed = await tester.type(terminal, "ls \x1b[31m/nowhere", "ls: no such\x07 file\n", 2)
         assert typed.step == "start" and typed.command == "ls /nowhere" and typed.status == 2
-        started, ended = list(bench.runner.journal.entries())[-2:]
+        started, ended = list(harness.runner.journal.entries())[-2:]
         assert started["event"] == "CommandStarted"
         assert started["typed"] is True
         assert (started["node"], started["user"], started["command"]) == ("pgha1", "root", "ls /nowhere")
@@ -212,13 +212,13 @@ async def test_typed_command_is_in_the_journal(bench):
         assert "start" not in tester.session.task_runner.runs
 
 
-async def test_typed_command_completes_the_step(bench):
-    async with shell_tester(bench, START) as tester:
+async def test_typed_command_completes_the_step(harness):
+    async with shell_tester(harness, START) as tester:
         tester.session.progress_actions.open_step("start")
         _, terminal = await tester.open("pgha1")
         await tester.wait_for_checks()
         terminal.begin("nohup etcd &")
-        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         terminal.finish()
         await tester.published.until(lambda: tester.session.state.steps["start"] == "done")
         await tester.wait_for_checks()
@@ -227,13 +227,13 @@ async def test_typed_command_completes_the_step(bench):
         run = tester.session.task_runner.runs["start"]
         assert run.outcome == "done" and run.command == "nohup etcd &"
         assert run.facts.startswith("typed in postgres@pgha1 · 0.")
-    again = Bench(bench.folder, bench.lab, bench.sources)
+    again = SessionHarness(harness.folder, harness.lab, harness.sources)
     async with shell_tester(again, START) as later:
         assert later.session.state.describe_completion("start") == words
 
 
-async def test_effect_of_a_typed_command_is_awaited(bench):
-    async with shell_tester(bench, substitute(START, {"within: 0.2": "within: 600"})) as tester:
+async def test_effect_of_a_typed_command_is_awaited(harness):
+    async with shell_tester(harness, substitute(START, {"within: 0.2": "within: 600"})) as tester:
         tester.session.progress_actions.open_step("start")
         _, terminal = await tester.open("pgha1")
         terminal.ran("start etcd", "", 0)
@@ -241,25 +241,25 @@ async def test_effect_of_a_typed_command_is_awaited(bench):
         run = tester.session.task_runner.runs["start"]
         assert run.awaits_effect and not run.active
         assert run.activity.startswith("checking · typed in postgres@pgha1 · 0.")
-        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         tester.session.step_watcher.check_soon()
         await tester.published.until(lambda: tester.session.task_runner.runs["start"].outcome == "done")
         assert tester.session.state.describe_completion("start").startswith("done by your command")
 
 
-async def test_command_is_described_as_it_ran(bench):
+async def test_command_is_described_as_it_ran(harness):
     step_text = PRINTS.replace("node: pgha2", 'node: "{{leader}}"').replace("member list", "--leader {{leader}}")
-    bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    async with shell_tester(bench, step_text) as tester:
+    harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with shell_tester(harness, step_text) as tester:
         session = tester.session
         step = session.state.course.step("prints")
         session.progress_actions.open_step("prints")
-        bench.feed_leader("pgha2")
+        harness.feed_leader("pgha2")
         before = session.get_command(step)
         assert (before.who, before.text) == ("postgres@pgha2", "etcdctl --leader pgha2")
         _, terminal = await tester.open("pgha2")
         await tester.type(terminal, "PGPASSWORD=hidden etcdctl  --leader pgha2", LISTED)
-        bench.feed_leader("pgha3")
+        harness.feed_leader("pgha3")
         assert session.state.get_target(step).node == "pgha3"
         assert session.get_command(step) == before, "the step shows the command that ran"
         await tester.type(terminal, "echo pgha1 started", LISTED)
@@ -267,8 +267,8 @@ async def test_command_is_described_as_it_ran(bench):
         assert session.get_command(step).who == "postgres@pgha3"
 
 
-async def test_typed_command_without_effect_fails(bench):
-    async with shell_tester(bench, START) as tester:
+async def test_typed_command_without_effect_fails(harness):
+    async with shell_tester(harness, START) as tester:
         tester.session.progress_actions.open_step("start")
         _, terminal = await tester.open("pgha1")
         await tester.type(terminal, "start etcd")
@@ -276,7 +276,7 @@ async def test_typed_command_without_effect_fails(bench):
         assert tester.session.task_runner.runs["start"].reason.startswith("etcd is not running on pgha1")
 
 
-async def test_output_of_an_editor_is_left_out(bench):
+async def test_output_of_an_editor_is_left_out(harness):
     edits = """id: edit
 kind: edit
 node: pgha1
@@ -284,8 +284,8 @@ edit: {ttl: 20}
 checks:
   - config: {values: {ttl: 20}}
     within: 0.2"""
-    cluster_of_three(bench.lab, bench.sources)
-    async with shell_tester(bench, edits) as tester:
+    cluster_of_three(harness.lab, harness.sources)
+    async with shell_tester(harness, edits) as tester:
         tester.session.progress_actions.open_step("edit")
         _, terminal = await tester.open("pgha1")
         drawn = "\x1b[?1049h\x1b[H~\r\n~\x1b[?1049l"
@@ -295,23 +295,23 @@ checks:
         assert run.buffer.lines == ["+ttl: 21", "Configuration changed"] and "ttl is 30" in run.reason
 
 
-async def test_running_command_can_complete_the_step(bench):
-    async with shell_tester(bench, START) as tester:
+async def test_running_command_can_complete_the_step(harness):
+    async with shell_tester(harness, START) as tester:
         tester.session.progress_actions.open_step("start")
         _, terminal = await tester.open("pgha1")
         terminal.begin("etcd")
         await tester.published.until(tester.session.command_tracker.running_command)
-        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         tester.session.step_watcher.check_soon()
         await tester.published.until(lambda: tester.session.state.describe_completion("start"))
         assert tester.session.task_runner.runs["start"].how is None
 
 
-async def test_change_without_a_typed_command(bench):
-    async with shell_tester(bench, START) as tester:
+async def test_change_without_a_typed_command(harness):
+    async with shell_tester(harness, START) as tester:
         tester.session.progress_actions.open_step("start")
         await tester.open("pgha1")
-        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         tester.session.step_watcher.check_soon()
         await tester.published.until(lambda: tester.session.state.steps["start"] == "done")
         assert tester.session.state.describe_completion("start") == DONE_BY_CHECKS
@@ -327,32 +327,32 @@ async def test_change_without_a_typed_command(bench):
         ("pgha2", "postgres", LISTED, b"etcdctl --write-out=simple member list\rls", True),
     ],
 )
-async def test_output_completes_a_step(bench, node, user, printed, ahead, done):
-    async with shell_tester(bench, PRINTS) as tester:
+async def test_output_completes_a_step(harness, node, user, printed, ahead, done):
+    async with shell_tester(harness, PRINTS) as tester:
         tester.session.progress_actions.open_step("prints")
         shell, terminal = await tester.open(node, user)
         shell.write(ahead)
         await tester.type(terminal, "etcdctl --write-out=simple member list", printed)
         assert (tester.session.state.steps["prints"] == "done") is done
-        assert (bench.runner.progress.record("prints").output is not None) is done
+        assert (harness.runner.progress.record("prints").output is not None) is done
         assert ("prints" in tester.session.task_runner.runs) is done
         assert bool(tester.session.state.describe_completion("prints")) is done
         await tester.type(terminal, "ls", "nothing\n")
         assert (tester.session.state.steps["prints"] == "done") is done
 
 
-async def test_failed_command_is_the_last_run(bench):
-    async with shell_tester(bench, PRINTS) as tester:
+async def test_failed_command_is_the_last_run(harness):
+    async with shell_tester(harness, PRINTS) as tester:
         tester.session.progress_actions.open_step("prints")
         _, terminal = await tester.open()
         await tester.type(terminal, "etcdctl  member list", "connection refused\n", 1)
         run = tester.session.task_runner.runs["prints"]
         assert run.outcome == "failed" and run.buffer.lines == ["connection refused"] and run.reason
-        assert bench.runner.progress.record("prints").output == "connection refused\n", "it proves no earlier run"
+        assert harness.runner.progress.record("prints").output == "connection refused\n", "it proves no earlier run"
 
 
-async def test_typed_input_is_no_output(bench):
-    async with shell_tester(bench, PRINTS) as tester:
+async def test_typed_input_is_no_output(harness):
+    async with shell_tester(harness, PRINTS) as tester:
         tester.session.progress_actions.open_step("prints")
         shell, terminal = await tester.open()
         terminal.begin("cat")
@@ -366,9 +366,9 @@ async def test_typed_input_is_no_output(bench):
         assert tester.session.state.steps["prints"] == "todo"
 
 
-async def test_open_dialogue_completes_a_step(bench, monkeypatch):
+async def test_open_dialogue_completes_a_step(harness, monkeypatch):
     monkeypatch.setattr("pghalab.session.shells.command_tracker.OPEN_STEP_INTERVAL", 0.01)
-    async with shell_tester(bench, PRINTS) as tester:
+    async with shell_tester(harness, PRINTS) as tester:
         tester.session.progress_actions.open_step("prints")
         shell, terminal = await tester.open()
         terminal.begin("PGUSER=postgres psql -h pgha1")
@@ -382,8 +382,8 @@ async def test_open_dialogue_completes_a_step(bench, monkeypatch):
         await tester.published.until(lambda: tester.typed)
 
 
-async def test_pasted_lines_are_separate_commands(bench):
-    async with shell_tester(bench, PRINTS) as tester:
+async def test_pasted_lines_are_separate_commands(harness):
+    async with shell_tester(harness, PRINTS) as tester:
         tester.session.progress_actions.open_step("prints")
         shell, terminal = await tester.open()
         shell.write(b"\x1b[200~member\nls\x1b[201~")
@@ -399,11 +399,11 @@ async def test_pasted_lines_are_separate_commands(bench):
         assert tester.session.task_runner.runs["prints"].reason == "", "an unknown status is no failure"
 
 
-async def test_last_line_of_a_command_decides(bench):
+async def test_last_line_of_a_command_decides(harness):
     command = "command: |\n  etcdctl member list\n  start etcd"
     starts = "started]}\n  - process: {on: [pgha2], name: etcd}\n    within: 0.1"
     step = substitute(PRINTS, {"command: etcdctl member list": command, "started]}": starts})
-    async with shell_tester(bench, step) as tester:
+    async with shell_tester(harness, step) as tester:
         tester.session.progress_actions.open_step("prints")
         _, terminal = await tester.open()
         terminal.begin("etcdctl member list")
@@ -412,7 +412,7 @@ async def test_last_line_of_a_command_decides(bench):
         await tester.published.until(lambda: tester.typed)
         await tester.wait_for_checks()
         assert "prints" not in tester.session.task_runner.runs, "the second line still runs"
-        bench.lab.nodes["pgha2"].processes["etcd"] = "postgres"
+        harness.lab.nodes["pgha2"].processes["etcd"] = "postgres"
         terminal.finish()
         await tester.published.until(lambda: len(tester.typed) == 2)
         await tester.wait_for_checks()
@@ -420,8 +420,8 @@ async def test_last_line_of_a_command_decides(bench):
         assert run.outcome == "done" and run.command == "etcdctl member list\nstart etcd"
 
 
-async def test_parallel_commands_in_two_shells(bench):
-    async with shell_tester(bench, PRINTS, START) as tester:
+async def test_parallel_commands_in_two_shells(harness):
+    async with shell_tester(harness, PRINTS, START) as tester:
         tester.session.progress_actions.open_step("prints")
         _, one = await tester.open()
         _, two = await tester.open("pgha1", "root")
@@ -442,9 +442,9 @@ async def test_parallel_commands_in_two_shells(bench):
         assert "postgres@pgha2" in tester.session.state.describe_completion("prints")
 
 
-async def test_one_line_of_a_step_can_be_retyped(bench):
+async def test_one_line_of_a_step_can_be_retyped(harness):
     several = substitute(PRINTS, {"command: etcdctl member list": "command: |\n  hostname\n  etcdctl endpoint status"})
-    async with shell_tester(bench, several) as tester:
+    async with shell_tester(harness, several) as tester:
         tester.session.progress_actions.open_step("prints")
         _, terminal = await tester.open()
         await tester.type(terminal, "hostname", "pgha1\n")
@@ -455,29 +455,29 @@ async def test_one_line_of_a_step_can_be_retyped(bench):
         assert tester.session.state.steps["prints"] == "done"
 
 
-async def test_lines_of_a_step_typed_one_by_one(bench):
+async def test_lines_of_a_step_typed_one_by_one(harness):
     several = substitute(PRINTS, {"command: etcdctl member list": "command: |\n  hostname\n  etcdctl endpoint status"})
-    async with shell_tester(bench, several) as tester:
+    async with shell_tester(harness, several) as tester:
         tester.session.progress_actions.open_step("prints")
         _, terminal = await tester.open()
         await tester.type(terminal, "echo started", "started\n")
         await tester.type(terminal, "ls", "nothing\n")
         await tester.type(terminal, "hostname", "pgha1\n")
         # Two lines before: the step has no more than two.
-        assert bench.runner.progress.record("prints").output is None
+        assert harness.runner.progress.record("prints").output is None
         await tester.type(terminal, "echo started", "started\n", 1)
         assert tester.session.state.steps["prints"] == "done"
         run = tester.session.task_runner.runs["prints"]
         assert run.command == "hostname\necho started" and run.buffer.lines == ["pgha1", "started"]
-        assert bench.runner.progress.record("prints").output == "pgha1\nstarted\n"
+        assert harness.runner.progress.record("prints").output == "pgha1\nstarted\n"
         assert "an error (status 1)" in run.facts and tester.session.state.describe_completion("prints")
 
 
-async def test_shell_without_marks_is_reported(bench):
-    async with shell_tester(bench, PRINTS) as tester:
+async def test_shell_without_marks_is_reported(harness):
+    async with shell_tester(harness, PRINTS) as tester:
         shell = tester.session.shells.open("pgha2", "postgres", (80, 24), tester.draw)
         await tester.published.until(lambda: shell.state == "open")
-        (terminal,) = bench.lab.nodes["pgha2"].shells
+        (terminal,) = harness.lab.nodes["pgha2"].shells
         terminal.say(b"$ ")
         await tester.published.until(lambda: tester.drawn)
         shell.write(b"l")
@@ -498,23 +498,23 @@ async def test_shell_without_marks_is_reported(bench):
         assert tester.typed[0].status is None and tester.session.state.steps["prints"] == "todo"
 
 
-async def test_read_only_console_writes_nothing(bench):
-    bench.driver = "another console"
-    async with shell_tester(bench, PRINTS) as tester:
+async def test_read_only_console_writes_nothing(harness):
+    harness.driver = "another console"
+    async with shell_tester(harness, PRINTS) as tester:
         tester.session.progress_actions.open_step("prints")
         _, terminal = await tester.open()
         await tester.type(terminal, "member", LISTED)
         assert tester.session.state.read_only and tester.session.state.steps["prints"] == "todo"
-        assert list(bench.runner.journal.entries()) == [] and not (bench.folder / "journal").exists()
+        assert list(harness.runner.journal.entries()) == [] and not (harness.folder / "journal").exists()
 
 
-async def test_step_run_by_the_console_is_not_typed(bench):
-    async with shell_tester(bench, START) as tester:
+async def test_step_run_by_the_console_is_not_typed(harness):
+    async with shell_tester(harness, START) as tester:
         tester.session.progress_actions.open_step("start")
         _, terminal = await tester.open("pgha1")
         await tester.type(terminal, "ls")
 
-        bench.lab.nodes["pgha1"].script = starts_etcd
+        harness.lab.nodes["pgha1"].script = starts_etcd
         assert tester.session.task_runner.run_step("start")
         await tester.published.until(
             lambda: tester.session.state.steps["start"] == "done" and not tester.session.task_runner.busy

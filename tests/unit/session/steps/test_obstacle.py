@@ -7,7 +7,7 @@ import pytest
 from pghalab.course.events import CheckResult
 from pghalab.session.steps import step_watcher
 from tests.support.course.preparation import READ, starts
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.fake_lab.containers import new_containers
 from tests.support.fake_lab.sources import cluster_of_three
 from tests.support.session.lifecycle import opened
@@ -15,10 +15,10 @@ from tests.support.waiting import until
 
 
 @pytest.fixture
-def bench(tmp_path, lab, sources, monkeypatch):
+def harness(tmp_path, lab, sources, monkeypatch):
     monkeypatch.setattr(step_watcher, "find_condition", lambda course, lesson: "cluster")
     monkeypatch.setattr(step_watcher.StepWatcher, "run", AsyncMock())
-    return Bench(tmp_path / "state", lab, sources)
+    return SessionHarness(tmp_path / "state", lab, sources)
 
 
 async def check(session):
@@ -27,18 +27,18 @@ async def check(session):
 
 
 @pytest.mark.parametrize("silent", [("pgha1",), ("pgha3",), ("pgha1", "pgha2", "pgha3", "pgha4", "pgha5")])
-async def test_nodes_that_are_connecting_are_not_an_obstacle(bench, lab, sources, silent):
+async def test_nodes_that_are_connecting_are_not_an_obstacle(harness, lab, sources, silent):
     cluster_of_three(lab, sources)
     for name in silent:
         lab.nodes[name].link = "connecting"
         lab.nodes[name].run = AsyncMock(side_effect=TimeoutError)
-    async with opened(bench, READ) as (session, _):
+    async with opened(harness, READ) as (session, _):
         session.progress_actions.open_step("a")
         assert await check(session) == ""
 
 
-async def test_obstacle_stays_until_there_is_an_answer(bench):
-    async with opened(bench, READ) as (session, _):
+async def test_obstacle_stays_until_there_is_an_answer(harness):
+    async with opened(harness, READ) as (session, _):
         session.progress_actions.open_step("a")
         obstacle = await check(session)
         assert "etcd" in obstacle
@@ -48,9 +48,9 @@ async def test_obstacle_stays_until_there_is_an_answer(bench):
         assert [await check(session), await check(session)] == [obstacle, ""]
 
 
-async def test_open_console_notices_new_volumes(bench, lab):
+async def test_open_console_notices_new_volumes(harness, lab):
     new_containers(lab, 1, "ssh-ed25519 first")
-    async with opened(bench, READ, starts("pgha1")) as (session, _):
+    async with opened(harness, READ, starts("pgha1")) as (session, _):
         runner = session.state.backend.runner
         await until(lambda: runner.progress.cluster)
         runner.tracker.mark_done("pgha1")

@@ -10,33 +10,33 @@ from pghalab.lab.types import CommandResult
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from pghalab.session.steps.retake import offer_retakes
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.fake_lab.retake_lesson import obey, write_lesson
 from tests.support.session.lifecycle import PublishedEvents
 from tests.support.session.shells import ShellTester
 
 
 @pytest.fixture
-def bench(tmp_path, lab, sources):
+def harness(tmp_path, lab, sources):
     lab.nodes["pgha1"].script = obey
     lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    return Bench(tmp_path / "state", lab, sources)
+    return SessionHarness(tmp_path / "state", lab, sources)
 
 
 @asynccontextmanager
-async def finished_lesson(bench, *, end=True):
+async def finished_lesson(harness, *, end=True):
     """Open a session in which pghalab has run the lesson, apart from its first exercise."""
     session = Session(
-        SessionState("pgha"), connect=bench.connect, lessons=write_lesson(bench.folder.parent / "lessons", end=end)
+        SessionState("pgha"), connect=harness.connect, lessons=write_lesson(harness.folder.parent / "lessons", end=end)
     )
     published = PublishedEvents(session)
     await session.open()
     try:
-        await published.until(lambda: bench.opened)
+        await published.until(lambda: harness.opened)
         for step in session.state.course.steps:
-            assert [event async for event in bench.runner.run(step.id)][-1].outcome in ("done", "already")
-        bench.runner.progress.record("first-repair").solved = "alone"
-        yield ShellTester(bench, session, published)
+            assert [event async for event in harness.runner.run(step.id)][-1].outcome in ("done", "already")
+        harness.runner.progress.record("first-repair").solved = "alone"
+        yield ShellTester(harness, session, published)
     finally:
         await session.close()
 
@@ -45,8 +45,8 @@ def offer(session, days):
     return [step.id for step in offer_retakes(session.state, date.today() + timedelta(days))]
 
 
-def list_solved(bench):
-    runner = bench.runner
+def list_solved(harness):
+    runner = harness.runner
     return [get_solved(runner.progress, runner.course.step(step)) for step in ("first-repair", "repair")]
 
 
@@ -56,55 +56,55 @@ async def retake(session):
     await session.task_runner.wait()
 
 
-async def test_solution_is_offered_on_one_later_day(bench):
-    async with finished_lesson(bench) as tester:
-        today = date.fromtimestamp(bench.runner.progress.record("repair").at)
+async def test_solution_is_offered_on_one_later_day(harness):
+    async with finished_lesson(harness) as tester:
+        today = date.fromtimestamp(harness.runner.progress.record("repair").at)
         assert offer_retakes(tester.session.state, today) == []
         assert [offer(tester.session, days) for days in (3, 3, 4)] == [["repair"], ["repair"], []]
-        assert '"offered_on": "2' in (bench.folder / "progress.json").read_text()
+        assert '"offered_on": "2' in (harness.folder / "progress.json").read_text()
 
 
-async def test_exercise_whose_result_stays_is_not_offered(bench):
-    async with finished_lesson(bench, end=False) as tester:
+async def test_exercise_whose_result_stays_is_not_offered(harness):
+    async with finished_lesson(harness, end=False) as tester:
         assert offer(tester.session, 1) == []
 
 
-async def test_only_the_exercise_is_open_again_and_has_its_fault(bench):
-    async with finished_lesson(bench) as tester:
+async def test_only_the_exercise_is_open_again_and_has_its_fault(harness):
+    async with finished_lesson(harness) as tester:
         session = tester.session
-        processes = bench.lab.nodes["pgha1"].processes
+        processes = harness.lab.nodes["pgha1"].processes
         await retake(session)
         await session.step_watcher.check_now("repair")
         assert "etcd" not in processes and "repair" not in session.task_runner.runs
         assert [step for step, state in session.state.steps.items() if state != "done"] == ["repair"]
-        assert bench.runner.find_unfinished_lesson() is not None, "its end has to put everything back"
+        assert harness.runner.find_unfinished_lesson() is not None, "its end has to put everything back"
         _, terminal = await tester.open()
         await tester.type(terminal, "ssh pgha1 etcd")
         processes["etcd"] = "postgres"
         await session.step_watcher.check_now("repair")
-        assert list_solved(bench) == ["alone", "alone"]
+        assert list_solved(harness) == ["alone", "alone"]
         session.setup_steps.go_on(session.state.course.step("end"))
         await session.setup_steps.wait()
-        assert bench.runner.find_unfinished_lesson() is None
+        assert harness.runner.find_unfinished_lesson() is None
 
 
-async def test_place_moves_to_the_exercise(bench):
-    async with finished_lesson(bench) as tester:
+async def test_place_moves_to_the_exercise(harness):
+    async with finished_lesson(harness) as tester:
         await retake(tester.session)
         assert tester.session.state.place == "repair"
 
 
-async def test_second_solution_is_not_offered_again(bench):
-    async with finished_lesson(bench) as tester:
+async def test_second_solution_is_not_offered_again(harness):
+    async with finished_lesson(harness) as tester:
         assert offer(tester.session, 1) == ["repair"]
         await retake(tester.session)
-        assert [event async for event in bench.runner.run("repair")][-1].outcome == "done"
-        assert list_solved(bench) == ["alone", "solution"] and offer(tester.session, 2) == []
+        assert [event async for event in harness.runner.run("repair")][-1].outcome == "done"
+        assert list_solved(harness) == ["alone", "solution"] and offer(tester.session, 2) == []
 
 
-async def test_exercise_stays_done_if_its_fault_cannot_be_caused(bench):
-    async with finished_lesson(bench) as tester:
-        bench.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
+async def test_exercise_stays_done_if_its_fault_cannot_be_caused(harness):
+    async with finished_lesson(harness) as tester:
+        harness.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
         await retake(tester.session)
         assert tester.session.task_runner.lab_outcome()[1]
-        assert tester.session.state.is_done("repair") and list_solved(bench) == ["alone", "solution"]
+        assert tester.session.state.is_done("repair") and list_solved(harness) == ["alone", "solution"]

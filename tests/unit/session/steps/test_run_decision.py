@@ -6,7 +6,7 @@ from pghalab.session.live_run import LiveRun
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from pghalab.session.steps.run_decision import decide_run
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.fake_lab.course import write_course
 from tests.support.fake_lab.retake_lesson import obey, write_lesson
 from tests.support.substitution import substitute
@@ -21,7 +21,9 @@ async def session(tmp_path, lab, sources):
     path = lessons / "01-one.md"
     path.write_text(substitute(path.read_text(), {"id: first-break\n": "id: first-break\ndrill: true\n"}))
     write_course(lessons, "id: other\nkind: command\nnode: pgha1\ncommand: ls\nno_check: A test.", lesson="two")
-    opened = Session(SessionState("pgha"), connect=Bench(tmp_path / "state", lab, sources).connect, lessons=lessons)
+    opened = Session(
+        SessionState("pgha"), connect=SessionHarness(tmp_path / "state", lab, sources).connect, lessons=lessons
+    )
     await opened.open()
     yield opened
     await opened.close()

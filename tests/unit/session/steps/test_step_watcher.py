@@ -10,7 +10,7 @@ from pghalab.lab import polling
 from pghalab.session.events import ClusterUpdated
 from pghalab.session.steps import step_watcher
 from tests.support.course.sample_steps import READ
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.session.lifecycle import opened
 from tests.support.session.shells import shell_tester
 from tests.support.waiting import until
@@ -28,11 +28,11 @@ checks:
 async def test_late_result_completes_a_step_that_the_user_has_left(tmp_path, monkeypatch, late_answers, slowdown):
     monkeypatch.setattr(evaluator, "CONNECT_TIMEOUT_SECONDS", 0.0)
     monkeypatch.setattr(step_execution, "CONNECT_TIMEOUT_SECONDS", 0.0)
-    bench = Bench(tmp_path / "state")
-    bench.lab.slowdown = slowdown
-    node = bench.lab.nodes["pgha1"]
+    harness = SessionHarness(tmp_path / "state")
+    harness.lab.slowdown = slowdown
+    node = harness.lab.nodes["pgha1"]
     node.slow = late_answers
-    async with opened(bench, START, READ) as (session, _):
+    async with opened(harness, START, READ) as (session, _):
         session.progress_actions.open_step("read")
         assert session.task_runner.run_step("start")
         await session.task_runner.wait()
@@ -52,7 +52,7 @@ def idle_at_once(monkeypatch):
 
 async def wait_until_idle(tester, monkeypatch):
     """Return once ten intervals in a row have passed without a command on the step's node."""
-    node = tester.bench.lab.nodes["pgha1"]
+    node = tester.harness.lab.nodes["pgha1"]
     get_factor = polling.Backoff.get_factor
     commands = []
 
@@ -66,13 +66,13 @@ async def wait_until_idle(tester, monkeypatch):
 
 @pytest.mark.parametrize("activity", ["typing", "command", "event"])
 async def test_idle_step_is_checked_again_when_something_happens(tmp_path, monkeypatch, idle_at_once, activity):
-    bench = Bench(tmp_path / "state")
-    async with shell_tester(bench, START) as tester:
+    harness = SessionHarness(tmp_path / "state")
+    async with shell_tester(harness, START) as tester:
         session = tester.session
         shell, terminal = await tester.open()
         session.progress_actions.open_step("start")
         await wait_until_idle(tester, monkeypatch)
-        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         await wait_until_idle(tester, monkeypatch)
         assert not session.state.is_done("start")
         if activity == "typing":

@@ -56,17 +56,17 @@ def test_exercise_hides_the_countdown_that_only_the_log_has_started():
     assert "DCS" in repr(cluster) and "DCS" not in repr(hidden)
 
 
-async def test_open_question_hides_decisions_at_once(bench):
-    async with opened(bench, READ, ASKS) as (session, _):
+async def test_open_question_hides_decisions_at_once(harness):
+    async with opened(harness, READ, ASKS) as (session, _):
         actions = session.progress_actions
         actions.open_step("read")
-        bench.feed(("event", DECISION))
+        harness.feed(("event", DECISION))
         assert session.state.cluster.events == (DECISION,)
         published = []
         session.bus.listen(published.append)
         actions.open_step("asks")
         assert session.state.cluster.events == ()
-        bench.feed(("event", replace(DECISION, node="pgha2")))
+        harness.feed(("event", replace(DECISION, node="pgha2")))
         assert DECISION.text not in repr(published)
         actions.answer("asks", 1)
         assert len(session.state.cluster.events) == 2
@@ -79,11 +79,11 @@ async def test_open_question_hides_decisions_at_once(bench):
         assert session.state.cluster.events == ()
 
 
-async def test_audience_board_and_exports_get_no_decision(bench):
-    async with opened(bench, READ) as (session, _), following(session, bench) as page:
-        bench.feed(("event", DECISION), *list_updates(find_state("crash", "waiting")))
+async def test_audience_board_and_exports_get_no_decision(harness):
+    async with opened(harness, READ) as (session, _), following(session, harness) as page:
+        harness.feed(("event", DECISION), *list_updates(find_state("crash", "waiting")))
         await page.until(lambda: "expires in" in repr(page.page))
-        journal = bench.runner.journal
+        journal = harness.runner.journal
         assert DECISION in read_recent_events(journal)
         for output in (page.page, page.entries, reporting(session).build_status(), read_journal(journal).entries):
             assert DECISION.text not in repr(output) and "are waiting" not in repr(output)

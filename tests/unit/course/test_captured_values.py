@@ -1,4 +1,4 @@
-"""Stage work, the values that steps keep, failures that span several steps, and lessons that gain steps."""
+"""Setup steps, captured values, failures that span several steps, and lessons that gain steps."""
 
 import pytest
 
@@ -13,8 +13,8 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.running.reporting import SilentReporter, run_step, run_steps
 from tests.support.course.preparation import prepare
 from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.setup_step_lesson import LESSON, play_on
 from tests.support.fake_lab.sources import FakeSources
-from tests.support.fake_lab.staged_lesson import LESSON, play_on
 
 
 def load(folder, text=LESSON):
@@ -127,7 +127,7 @@ async def test_interrupted_run_continues_after_its_failure_is_gone(open_runner, 
     assert all(runner.statuses[step].done for step in ("choose", "start", "solve", "clean"))
 
 
-async def test_stage_work_is_in_neither_runbook_nor_handout(open_runner):
+async def test_setup_step_is_in_neither_runbook_nor_handout(open_runner):
     runner = open_runner()
     await prepare(runner, "choose")
     for step in ("choose", "start"):

@@ -1,4 +1,4 @@
-"""Lesson 39's recipes save the rows of a diverged old leader on a cluster with a past."""
+"""Lesson 39's recipes save the rows of a diverged old leader on a production-like cluster."""
 
 from __future__ import annotations
 
@@ -10,28 +10,28 @@ DIVERGED_INVOICES = 200
 NAMES = {"orders": "invoices", "receipt": "customer_id, number", "{{diverged_leader}}": OLD_LEADER}
 
 
-async def test_rescue_saves_every_invoice(past):
-    await diverge(past)
-    assert len(await past.find_missing()) == DIVERGED_INVOICES
+async def test_rescue_saves_every_invoice(production):
+    await diverge(production)
+    assert len(await production.find_missing()) == DIVERGED_INVOICES
 
     # A copy can take the subscription's slot only while the leader does not use it, as in a failover.
-    await past.query("alter subscription prices disable")
-    await follow(past, "start-a-copy")
+    await production.query("alter subscription prices disable")
+    await follow(production, "start-a-copy")
 
     # The lesson saves the rows first. The other order also proves that the copy shares no file with the original.
-    await past.wait(OLD_LEADER, f"curl -s localhost:8008/cluster | grep '\"{OLD_LEADER}\"'")
-    assert "Success" in await follow(past, "reinit")
-    await past.wait_for_replicas()
-    assert await past.run(OLD_LEADER, f"readlink {past.data_dir}/pg_wal") == WAL_DIR
-    assert f"INSERT 0 {DIVERGED_INVOICES}" in await follow(past, "rescue-rows")
-    await past.wait_for_invoices(3)
+    await production.wait(OLD_LEADER, f"curl -s localhost:8008/cluster | grep '\"{OLD_LEADER}\"'")
+    assert "Success" in await follow(production, "reinit")
+    await production.wait_for_replicas()
+    assert await production.run(OLD_LEADER, f"readlink {production.data_dir}/pg_wal") == WAL_DIR
+    assert f"INSERT 0 {DIVERGED_INVOICES}" in await follow(production, "rescue-rows")
+    await production.wait_for_invoices(3)
 
     # pgBackRest refuses the WAL of a directory that is not its `pg1-path`, so the archive would not show an attempt.
     archiver = "select count(*) from pg_stat_activity where backend_type = 'archiver'"
-    assert await past.run(OLD_LEADER, f'psql -p 5433 -Atc "{archiver}"') == "0"
-    await past.run(OLD_LEADER, "pg_ctl stop -D /pgdata/17/rescue")
-    await past.query("alter subscription prices enable")
-    await past.assert_whole()
+    assert await production.run(OLD_LEADER, f'psql -p 5433 -Atc "{archiver}"') == "0"
+    await production.run(OLD_LEADER, "pg_ctl stop -D /pgdata/17/rescue")
+    await production.query("alter subscription prices enable")
+    await production.assert_whole()
 
 
 async def diverge(cluster):

@@ -1,4 +1,4 @@
-"""Stage work in a presentation: a line of progress on the next page."""
+"""Setup steps in a presentation: a line of progress on the next page."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.support.course.shipped import shipped_course
-from tests.support.fake_lab.backend import Bench
+from tests.support.fake_lab.backend import SessionHarness
 from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.setup_step_lesson import play_on
 from tests.support.fake_lab.shop_lesson import SHOP, write_shop
-from tests.support.fake_lab.staged_lesson import play_on
 from tests.support.session.lifecycle import PublishedEvents
 from tests.support.session.page_feed import connected, serve_page
 from tests.support.session.presentation import PresentationTester
@@ -24,7 +24,7 @@ from tests.support.substitution import substitute
 
 
 @pytest.fixture
-def bench(tmp_path, lab, sources, monkeypatch):
+def harness(tmp_path, lab, sources, monkeypatch):
     def obeys(line):
         if "start haproxy" in line:
             lab.nodes["pgha2"].processes["haproxy"] = "postgres"
@@ -36,16 +36,16 @@ def bench(tmp_path, lab, sources, monkeypatch):
     for node in lab.nodes.values():
         node.opens = BashTerminal
     write_shop(tmp_path / "lessons", substitute(SHOP, {"## Kill it\n": "## Kill it\n\nWatch the map.\n"}))
-    return Bench(tmp_path / "state", lab, sources)
+    return SessionHarness(tmp_path / "state", lab, sources)
 
 
 @asynccontextmanager
-async def presentation(bench, **options):
-    session = Session(SessionState("pgha"), connect=bench.connect, lessons=bench.folder.parent / "lessons")
+async def presentation(harness, **options):
+    session = Session(SessionState("pgha"), connect=harness.connect, lessons=harness.folder.parent / "lessons")
     published = PublishedEvents(session)
     await session.open()
-    await published.until(lambda: bench.opened)
-    tester = PresentationTester(bench, session, published, **options)
+    await published.until(lambda: harness.opened)
+    tester = PresentationTester(harness, session, published, **options)
     tester.show.open()
     try:
         await tester.wait_for("say")
@@ -55,61 +55,61 @@ async def presentation(bench, **options):
         await session.close()
 
 
-def has_shop(bench):
-    return "pgbouncer" in bench.lab.nodes["pgha4"].processes
+def has_shop(harness):
+    return "pgbouncer" in harness.lab.nodes["pgha4"].processes
 
 
-async def test_one_key_shows_the_next_page_and_runs_its_stage_work(bench):
-    async with presentation(bench) as tester:
+async def test_one_key_shows_the_next_page_and_runs_its_setup_steps(harness):
+    async with presentation(harness) as tester:
         assert tester.status.next_title == "Kill it"
         tester.show.next()
         assert tester.show.page.id == "kill" and describe_setup_step(tester.show) == "◐ Open the shop…"
         await tester.wait_for("ready", "kill")
-        assert has_shop(bench) and tester.status.command.who == "postgres@pgha2"
+        assert has_shop(harness) and tester.status.command.who == "postgres@pgha2"
         tester.advance(600)
         assert tester.is_at("ready") and not tester.shell.entered, "the command waits for a key"
         tester.show.back()
         assert tester.show.history.page[0].title == "Begin"
 
 
-async def test_stage_work_that_was_only_opened_waits_for_a_key(bench):
-    async with presentation(bench) as tester:
+async def test_setup_step_that_was_only_opened_waits_for_a_key(harness):
+    async with presentation(harness) as tester:
         tester.show.skip()
         tester.advance(600)
         assert tester.show.page.id == "kill" and describe_setup_step(tester.show) == "○ First: Open the shop"
         assert not tester.show.player.preparing
-    async with presentation(bench) as tester:
+    async with presentation(harness) as tester:
         assert tester.show.is_continued and tester.show.step.id == "open"
-        assert not tester.show.player.preparing and not has_shop(bench)
+        assert not tester.show.player.preparing and not has_shop(harness)
         tester.show.next()
         await tester.wait_for("say", "kill")
-        assert has_shop(bench)
+        assert has_shop(harness)
 
 
-async def test_failed_stage_work_keeps_the_page_and_can_run_again(bench):
-    async with presentation(bench) as tester:
-        bench.lab.nodes["pgha4"].script = lambda *_: [Output("stderr", "no room\n"), CommandResult("exited", 0, 0.1)]
+async def test_failed_setup_step_keeps_the_page_and_can_run_again(harness):
+    async with presentation(harness) as tester:
+        harness.lab.nodes["pgha4"].script = lambda *_: [Output("stderr", "no room\n"), CommandResult("exited", 0, 0.1)]
         tester.show.next()
         await tester.wait_for("stopped", "open")
         assert tester.show.page.id == "kill" and describe_setup_step(tester.show) == "◇ Open the shop: not done"
         assert "The shop is closed." in tester.status.warnings[0]
-        play_on(bench.lab)
+        play_on(harness.lab)
         tester.show.again()
         await tester.wait_for("say", "kill")
-        assert has_shop(bench)
+        assert has_shop(harness)
 
 
-async def test_automatic_presentation_runs_all_stage_work(bench):
-    async with presentation(bench, auto=True, tempo=TypingSpeed(20.0, 0.0)) as tester:
+async def test_automatic_presentation_runs_all_setup_steps(harness):
+    async with presentation(harness, auto=True, tempo=TypingSpeed(20.0, 0.0)) as tester:
         await tester.until(lambda: tester.is_at("over"), times=5)
         assert [command.step for command in tester.status.commands] == ["open", "fill", "kill", "close"]
-        assert not has_shop(bench)
+        assert not has_shop(harness)
 
 
-async def test_audience_page_has_a_line_and_no_entry_for_stage_work(bench):
-    async with presentation(bench) as tester:
+async def test_audience_page_has_a_line_and_no_entry_for_a_setup_step(harness):
+    async with presentation(harness) as tester:
         serve_page(tester.session).presentation = tester.show
-        async with connected(bench) as page:
+        async with connected(harness) as page:
             tester.show.skip()
             await page.until(lambda: page.page.get("stage_work") == "○ First: Open the shop" and page.entry("kill"))
             assert page.page["current"] == "kill"
@@ -123,5 +123,5 @@ async def test_audience_page_has_a_line_and_no_entry_for_stage_work(bench):
     ("step", "expected"),
     [("failover-measure", True), ("lost-count", True), ("sites-takeover", False), ("clients-dead", False)],
 )
-def test_only_stage_work_that_breaks_nothing_runs_without_a_key(step, expected):
+def test_only_a_setup_step_that_breaks_nothing_runs_without_a_key(step, expected):
     assert only_reports(shipped_course().step(step)) is expected

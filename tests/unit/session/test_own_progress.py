@@ -6,7 +6,7 @@ from pghalab.course.running.reporting import SilentReporter, run_steps
 from pghalab.course.steps import ActionStep
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import runner_on
-from tests.support.fake_lab.staged_lesson import LESSON, play_on
+from tests.support.fake_lab.setup_step_lesson import LESSON, play_on
 from tests.support.session.learner import learning
 from tests.support.session.setup_steps import opened
 
@@ -21,8 +21,8 @@ async def prepare(session, place):
     assert not session.task_runner.lab_outcome()[1], session.task_runner.lab_output.lines
 
 
-async def test_prepared_steps_are_done_but_do_not_count(bench):
-    async with learning(bench) as learner:
+async def test_prepared_steps_are_done_but_do_not_count(harness):
+    async with learning(harness) as learner:
         # This one is found done, and does not run.
         learner.node.processes["pgbouncer"] = "postgres"
         await prepare(learner.session, "one-history")
@@ -31,41 +31,41 @@ async def test_prepared_steps_are_done_but_do_not_count(bench):
         learner.show("one-repair")
         await learner.session.step_watcher.check_now("one-repair")
         assert list_own(learner.state) == []
-        reopened = runner_on(bench.lab, bench.sources, bench.folder, learner.course)
+        reopened = runner_on(harness.lab, harness.sources, harness.folder, learner.course)
         assert reopened.statuses.prepared == {"one-open", "one-kill", "one-repair"}
         await learner.type_step("one-kill")
-        assert list_own(learner.state) == ["one-open", "one-kill"], "with the stage work of its lesson"
+        assert list_own(learner.state) == ["one-open", "one-kill"], "with the setup steps of its lesson"
 
 
-async def test_lesson_counts_if_the_next_preparation_has_ended_it(bench):
-    async with learning(bench) as learner:
+async def test_lesson_counts_if_the_next_preparation_has_ended_it(harness):
+    async with learning(harness) as learner:
         await learner.take("one-kill", "one-repair", "one-history")
         await prepare(learner.session, "two")
         assert learner.state.statuses.prepared == {"one-close"} and "one-close" in list_own(learner.state)
 
 
-async def test_steps_of_run_count_also_after_a_preparation(bench):
-    async with learning(bench) as learner:
+async def test_steps_of_run_count_also_after_a_preparation(harness):
+    async with learning(harness) as learner:
         await prepare(learner.session, "one-repair")
         lesson = learner.course.lessons[0]
-        await run_steps(bench.runner, lesson.steps, SilentReporter(), [])
+        await run_steps(harness.runner, lesson.steps, SilentReporter(), [])
         assert not learner.state.statuses.prepared and lesson_state(lesson, learner.state.steps)[0] == "done"
 
 
-async def test_own_step_counts_after_a_preparation_has_repeated_it(bench):
-    play_on(bench.lab)
-    async with opened(bench, LESSON) as (session, _, _):
+async def test_own_step_counts_after_a_preparation_has_repeated_it(harness):
+    play_on(harness.lab)
+    async with opened(harness, LESSON) as (session, _, _):
         for step in ("choose", "start"):
             session.task_runner.run_step(step)
             await session.task_runner.wait()
-        bench.lab.nodes["pgha2"].processes.clear()
+        harness.lab.nodes["pgha2"].processes.clear()
         await prepare(session, "solve")
-        assert [run.step for run in bench.runner.ran].count("start") == 2
+        assert [run.step for run in harness.runner.ran].count("start") == 2
         assert list_own(session.state) == ["choose", "start"]
 
 
-async def test_snapshot_knows_the_prepared_steps(bench):
-    async with learning(bench) as learner:
+async def test_snapshot_knows_the_prepared_steps(harness):
+    async with learning(harness) as learner:
         session = learner.session
         await prepare(session, "one-repair")
         await learner.type_step("one-repair")
@@ -86,8 +86,8 @@ def test_lesson_that_creates_the_nodes_can_be_finished_after_a_preparation():
     assert [step for step, word in own.items() if word == "done"] == ["deploy-up", "deploy-versions"]
 
 
-async def test_place_moves_to_another_lesson_only_with_work(bench):
-    async with learning(bench) as learner:
+async def test_place_moves_to_another_lesson_only_with_work(harness):
+    async with learning(harness) as learner:
         state = learner.state
         actions = learner.session.progress_actions
         learner.show("two-history")
@@ -106,8 +106,8 @@ async def test_place_moves_to_another_lesson_only_with_work(bench):
         assert state.place == "two-history" and state.find_way_back("two-begin") is None
 
 
-async def test_preparation_keeps_the_place_in_its_lesson(bench):
-    async with learning(bench) as learner:
+async def test_preparation_keeps_the_place_in_its_lesson(harness):
+    async with learning(harness) as learner:
         learner.show("one-kill")
         await prepare(learner.session, "one")
         assert learner.state.place == "one-kill"

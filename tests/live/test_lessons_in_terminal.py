@@ -56,7 +56,7 @@ def type_lessons(settings, lessons, columns, rows):
             typist.do(step, f"{where.user}@{names.adapt_text(where.node)}")
     finally:
         typist.close()
-    # The console runs stage work, and a command for all nodes.
+    # The console runs setup steps, and a command for all nodes.
     not_typed = {step.id for step in steps_of(lessons) if step.kind.is_setup or step.kind.target.node == EVERY_NODE}
     started = [entry for entry in read_journal(settings)[before:] if entry["event"] == "CommandStarted"]
     commands = [entry for entry in started if entry["step"] not in not_typed]

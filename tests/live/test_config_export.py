@@ -17,7 +17,7 @@ from pghalab.lab.deploy.config_export.files import make_files
 from pghalab.lab.deploy.config_export.machines import parse_machines
 from tests.support.live.cluster import START_ETCD, START_PATRONI, wait_on_node
 from tests.support.live.debian_machines import Machines
-from tests.support.live.exported_production import OVERRIDDEN, RULE, ExportedPast
+from tests.support.live.exported_production import OVERRIDDEN, RULE, ExportedProductionCluster
 from tests.support.live.production.parts import TABLESPACE_DIR, TUNED
 from tests.support.live.readme import APPLICATION, COMPUTER, TAKEOVER, Block, read_blocks
 from tests.support.live.recommended_commands import find_command
@@ -145,18 +145,18 @@ async def test_readme_leads_to_a_cluster_that_survives_its_leader(engine, make_s
 
 
 @pytest.mark.soak
-async def test_server_with_a_past_is_whole_after_the_takeover(engine, make_settings, tmp_path):
+async def test_production_server_is_whole_after_the_takeover(engine, make_settings, tmp_path):
     machines, folder, servers = _export(engine, await make_settings(), tmp_path / "cluster")
     blocks, places = await asyncio.to_thread(_start, machines, folder, servers)
     readme = (folder / "README.md").read_text()
-    past = ExportedPast(machines=machines, blocks=blocks, places=places)
-    await past.add_old_server()
-    await _take_over(past, readme)
-    await _check_settings(past)
-    await past.assert_whole()
-    await past.stop_application()
-    await _lose_slot(past, readme)
-    await _split_brain(past)
+    production = ExportedProductionCluster(machines=machines, blocks=blocks, places=places)
+    await production.add_old_server()
+    await _take_over(production, readme)
+    await _check_settings(production)
+    await production.assert_whole()
+    await production.stop_application()
+    await _lose_slot(production, readme)
+    await _split_brain(production)
 
 
 def _export(engine, settings, folder):
@@ -175,70 +175,72 @@ def _start(machines, folder, servers):
     return read_blocks((folder / "README.md").read_text()), places
 
 
-async def _take_over(past, readme):
+async def _take_over(production, readme):
     """Follow the README up to its test of a failover."""
-    for block in past.blocks[: past.blocks.index(past.find_blocks("Test a restore")[0])]:
+    for block in production.blocks[: production.blocks.index(production.find_blocks("Test a restore")[0])]:
         if block.section == "Install Patroni":
-            await past.follow(replace(block, places=("db1",), expected=((1, "1"),)))
+            await production.follow(replace(block, places=("db1",), expected=((1, "1"),)))
             block = replace(block, places=("db2", "db3"))
         if block.section == TAKEOVER:
-            await _complete_file(past, readme)
-            for name in past.servers[1:]:
-                await past.run(name, f"mkdir -m 700 {TABLESPACE_DIR}")
-        if block == past.find_blocks("Start Patroni")[-1]:
+            await _complete_file(production, readme)
+            for name in production.servers[1:]:
+                await production.run(name, f"mkdir -m 700 {TABLESPACE_DIR}")
+        if block == production.find_blocks("Start Patroni")[-1]:
             # No replica has begun its copy yet.
-            file = await past.query("select pg_walfile_name(pg_switch_wal())")
-            await past.wait_until(f"select last_archived_wal >= '{file}' from pg_stat_archiver")
-        if block == past.find_blocks("Test a failover")[0]:
-            await past.wait_for_slot_copies()
-        await past.follow(block)
+            file = await production.query("select pg_walfile_name(pg_switch_wal())")
+            await production.wait_until(f"select last_archived_wal >= '{file}' from pg_stat_archiver")
+        if block == production.find_blocks("Test a failover")[0]:
+            await production.wait_for_slot_copies()
+        await production.follow(block)
 
 
-async def _complete_file(past, readme):
+async def _complete_file(production, readme):
     """Add the rule, the slot and the settings that the README lists to patroni.yaml."""
-    config = yaml.safe_load(await past.run("db1", f"cat {past.patroni_file}"))
+    config = yaml.safe_load(await production.run("db1", f"cat {production.patroni_file}"))
     shared = config["bootstrap"]["dcs"]
     shared["postgresql"]["pg_hba"].append(RULE)
     names = re.findall(r"`(\w+)`", re.search(r"(?s)- below `parameters`(.*?)\n-", readme)[1])
     shared["postgresql"]["parameters"] |= {name: OVERRIDDEN[name] for name in names}
     shared |= yaml.safe_load(find_command(readme, "slots:").replace("debezium", "reports").replace("shop", "postgres"))
-    await past.run("db1", f"echo {shlex.quote(yaml.safe_dump(config))} > {past.patroni_file}")
+    await production.run("db1", f"echo {shlex.quote(yaml.safe_dump(config))} > {production.patroni_file}")
 
 
-async def _check_settings(past):
+async def _check_settings(production):
     expected = OVERRIDDEN | TUNED
-    for server in past.servers:
-        assert {name: await past.query(f"show {name}", f"host={server}") for name in expected} == expected, server
+    for server in production.servers:
+        assert {name: await production.query(f"show {name}", f"host={server}") for name in expected} == expected, server
 
 
-async def _lose_slot(past, readme):
+async def _lose_slot(production, readme):
     """Patroni replaces a lost slot. The subscriber continues without a row, and only the log shows it."""
-    leader = await past.find_leader()
+    leader = await production.find_leader()
     search = find_command(readme, "journalctl -u patroni |")
-    assert past.machines.run(leader, search) == (1, "")
-    await past.query("alter subscription reports disable", past.partner_address)
-    await past.wait_until("select not active from pg_replication_slots where slot_name = 'reports'")
-    await past.query("insert into invoices (number) values (1)")
-    await past.run(leader, "patronictl edit-config --force --pg max_slot_wal_keep_size=64MB --pg wal_keep_size=16MB")
-    await past.wait_until("select current_setting('wal_keep_size') = '16MB'")
-    await past.query("select pg_logical_emit_message(false, 'test', ''), pg_switch_wal(); checkpoint;" * 7)
-    await past.follow(Block((leader,), search, ((0, "reports"),)))
-    await past.wait_until("select wal_status = 'reserved' from pg_replication_slots where slot_name = 'reports'")
-    await past.query("alter subscription reports enable", past.partner_address)
-    await past.wait_until("select active from pg_replication_slots where slot_name = 'reports'")
-    await past.query("insert into invoices (number) values (2)")
-    await past.wait_until("select true from invoices where number = 2", past.partner_address)
-    assert await past.query("select count(*) from invoices where number = 1", past.partner_address) == "0"
+    assert production.machines.run(leader, search) == (1, "")
+    await production.query("alter subscription reports disable", production.partner_address)
+    await production.wait_until("select not active from pg_replication_slots where slot_name = 'reports'")
+    await production.query("insert into invoices (number) values (1)")
+    await production.run(
+        leader, "patronictl edit-config --force --pg max_slot_wal_keep_size=64MB --pg wal_keep_size=16MB"
+    )
+    await production.wait_until("select current_setting('wal_keep_size') = '16MB'")
+    await production.query("select pg_logical_emit_message(false, 'test', ''), pg_switch_wal(); checkpoint;" * 7)
+    await production.follow(Block((leader,), search, ((0, "reports"),)))
+    await production.wait_until("select wal_status = 'reserved' from pg_replication_slots where slot_name = 'reports'")
+    await production.query("alter subscription reports enable", production.partner_address)
+    await production.wait_until("select active from pg_replication_slots where slot_name = 'reports'")
+    await production.query("insert into invoices (number) values (2)")
+    await production.wait_until("select true from invoices where number = 2", production.partner_address)
+    assert await production.query("select count(*) from invoices where number = 1", production.partner_address) == "0"
 
 
-async def _split_brain(past):
+async def _split_brain(production):
     """Patroni dies on the leader, and nothing restarts it. `alerts` on each server counts both leaders."""
-    leader = await past.find_leader()
-    await past.run_as_root(leader, "mv /opt/patroni/bin/patroni /root/; pkill -9 -x patroni")
-    others = ",".join(server for server in past.servers if server != leader)
-    await past.wait_until("select true", f"host={others} target_session_attrs=read-write")
-    for server in past.servers:
-        assert re.search(r"(?m)^leaders +2 .*ALERT", await past.run(server, "! alerts")), server
+    leader = await production.find_leader()
+    await production.run_as_root(leader, "mv /opt/patroni/bin/patroni /root/; pkill -9 -x patroni")
+    others = ",".join(server for server in production.servers if server != leader)
+    await production.wait_until("select true", f"host={others} target_session_attrs=read-write")
+    for server in production.servers:
+        assert re.search(r"(?m)^leaders +2 .*ALERT", await production.run(server, "! alerts")), server
 
 
 def _check_readme(machines, folder, servers):

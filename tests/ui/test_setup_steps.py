@@ -6,8 +6,8 @@ import pytest
 
 from pghalab.lab.types import CommandResult, Output
 from pghalab.session.steps.setup_steps import ENTER_PAUSE_SECONDS
+from tests.support.fake_lab.setup_step_lesson import LESSON, play_on
 from tests.support.fake_lab.shop_lesson import SHOP, write_shop
-from tests.support.fake_lab.staged_lesson import LESSON, play_on
 from tests.support.ui.console import Console, alerts, at_step, held_back, notified, painted, shown, until
 
 
@@ -40,7 +40,7 @@ async def at_page(console, pilot, step):
     )
 
 
-async def test_stage_work_with_a_result_is_a_page_that_waits(console):
+async def test_setup_step_with_a_result_is_a_page_that_waits(console):
     async with console.app.run_test(size=(120, 40)) as pilot:
         screen = await at_step(console, pilot, "staged-begin")
         state = console.app.session.state
@@ -102,17 +102,17 @@ async def test_browsing_runs_nothing_and_a_key_catches_up(shop, key):
             await pilot.press(browse)
             await at_page(shop, pilot, page)
         assert alerts(shop).startswith("○ First: Open the shop") and not ran(shop)
-        assert "victim" not in painted(shop), "the node has no name until the stage work has chosen it"
+        assert "victim" not in painted(shop), "the node has no name until the setup step has chosen it"
         await pilot.press(key)
         await until(pilot, lambda: shop.app.state.is_done("fill") and "◐" not in alerts(shop))
         assert ran(shop) == ["open", "fill"]
         if key in ("s", "i"):
-            # The stage work has chosen the node.
+            # The setup step has chosen the node.
             await until(pilot, lambda: shop.lab.nodes["pgha2"].shells)
             assert not shop.lab.nodes["pgha1"].shells
 
 
-async def test_keys_typed_ahead_wait_for_the_stage_work(folder, tmp_path):
+async def test_keys_typed_ahead_wait_for_the_setup_step(folder, tmp_path):
     console = Console(folder, lessons=write_shop(tmp_path / "lessons", SHOP.replace('"{{victim}}"', "pgha2")))
     console.end_etcd(*console.lab.nodes)
     play_on(console.lab)
@@ -129,7 +129,7 @@ async def test_keys_typed_ahead_wait_for_the_stage_work(folder, tmp_path):
         assert ran(console) == ["open", "fill"]
 
 
-async def test_failed_stage_work_can_be_read_and_repeated(shop):
+async def test_failed_setup_step_can_be_read_and_repeated(shop):
     async with shop.app.run_test(size=(120, 40)) as pilot:
         await at_step(shop, pilot, "shop-begin")
         node = shop.lab.nodes["pgha4"]
@@ -163,7 +163,7 @@ async def test_enter_shows_the_rest_of_a_page_before_it_leaves(folder, tmp_path)
         await at_page(console, pilot, "kill")
 
 
-async def test_stage_work_waits_for_the_preparation(shop):
+async def test_setup_step_waits_for_the_preparation(shop):
     async with shop.app.run_test(size=(120, 40)) as pilot:
         await at_step(shop, pilot, "shop-begin")
         session = shop.app.session

@@ -1,4 +1,4 @@
-"""A problem shows the program's error, the line that differs, and the way out."""
+"""Config drift: a diagnosis shows the program's error, the line that differs, and the fix."""
 
 from contextlib import aclosing
 from dataclasses import replace

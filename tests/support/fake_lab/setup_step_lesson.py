@@ -1,4 +1,4 @@
-"""A lesson with stage work, a kept value and a failure that spans several steps, for a lab in memory."""
+"""A lesson with setup steps, a captured value and a failure that spans several steps, for a lab in memory."""
 
 from pghalab.lab.types import CommandResult, Output
 
