@@ -101,8 +101,8 @@ class PghalabApp(PresentingApp):
         self._notice = notice
         self._presents = presents
         self._on_forced_exit = on_forced_exit
-        self._on_the_way_out = False
-        self._gives_up = False
+        self._is_exiting = False
+        self._close_timed_out = False
         for theme in (DARK, LIGHT, *PRESENTATION_THEMES.values()):
             self.register_theme(theme)
         if not os.environ.get("TEXTUAL_ANIMATIONS"):
@@ -132,7 +132,7 @@ class PghalabApp(PresentingApp):
     async def _open_session(self) -> None:
         try:
             await self.session.read_course()
-            await self._painted()
+            await self._wait_until_painted()
             self.serve_programs()
             # Load in the background what the first lesson needs.
             self.run_worker(_import_widgets, thread=True, group="import", exit_on_error=False)
@@ -144,7 +144,7 @@ class PghalabApp(PresentingApp):
                 self.pop_screen()
             self.notify(str(error), severity="error", timeout=30, markup=False)
 
-    async def _painted(self) -> None:
+    async def _wait_until_painted(self) -> None:
         """Wait until the list of lessons is painted. Background imports start later, because they would delay it."""
         for _ in range(2):
             # The first refresh handles the pending messages, the second one paints their result.
@@ -162,7 +162,7 @@ class PghalabApp(PresentingApp):
         return super().deliver_screenshot(filename, path, time_format)
 
     @on_session_event(NoticePosted)
-    def _noticed(self, message: SessionMessage[NoticePosted]) -> None:
+    def _show_notice(self, message: SessionMessage[NoticePosted]) -> None:
         event = message.event
         self.notify(event.text, severity=event.severity, timeout=event.seconds, markup=False)
 
@@ -295,7 +295,7 @@ class PghalabApp(PresentingApp):
 
         It opens at the step `step_id`, or on the home screen.
         """
-        if self.recorded is not None or self._on_the_way_out:
+        if self.recorded is not None or self._is_exiting:
             return
         leave = partial(self._leave_for, OpenRecording(step_id))
         if self.session.state.lab_error is not None or self.session.state.without_engine:
@@ -331,21 +331,21 @@ class PghalabApp(PresentingApp):
 
     async def action_quit(self) -> None:
         """Close the console, after confirmation if a command is running."""
-        if self._on_the_way_out:
-            self.notify(self._leaving(), markup=False)
+        if self._is_exiting:
+            self.notify(self._format_exit_notice(), markup=False)
         elif self.session.task_runner.busy:
             self.confirm("A command is still running. Stop it and quit?", "Leave", lambda: self._leave(0), danger=True)
         else:
             self._leave(0)
 
     def _leave(self, code: int) -> None:
-        if not self._on_the_way_out:
-            self._on_the_way_out = True
+        if not self._is_exiting:
+            self._is_exiting = True
             if self.session.task_runner.busy:
-                self.notify(self._leaving(), timeout=STOP_SECONDS, markup=False)
+                self.notify(self._format_exit_notice(), timeout=STOP_SECONDS, markup=False)
             self._close_and_exit(code)
 
-    def _leaving(self) -> str:
+    def _format_exit_notice(self) -> str:
         return f"Leaving: {self.session.task_runner.running or 'the lab'} is being stopped."
 
     @work(group="leave", exit_on_error=False)
@@ -356,24 +356,24 @@ class PghalabApp(PresentingApp):
         await asyncio.wait({closing}, timeout=limit)
         if not closing.done():
             log.warning("closing the session takes longer than %g s; exiting without it", limit)
-            self._gives_up = True
+            self._close_timed_out = True
         elif not closing.cancelled() and (error := closing.exception()):
             log.error("closing the session", exc_info=error)
         if not self.is_headless:
-            shutdown.end_without_terminal(self, code)
+            shutdown.exit_if_terminal_closed(self, code)
         self.exit(code, return_code=code)
 
     async def run_async(self, *args: Any, **kwargs: Any) -> Any:
         """Run the console, and force the process to exit if the session did not close within its timeout."""
         result = await super().run_async(*args, **kwargs)
-        if self._gives_up:
+        if self._close_timed_out:
             self._on_forced_exit(self)
             # Otherwise the event loop and Python would wait for the remaining tasks and threads.
             logging.shutdown()
             os._exit(self.return_code or 0)
         return result
 
-    def _begin(self, entry: MenuEntry) -> None:
+    def _run_menu_entry(self, entry: MenuEntry) -> None:
         """Open the lab menu and run one of its entries, so that the menu shows the command's output."""
         from pghalab.screens.lab_menu import LabMenuScreen
 
@@ -402,7 +402,9 @@ class PghalabApp(PresentingApp):
         )
         for entry in MENU_ENTRIES:
             if self.policy.allows_entry(entry.title):
-                yield SystemCommand(f"Lab: {entry.title}", entry.description, lambda entry=entry: self._begin(entry))
+                yield SystemCommand(
+                    f"Lab: {entry.title}", entry.description, lambda entry=entry: self._run_menu_entry(entry)
+                )
         seen = set()
         for active in screen.active_bindings.values():
             binding = active.binding

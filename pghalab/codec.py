@@ -13,7 +13,7 @@ from typing import Any, Literal, TypeVar, Union, get_args, get_origin, get_type_
 T = TypeVar("T")
 
 KIND = "event"
-"""The JSON key under which `tagged` stores the wire name of a value's class."""
+"""The JSON key under which `to_tagged_json` stores the wire name of a value's class."""
 TRANSIENT = "transient"
 """A key for `field(metadata=...)`. If its value is true, the field is not serialized."""
 STORED_NAME = "stored_name"
@@ -96,7 +96,7 @@ def wire_name(name: str) -> Callable[[type[T]], type[T]]:
     return register
 
 
-def tagged(value: object) -> dict[str, Any]:
+def to_tagged_json(value: object) -> dict[str, Any]:
     """Convert a dataclass instance to JSON, and add the type tag that `wire_name` has registered for its class."""
     return {KIND: _wire_names[type(value)], **to_json(value)}
 

@@ -40,7 +40,7 @@ class FailureKind(NamedTuple):
     """
     undo: tuple[str, ...] = ()
     """The commands that undo the failure. They run on the failed node."""
-    runs_elsewhere: bool = False
+    runs_on_other_node: bool = False
     """Whether `command` runs on a node without a database instead of on the target node."""
     success: str = ""
     """Text that the output must contain, for a command whose exit status does not prove success."""
@@ -61,7 +61,7 @@ FAILURES: dict[Failure, FailureKind] = {
     # `{node}` is the new leader.
     "switchover": FailureKind(
         "patronictl switchover --candidate {node} --force",
-        runs_elsewhere=True,
+        runs_on_other_node=True,
         success="Successfully switched over",
         in_drill=True,
         is_default=True,
@@ -80,7 +80,7 @@ FAILURES: dict[Failure, FailureKind] = {
     "power-cut": FailureKind(
         "power-off --at-once --no-wait {node}",
         undo=(RECONNECT, START_ETCD, START_PATRONI),
-        runs_elsewhere=True,
+        runs_on_other_node=True,
         kills_leader=True,
         is_silent=True,
         in_drill=True,

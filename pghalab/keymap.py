@@ -13,7 +13,7 @@ import unicodedata
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from pghalab.actions import ACTIONS, Action, overlap
+from pghalab.actions import ACTIONS, Action, contexts_overlap
 from pghalab.lab.host import paths, user_settings
 from pghalab.lab.host.user_settings import MAX_QUOTED_CHARACTERS, InvalidSetting, UserSettings, quote
 from pghalab.text import one_line
@@ -48,7 +48,18 @@ _RESERVED = {
     "ctrl+left_square_bracket": "terminals send it as Escape",
     "ctrl+c": "terminals and Textual give it a meaning of their own",
 }
-_TYPED_IN = ("app", "lesson", "night", "edit", "estimate", "settings", "snapshot-name", "shell", "search", "typing")
+_TEXT_INPUT_CONTEXTS = (
+    "app",
+    "lesson",
+    "night",
+    "edit",
+    "estimate",
+    "settings",
+    "snapshot-name",
+    "shell",
+    "search",
+    "typing",
+)
 """The key contexts that are active while the user types text."""
 
 Keymap = Mapping[str, tuple[str, ...]]
@@ -63,7 +74,7 @@ class KeymapLine(NamedTuple):
     keys: tuple[str, ...]
 
 
-def is_foreign_letter(character: str) -> bool:
+def is_non_latin_letter(character: str) -> bool:
     """Return whether a key types a letter that is not Latin, as with a Cyrillic or Greek layout."""
     return len(character) == 1 and character.isalpha() and not unicodedata.name(character, "LATIN").startswith("LATIN")
 
@@ -131,18 +142,18 @@ def _parse_line(number: int, row: str) -> KeymapLine:
         raise InvalidSetting(f"an action has {MAX_KEYS} keys at most")
     keys = tuple(dict.fromkeys(map(normalize_key, names)))
     for key in keys:
-        _require_free(name, ACTIONS[name], key)
+        _require_bindable(name, ACTIONS[name], key)
     return KeymapLine(number, name, keys)
 
 
-def _require_free(name: str, action: Action, key: str) -> None:
+def _require_bindable(name: str, action: Action, key: str) -> None:
     """Raise InvalidSetting if the key is reserved, or if binding it would keep the user from typing its character."""
     if key in keys_of(name, {}):
         return
     if key in _RESERVED:
         raise InvalidSetting(f"{format_key(key)} is not free: {_RESERVED[key]}")
-    place = _place(name)
-    takes_typing = place in ("shell", "search") or (action.priority and place in _TYPED_IN)
+    place = _get_context(name)
+    takes_typing = place in ("shell", "search") or (action.priority and place in _TEXT_INPUT_CONTEXTS)
     if takes_typing and ("+" not in key) and _character(key):
         raise InvalidSetting(f"{format_key(key)} would no longer type its character; use Ctrl, Alt or an F key")
 
@@ -250,13 +261,17 @@ def _find_same_keys(line: KeymapLine, keymap: Keymap) -> Iterator[tuple[str, str
 
 def _need_different_keys(action: str, other: str) -> bool:
     """Return whether two actions need different keys: they are active together and do different things."""
-    return action != other and overlap(_place(action), _place(other)) and _effect(action) != _effect(other)
+    return (
+        action != other
+        and contexts_overlap(_get_context(action), _get_context(other))
+        and _get_qualified_action(action) != _get_qualified_action(other)
+    )
 
 
-def _place(name: str) -> str:
+def _get_context(name: str) -> str:
     return name.partition(".")[0]
 
 
-def _effect(name: str) -> str:
+def _get_qualified_action(name: str) -> str:
     action = ACTIONS[name].action
-    return action if action.startswith("app.") else f"{_place(name)}.{action or name}"
+    return action if action.startswith("app.") else f"{_get_context(name)}.{action or name}"

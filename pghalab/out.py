@@ -103,7 +103,7 @@ def render_markdown(text: str, style: str) -> list[Text]:
     return lines
 
 
-def to_control_codes(text: Text) -> str:
+def render_ansi(text: Text) -> str:
     """Render styled text, which must be clean, with ANSI colour codes. Line wrapping is left to the terminal."""
     from rich.console import Console
 
@@ -244,7 +244,7 @@ def supports_utf8() -> bool:
     return sys.stderr.encoding.lower().replace("-", "").startswith("utf")
 
 
-def descriptor() -> int:
+def get_stdout_fd() -> int:
     """Return the file descriptor of standard output, for an interactive shell."""
     return sys.stdout.fileno()
 

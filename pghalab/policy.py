@@ -18,7 +18,7 @@ class ConsolePolicy:
     """The titles of the allowed entries in the lab menu, which creates, stops and removes nodes; None for all."""
     commands: frozenset[str] | None = None
     """The titles of Textual's built-in commands that the command palette offers; None for all."""
-    own_machine: bool = True
+    is_users_machine: bool = True
     """Whether the console runs on the user's machine, so that it may read their settings and check the machine."""
     has_instructor: bool = False
     """The user can ask an instructor for help."""

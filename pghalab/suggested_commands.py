@@ -30,14 +30,14 @@ REPLAY_LAB = "replay"
 """The lab name under which a recording is shown."""
 _LAB_COMMANDS = [command.name for command in COMMANDS.values() if command.uses_lab]
 _COMMAND = re.compile(rf"(?<![\w/.-])pghalab (?P<lab>--lab \S+ )?(?=(?P<command>{'|'.join(_LAB_COMMANDS)})\b)")
-CONSOLE_PLACES = {
+MENU_EQUIVALENTS = {
     "up": "Create nodes", "up --auto": "Create on free subnet", "start": "Start nodes", "stop": "Stop nodes",
     "restart": "Restart nodes", "snapshot": "Save snapshot…", "snapshots": "Manage snapshots…",
     "restore": "Manage snapshots…",
 }  # fmt: skip
 """For each command, the title of the equivalent entry in the console's lab menu."""
 _IN_CONSOLE = re.compile(
-    rf"(?P<tick>`?)pghalab (?P<command>{'|'.join(sorted(CONSOLE_PLACES, reverse=True))})\b(?P=tick)(?! --?[a-z])"
+    rf"(?P<tick>`?)pghalab (?P<command>{'|'.join(sorted(MENU_EQUIVALENTS, reverse=True))})\b(?P=tick)(?! --?[a-z])"
 )
 _NAME = "pghalab"
 _program = _NAME
@@ -106,7 +106,7 @@ def find_program() -> str:
 
 def _rewrite(text: str, program: str) -> str:
     if not _has_program:
-        text = _IN_CONSOLE.sub(lambda match: f"“{CONSOLE_PLACES[match['command']]}” in the lab menu (L)", text)
+        text = _IN_CONSOLE.sub(lambda match: f"“{MENU_EQUIVALENTS[match['command']]}” in the lab menu (L)", text)
     option = "" if _lab == DEFAULT_LAB else f"--lab {_lab} "
     course = f"--course {shlex.quote(_course)} " if _course else ""
 

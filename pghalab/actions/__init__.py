@@ -5,7 +5,7 @@ then `console.py`; the other tables cover the other full-screen apps, and `help_
 package is only data and does not import Textual.
 
 A user's keymap refers to actions by id, such as `lesson.run`, so changing an id breaks keymaps. It may not give one key
-to different actions whose contexts are active together (`overlap`); `pghalab/keymap.py` checks that.
+to different actions whose contexts are active together (`contexts_overlap`); `pghalab/keymap.py` checks that.
 """
 
 from __future__ import annotations
@@ -13,28 +13,28 @@ from __future__ import annotations
 from pghalab.actions import classroom, console, night, play, presentation
 from pghalab.actions.models import Action, KeyContext
 
-__all__ = ["ACTIONS", "PLACES", "Action", "overlap"]
+__all__ = ["ACTIONS", "KEY_CONTEXTS", "Action", "contexts_overlap"]
 
-PLACES: dict[str, KeyContext] = {
-    **console.PLACES,
-    **night.PLACES,
-    **play.PLACES,
-    **presentation.PLACES,
-    **classroom.PLACES,
+KEY_CONTEXTS: dict[str, KeyContext] = {
+    **console.KEY_CONTEXTS,
+    **night.KEY_CONTEXTS,
+    **play.KEY_CONTEXTS,
+    **presentation.KEY_CONTEXTS,
+    **classroom.KEY_CONTEXTS,
 }
 """All key contexts by name. The name is the part of an action's id before the dot."""
 
 ACTIONS: dict[str, Action] = {
-    f"{name}.{action.name}": action for name, place in PLACES.items() for action in place.actions
+    f"{name}.{action.name}": action for name, place in KEY_CONTEXTS.items() for action in place.actions
 }
 """All actions, by id: `lesson.run`."""
 
 
-def overlap(place: str, other: str) -> bool:
+def contexts_overlap(place: str, other: str) -> bool:
     """Return whether two key contexts can be active together, because they are equal or one encloses the other."""
-    return place == other or place in _find_outer_places(other) or other in _find_outer_places(place)
+    return place == other or place in _find_outer_contexts(other) or other in _find_outer_contexts(place)
 
 
-def _find_outer_places(place: str) -> set[str]:
-    within = PLACES[place].within
-    return {*within, *(outer for inner in within for outer in _find_outer_places(inner))}
+def _find_outer_contexts(place: str) -> set[str]:
+    within = KEY_CONTEXTS[place].within
+    return {*within, *(outer for inner in within for outer in _find_outer_contexts(inner))}

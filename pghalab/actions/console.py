@@ -6,7 +6,7 @@ from pghalab.actions.models import Action, KeyContext
 
 _SCREENS = ("home", "lesson", "live", "time", "end", "answer", "log", "wide", "lab", "doctor")
 
-PLACES: dict[str, KeyContext] = {
+KEY_CONTEXTS: dict[str, KeyContext] = {
     "app": KeyContext(
         "Everywhere",
         (),

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-Purposes = Mapping[str, Mapping[str, str]]
+HelpGroups = Mapping[str, Mapping[str, str]]
 """The help entries of one screen: a mapping from each heading to its entries and their descriptions.
 
 An entry is an action id such as `lesson.hint`, or the literal label of a fixed key or of a symbol on the screen.
 """
 
-PURPOSES: Mapping[str, Purposes] = {
+HELP_GROUPS: Mapping[str, HelpGroups] = {
     "home": {
         "Learn": {
             "Enter": "Open the selected line",
@@ -166,5 +166,5 @@ PURPOSES: Mapping[str, Purposes] = {
 }
 """The help entries of each screen, by the name of the screen's key context."""
 
-PLACES_WITH_SHELL = ("lesson", "demo", "night", "play")
+CONTEXTS_WITH_SHELL = ("lesson", "demo", "night", "play")
 """The key contexts whose help also lists the shell's keys, which the terminal widget handles without bindings."""

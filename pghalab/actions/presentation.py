@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pghalab.actions.models import Action, KeyContext
 
-PLACES: dict[str, KeyContext] = {
+KEY_CONTEXTS: dict[str, KeyContext] = {
     "demo": KeyContext(
         "A presentation",
         (),

@@ -208,7 +208,7 @@ def _build_row(participant: Participant, status: ParticipantStatus, lab: LabStat
     )
 
 
-def describe_undone(row: BoardRow) -> str:
+def describe_incomplete_steps(row: BoardRow) -> str:
     """Return the numbers of a participant's failed and skipped steps, then their titles."""
     counts = f"{len(row.failed_steps)} failed, {len(row.skipped_steps)} skipped"
     return f"not done so far: {counts} · {'; '.join((*row.failed_steps, *row.skipped_steps))}"

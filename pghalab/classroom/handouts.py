@@ -44,10 +44,10 @@ def _find_answers(export: JournalExport) -> tuple[AudienceAnswers, ...]:
 
 def build_handout(lab: str, name: str = "") -> str:
     """Return a participant's handout as HTML; raises LabError if there is nothing to hand out yet."""
-    return "".join(to_class_handout(_read_work(lab), name))
+    return "".join(to_class_handout(_read_journal(lab), name))
 
 
-def _read_work(lab: str) -> JournalExport:
+def _read_journal(lab: str) -> JournalExport:
     """Return the journal of a lab; raises LabError if it is empty."""
     settings = load_settings(lab, read_only=True)
     export = select_entries(
@@ -63,7 +63,7 @@ def _read_work(lab: str) -> JournalExport:
     return export
 
 
-def name_folder(classroom: Classroom | None) -> Path:
+def handouts_folder(classroom: Classroom | None) -> Path:
     """Return the folder for the handouts of a class, also of participants who leave early."""
     started = time.localtime(classroom.started if classroom is not None else None)
     return class_folder() / time.strftime("handouts-%Y%m%d-%H%M%S", started)
@@ -98,7 +98,7 @@ def save_participant_work(folder: Path, participant: Participant) -> str:
     Return the handout; empty if the lab was not used.
     """
     try:
-        work = _read_work(participant.lab)
+        work = _read_journal(participant.lab)
     except LabError as error:
         if error.kind == "not-found":
             return ""

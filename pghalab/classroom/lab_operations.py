@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from typing import Any
 
 from pghalab.classroom.consoles.console_pool import ParticipantConsoles
-from pghalab.classroom.handouts import name_folder, save_participant_work
+from pghalab.classroom.handouts import handouts_folder, save_participant_work
 from pghalab.classroom.labs.capacity import PARALLEL
 from pghalab.classroom.labs.engine_labs import EngineLabs
 from pghalab.classroom.models import EARLIER_STATE, Participant
@@ -206,7 +206,7 @@ class LabOperations:
         async def remove(lab: str, report: Report) -> None:
             if participant := self._state.classroom.find_lab(lab):
                 handout = await asyncio.to_thread(
-                    save_participant_work, name_folder(self._state.classroom), participant
+                    save_participant_work, handouts_folder(self._state.classroom), participant
                 )
                 if handout:
                     self._consoles.send(lab, "handout", handout)

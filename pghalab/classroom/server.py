@@ -19,7 +19,7 @@ from pghalab.classroom.web_server import ClassServer
 from pghalab.course.models import Course
 from pghalab.lab.host.paths import lab_folder
 from pghalab.presenter.audience.address import open_socket
-from pghalab.presenter.audience.code_server import hide_in_log
+from pghalab.presenter.audience.secret_code_server import hide_in_log
 
 CLOSE_SECONDS = HANDOUT_SECONDS + 80.0
 """The timeout for closing the consoles at shutdown. After it, the server exits anyway."""

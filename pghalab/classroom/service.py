@@ -38,7 +38,7 @@ from pghalab.course.models import Course
 from pghalab.course.step_lookup import find_lesson
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.types import LabError
-from pghalab.presenter.audience.code_server import hide_in_log
+from pghalab.presenter.audience.secret_code_server import hide_in_log
 from pghalab.text import format_count, one_line, truncate
 
 log = logging.getLogger(__name__)

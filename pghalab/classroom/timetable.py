@@ -43,8 +43,8 @@ def build_timetable(lessons: Iterable[Lesson], start: int) -> Iterator[Timetable
     working_since = start
     has_eaten = start >= LUNCH_TIME
     for lesson in lessons:
-        is_break_due = _is_nearer_now(now, lesson.minutes, working_since + WORK_MINUTES)
-        is_lunch_due = _is_nearer_now(now, lesson.minutes, LUNCH_TIME) or (
+        is_break_due = _is_due_before_lesson(now, lesson.minutes, working_since + WORK_MINUTES)
+        is_lunch_due = _is_due_before_lesson(now, lesson.minutes, LUNCH_TIME) or (
             is_break_due and now >= LUNCH_TIME - NEAR_LUNCH_MINUTES
         )
         if now > start and not has_eaten and is_lunch_due:
@@ -60,7 +60,7 @@ def build_timetable(lessons: Iterable[Lesson], start: int) -> Iterator[Timetable
         now += lesson.minutes
 
 
-def _is_nearer_now(now: int, minutes: int, due: int) -> bool:
+def _is_due_before_lesson(now: int, minutes: int, due: int) -> bool:
     """Return whether the time `due` is nearer to the start of a lesson, `now`, than to its end, `minutes` later."""
     return now >= due or due - now < now + minutes - due
 

@@ -34,14 +34,14 @@ from pghalab.classroom.service import ClassService
 from pghalab.codec import to_json
 from pghalab.lab.types import LabError
 from pghalab.presenter.audience.address import is_loopback
-from pghalab.presenter.audience.code_server import (
+from pghalab.presenter.audience.secret_code_server import (
     FOLDER,
     HEADERS,
     POLICY,
     TYPES,
-    CodeServer,
-    is_from_page,
+    SecretCodeServer,
     is_same_code,
+    is_same_origin,
     read_code,
 )
 
@@ -70,7 +70,7 @@ _NONCE = b"{nonce}"
 """The placeholder in a page for the CSP nonce, which allows xterm.js to add its styles."""
 
 
-class ClassServer(CodeServer):
+class ClassServer(SecretCodeServer):
     """Serves a class."""
 
     max_connections = 2000
@@ -100,7 +100,7 @@ class ClassServer(CodeServer):
             web.get("/{code}/runbook", self._runbook, allow_head=False),
             web.get("/{code}/watch", self._watch, allow_head=False),
             web.get("/{code}/events", self._events, allow_head=False),
-            web.post("/{code}/order", self._order),
+            web.post("/{code}/order", self._handle_command),
             web.get("/{code}/{name:[a-z.-]+}", self._file, allow_head=False),
         )
         await self.serve(listening, routes, MAX_REQUEST_BYTES, context)
@@ -153,9 +153,9 @@ class ClassServer(CodeServer):
         if not is_same_code(read_code(request), self._service.classroom.board_code):
             raise web.HTTPNotFound
 
-    def _require_page(self, request: web.Request) -> None:
+    def _require_same_origin(self, request: web.Request) -> None:
         """Refuse cross-origin requests with HTTP 403, to prevent CSRF."""
-        if not is_from_page(request, self._service.classroom.public_url):
+        if not is_same_origin(request, self._service.classroom.public_url):
             raise web.HTTPForbidden
 
     # Pages
@@ -201,7 +201,7 @@ class ClassServer(CodeServer):
     async def _join(self, request: web.Request) -> web.StreamResponse:
         if self._is_machine(request):
             return await self._join_from_machine(request)
-        self._require_page(request)
+        self._require_same_origin(request)
         viewer = self.find_viewer(request)
         if viewer is None or not is_same_code(read_code(request), self._service.classroom.join_code):
             raise web.HTTPForbidden
@@ -275,7 +275,7 @@ class ClassServer(CodeServer):
 
     async def _terminal(self, request: web.Request) -> web.StreamResponse:
         """Connect a browser's terminal to a console."""
-        self._require_page(request)
+        self._require_same_origin(request)
         watches = is_same_code(read_code(request), self._service.classroom.board_code)
         participant = self._find_watched(request) if watches else self._find_participant(request)
         size = read_size(request.query.get("width"), request.query.get("height"))
@@ -357,11 +357,11 @@ class ClassServer(CodeServer):
         """Return the state of this machine's labs, for the first machine of the class."""
         return to_json(self._service.read_state())
 
-    async def _order(self, request: web.Request) -> web.StreamResponse:
+    async def _handle_command(self, request: web.Request) -> web.StreamResponse:
         is_machine = self._is_machine(request)
         if not is_machine:
             self._require_board(request)
-            self._require_page(request)
+            self._require_same_origin(request)
 
         async def run(command: BoardCommand) -> str:
             # `pghalab class` checks first whether more labs fit, and removes the labs at the end.

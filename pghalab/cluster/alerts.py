@@ -8,7 +8,7 @@ from typing import Final
 
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.health import Assessment, assess_cluster, judge_health
-from pghalab.cluster.health.etcd import has_stopped, list_silent_members
+from pghalab.cluster.health.etcd import are_all_services_stopped, list_silent_members
 from pghalab.cluster.models import ClusterAlert, ClusterState, PatroniView, Severity
 
 RANK: Final[dict[Severity, int]] = {"critical": 0, "warning": 1, "notice": 2}
@@ -118,7 +118,7 @@ def _find_involved_nodes(alert: ClusterAlert, cluster: ClusterState) -> set[str]
     if (
         alert.kind in (AlertKind.NO_QUORUM, AlertKind.ETCD_QUORUM_UNKNOWN)
         and etcd is not None
-        and not has_stopped(rows, etcd)
+        and not are_all_services_stopped(rows, etcd)
     ):
         return set(list_silent_members(etcd))
     if alert.kind == AlertKind.NO_LEADER and patroni is not None:

@@ -22,10 +22,10 @@ from pghalab.cluster.write_roles import WriteRoleTracker
 from pghalab.lab.types import Lab, LabError, Node
 
 API_TIMEOUT_SECONDS: Final = 4.0
-VALID_SECONDS: Final = 30.0
+RESULT_TTL_SECONDS: Final = 30.0
 """How long a result is cached. A reload, a restart, a promotion or a changed database role invalidates it earlier."""
 RETRY_SECONDS: Final = 3.0
-LOGGED_RETRY_SECONDS: Final = 60.0
+REJECTED_LOGIN_RETRY_SECONDS: Final = 60.0
 """The retry delay after a rejected login. It is long, because each rejection adds a line to the server's log."""
 OPEN: Final = Connectivity("open")
 UNKNOWN: Final = Connectivity("unknown")
@@ -35,28 +35,28 @@ Attempt = tuple[Connectivity, float]
 """A result, and the seconds until the next attempt."""
 
 
-def _judge_rejection(message: str, role: ServerRole | None, lab: Lab, server: Node) -> Connectivity:
+def _classify_rejection(message: str, role: ServerRole | None, lab: Lab, server: Node) -> Connectivity:
     """Classify a rejected login of the lab's application by its cause.
 
     The result is `closed` if pg_hba.conf rejects all clients, `open` if the application's database role merely does not
     exist, and otherwise `limited`. The pg_hba.conf rules serve only to tell these cases apart, because
     `pg_hba_file_rules` shows the file instead of the loaded rules.
     """
-    if postgres.BY_RULES in message and (role is None or role.rejects_clients(lab, server)):
+    if postgres.HBA_REJECTION_TEXT in message and (role is None or role.rejects_clients(lab, server)):
         return Connectivity("closed", "pg_hba.conf rejects the clients")
     if role is not None and not role.has_application_role:
         return OPEN
     return Connectivity("limited", message)
 
 
-async def log_in(client: Node, server: str, target: login.LoginTarget, roles: WriteRoleTracker) -> login.Login:
+async def log_in(client: Node, server: str, target: login.LoginTarget, roles: WriteRoleTracker) -> login.LoginResult:
     """Try to log in to `server` from the node `client`, and return the result.
 
     An unreachable server that does not answer on its own node either is stopping or slow, so the result is `unknown`.
     """
     answer = await login.attempt(client, target)
     if answer.result == "unreachable" and not await roles.answers_locally(server):
-        return login.Login("unknown")
+        return login.LoginResult("unknown")
     return answer
 
 
@@ -84,7 +84,7 @@ class _Result:
     expires: float
 
 
-class ConnectivityCheck(Generic[Key]):
+class ConnectivityCache(Generic[Key]):
     """Caches the results of one kind of connection test. A key identifies the connection, such as by a node's name."""
 
     def __init__(self, get_basis: Callable[[Key], object], attempt: Callable[[Key], Awaitable[Attempt]]) -> None:
@@ -127,9 +127,9 @@ class ConnectivityProbe:
         self._roles = roles
         self._members = members
         self._configs = configs
-        self.clients = ConnectivityCheck(self._get_server_state, self._try_clients)
-        self.replication = ConnectivityCheck(self._get_replica_state, self._try_replication)
-        self.api = ConnectivityCheck(self._get_api_url, self._try_peers)
+        self.clients = ConnectivityCache(self._get_server_state, self._try_clients)
+        self.replication = ConnectivityCache(self._get_replica_state, self._try_replication)
+        self.api = ConnectivityCache(self._get_api_url, self._try_peers)
         self._checks = (self.clients, self.replication, self.api)
 
     def has_failed(self, name: str) -> bool:
@@ -176,18 +176,20 @@ class ConnectivityProbe:
         """Return whether the application reaches a server, and could write there after a promotion."""
         role = self._roles.get_role(name)
         if role is not None and role.read_only_default and not role.writes:
-            return Connectivity("closed", "it is read-only by default"), VALID_SECONDS
+            return Connectivity("closed", "it is read-only by default"), RESULT_TTL_SECONDS
         target = login.LoginTarget(name, sends_password=role is None or role.has_application_role)
         clients = login.list_clients(self._lab.nodes, self._data_nodes, name)
         failures: list[str] = []
         for client in clients:
             answer = await log_in(client, name, target, self._roles)
             if answer.result == "rejected":
-                return _judge_rejection(answer.message, role, self._lab, self._lab.nodes[name]), LOGGED_RETRY_SECONDS
+                return _classify_rejection(
+                    answer.message, role, self._lab, self._lab.nodes[name]
+                ), REJECTED_LOGIN_RETRY_SECONDS
             if answer.result == "admitted" and failures:
                 return Connectivity("limited", failures[0]), RETRY_SECONDS
             if answer.result == "admitted":
-                return OPEN, VALID_SECONDS
+                return OPEN, RESULT_TTL_SECONDS
             if answer.result == "unreachable":
                 failures.append(f"{answer.message} (from {client.name})")
         if failures and len(failures) == len(clients):
@@ -199,14 +201,14 @@ class ConnectivityProbe:
         target = self._get_replication_target(name)
         assert target is not None
         if target.host in postgres.LOOPBACK_HOSTS:
-            return Connectivity("closed", f"it announces {target.host}"), VALID_SECONDS
+            return Connectivity("closed", f"it announces {target.host}"), RESULT_TTL_SECONDS
         answers = []
         for peer in self._list_peers(name):
             answer = await log_in(peer, name, target, self._roles)
             if answer.result == "admitted":
-                return OPEN, VALID_SECONDS
+                return OPEN, RESULT_TTL_SECONDS
             if answer.result == "rejected":
-                return Connectivity("closed", answer.message), LOGGED_RETRY_SECONDS
+                return Connectivity("closed", answer.message), REJECTED_LOGIN_RETRY_SECONDS
             answers.append(answer)
         if all(answer.result == "unreachable" for answer in answers):
             return Connectivity("closed", answers[0].message), RETRY_SECONDS
@@ -223,7 +225,7 @@ class ConnectivityProbe:
         for peer in self._list_peers(name):
             access = await try_api(peer, name, url)
             if access == OPEN:
-                return access, VALID_SECONDS
+                return access, RESULT_TTL_SECONDS
             results.append(access)
         # The member's Patroni may have stopped since its last answer.
         if UNKNOWN in results or not await self._members.poll(name):

@@ -8,7 +8,7 @@ import shlex
 from dataclasses import dataclass, field
 from typing import Final
 
-from pghalab.cluster.login import COMMAND_TIMEOUT_SECONDS, CONNECT_TIMEOUT_SECONDS, was_too_short
+from pghalab.cluster.login import COMMAND_TIMEOUT_SECONDS, CONNECT_TIMEOUT_SECONDS, is_timeout_inconclusive
 from pghalab.lab.types import LabError, Node
 
 # Exit statuses of curl.
@@ -19,7 +19,7 @@ _RESULT: Final = re.compile(r"(\d+) (\d+) (\S*)")
 
 
 @dataclass(frozen=True, slots=True)
-class Identity:
+class ClientCredentials:
     """The credentials of an HTTP client: a TLS client certificate, and a login for basic authentication."""
 
     certificate: str = ""
@@ -39,7 +39,7 @@ class Response:
     """The HTTP status; 0 without a response, as when the service rejects the client certificate."""
 
 
-async def post(client: Node, url: str, identity: Identity) -> Response | None:
+async def post(client: Node, url: str, identity: ClientCredentials) -> Response | None:
     """Send a POST without a body from the node `client`.
 
     Return None if the result is unknown, as after a timeout on an established connection.
@@ -59,7 +59,7 @@ async def post(client: Node, url: str, identity: Identity) -> Response | None:
     if result is None or output.exit_status == _UNUSABLE_CERTIFICATE:
         return None
     connections, status, address = result.groups()
-    if output.exit_status == _TIMED_OUT and (int(connections) or await was_too_short(client, max_time)):
+    if output.exit_status == _TIMED_OUT and (int(connections) or await is_timeout_inconclusive(client, max_time)):
         return None
     if int(status) or (url.startswith("https:") and output.exit_status in _CLOSED_BY_SERVER):
         return Response(address, int(status))

@@ -78,7 +78,7 @@ async def fetch_endpoint(node: Node) -> EtcdEndpoint:
     Raises NodeUnreachable, ServiceNotRunning or NoAnswer.
     """
     rpc = _import_etcd3()
-    async with _connect(node) as channel, http.limit_time(node, _SERVICE, TIMEOUT_SECONDS):
+    async with _connect(node) as channel, http.enforce_timeout(node, _SERVICE, TIMEOUT_SECONDS):
         status = await rpc.MaintenanceStub(channel).Status(rpc.StatusRequest())
     newer = _read_newer_fields(status)
     errors = "; ".join(error.decode() for error in newer.get(_STATUS_ERRORS, ()))
@@ -111,7 +111,7 @@ async def fetch_member(node: Node) -> tuple[EtcdEndpoint, tuple[EtcdMember, ...]
         return await fetch_endpoint(node), None
 
     async def ask_peer_port() -> tuple[EtcdEndpoint, tuple[EtcdMember, ...] | None] | None:
-        return await fetch_waiting_member(node) if await is_unformed(node) else None
+        return await fetch_waiting_member(node) if await has_never_had_quorum(node) else None
 
     return await _ask_both_ports(ask_client_port(), ask_peer_port)
 
@@ -129,7 +129,7 @@ async def fetch_waiting_member(node: Node) -> tuple[EtcdEndpoint, tuple[EtcdMemb
     return row, _parse_members(reply.json())
 
 
-async def is_unformed(node: Node) -> bool:
+async def has_never_had_quorum(node: Node) -> bool:
     """Whether the member's cluster never had a majority; raises as `fetch_waiting_member` does."""
     version = (await _request_as_peer(node, "/version")).json()
     return isinstance(version, dict) and version.get("etcdcluster") == "not_decided"
@@ -152,7 +152,7 @@ async def fetch_lease_ttl(node: Node, key: str) -> int | None:
     Needs a majority; raises as `fetch_endpoint` does.
     """
     rpc = _import_etcd3()
-    async with _connect(node) as channel, http.limit_time(node, _SERVICE, TIMEOUT_SECONDS):
+    async with _connect(node) as channel, http.enforce_timeout(node, _SERVICE, TIMEOUT_SECONDS):
         answer = await rpc.KVStub(channel).Range(rpc.RangeRequest(key=key.encode()))
         if not answer.kvs or not answer.kvs[0].lease:
             return None
@@ -192,7 +192,7 @@ async def _ask_both_ports(client_port: Coroutine[Any, Any, T], ask_peer_port: Ca
 
 async def _list_members(node: Node) -> tuple[EtcdMember, ...]:
     rpc = _import_etcd3()
-    async with _connect(node) as channel, http.limit_time(node, _SERVICE, TIMEOUT_SECONDS):
+    async with _connect(node) as channel, http.enforce_timeout(node, _SERVICE, TIMEOUT_SECONDS):
         listed = await rpc.ClusterStub(channel).MemberList(rpc.MemberListRequest())
     return _sort_members(
         EtcdMember(
@@ -242,7 +242,7 @@ async def get_prefix(node: Node, prefix: str, *, serializable: bool = False) -> 
     rpc = _import_etcd3()
     key, range_end = _prefix_range(prefix)
     request = rpc.RangeRequest(key=key, range_end=range_end, serializable=serializable)
-    async with _connect(node) as channel, http.limit_time(node, _SERVICE, TIMEOUT_SECONDS):
+    async with _connect(node) as channel, http.enforce_timeout(node, _SERVICE, TIMEOUT_SECONDS):
         answer = await rpc.KVStub(channel).Range(request)
     return dict(map(_decode_item, answer.kvs))
 
@@ -255,7 +255,7 @@ async def follow_prefix(node: Node, prefix: str) -> AsyncGenerator[dict[str, str
     rpc = _import_etcd3()
     key, range_end = _prefix_range(prefix)
     async with _connect(node) as channel:
-        async with http.limit_time(node, _SERVICE, TIMEOUT_SECONDS):
+        async with http.enforce_timeout(node, _SERVICE, TIMEOUT_SECONDS):
             answer = await rpc.KVStub(channel).Range(rpc.RangeRequest(key=key, range_end=range_end))
         values = dict(map(_decode_item, answer.kvs))
         # Without `hasleader`, a member without a leader keeps the watch open but sends no changes.
@@ -426,13 +426,13 @@ class EtcdMemberReader:
             if self._services.mark_failed("etcd", name, error):
                 refused = isinstance(error, ServiceNotRunning)
                 row = EtcdEndpoint(name, f"{name}:{PORT}", errors=error.what, refused=refused)
-                self._expire_list_if_changed(row)
+                self._invalidate_list_if_changed(row)
                 self._rows[name] = row
                 if node.link != "connecting":
                     self._awaited.discard(name)
             return False
-        self._expire_list_if_changed(row)
-        if self._has_best_list(row):
+        self._invalidate_list_if_changed(row)
+        if self._has_freshest_member_list(row):
             if not listed:
                 listed = await self._fetch_list_if_due(node, row.cluster_id)
             if listed:
@@ -457,17 +457,17 @@ class EtcdMemberReader:
                     return await fetch_waiting_member(node)
             raise
 
-    def expire_list(self) -> None:
+    def invalidate_member_list(self) -> None:
         """Invalidate the cached member list, so that the next poll reads it again."""
         self._listed_at.clear()
 
-    def _expire_list_if_changed(self, row: EtcdEndpoint) -> None:
+    def _invalidate_list_if_changed(self, row: EtcdEndpoint) -> None:
         """Invalidate the member list if a member started, stopped or was promoted, or lost or regained its leader."""
         old = self._rows[row.node]
         if (old.member_id, old.is_learner, old.follows) != (row.member_id, row.is_learner, row.follows):
-            self.expire_list()
+            self.invalidate_member_list()
 
-    def _has_best_list(self, row: EtcdEndpoint) -> bool:
+    def _has_freshest_member_list(self, row: EtcdEndpoint) -> bool:
         """Whether no other member of the cluster is likely to have a newer member list than this one.
 
         A member that starts replays its log, and meanwhile lists the members of an earlier time. A member without a

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from pghalab.cluster.health.etcd import describe_members
 from pghalab.cluster.models import ClusterEvent, EtcdEndpoint, EtcdView, EventKind, NodeHealth, PatroniView, Service
-from pghalab.cluster.primaries import describe_writers, find_writers
+from pghalab.cluster.primaries import describe_split_brain, find_writable_servers
 
 Facts = Mapping[tuple[str, str], str]
 """(subject, node or empty) -> value: `("etcd", "pgha1") -> "up"`."""
@@ -82,7 +82,7 @@ def _member_state(row: EtcdEndpoint, view: EtcdView) -> str:
     return "up" if row.runs else "down"
 
 
-def writer_facts(nodes: Iterable[NodeHealth]) -> dict[tuple[str, str], str]:
+def write_acceptance_facts(nodes: Iterable[NodeHealth]) -> dict[tuple[str, str], str]:
     """Return which servers accept writes, and whether more than one does."""
     rows = tuple(nodes)
     facts = {}
@@ -98,7 +98,7 @@ def writer_facts(nodes: Iterable[NodeHealth]) -> dict[tuple[str, str], str]:
         if row.container == "running" and row.postgres == "running":
             facts["connections", row.name] = "full" if row.full else "free"
     if any(row.writes is not None for row in rows):
-        writing = find_writers(rows)
+        writing = find_writable_servers(rows)
         facts["writers", ""] = " and ".join(writing) if len(writing) > 1 else ""
     return facts
 
@@ -233,7 +233,7 @@ def _describe(
         return "node", f"{node} {text}", now == "own"
     if kind == "writers":
         if now:
-            return "writes", describe_writers(now.split(" and ")), False
+            return "writes", describe_split_brain(now.split(" and ")), False
         names = before.split(" and ")
         if sum(new.get(("writes", name)) in (*_WRITING, "unconfirmed") for name in names) > 1:
             return None  # a server that cannot be asked may still accept writes

@@ -58,7 +58,7 @@ class HttpReply:
         return json.loads(self.body)
 
 
-def require_link(node: Node) -> None:
+def require_ssh_connection(node: Node) -> None:
     """Raise NodeUnreachable if there is no SSH connection to the node."""
     if node.link != "up":
         raise unreachable(node)
@@ -71,7 +71,7 @@ def unreachable(node: Node) -> NodeUnreachable:
 
 async def open_tunnel(node: Node, port: int, host: str = "localhost", *, tls: bool = False) -> Tunnel:
     """Return an SSH tunnel through the node to a port, reusing an open one; raises NodeUnreachable."""
-    require_link(node)
+    require_ssh_connection(node)
     try:
         return await node.tunnel(port, host, tls=tls)
     except LabError as error:
@@ -79,7 +79,7 @@ async def open_tunnel(node: Node, port: int, host: str = "localhost", *, tls: bo
 
 
 @asynccontextmanager
-async def limit_time(node: Node, service: str, timeout: float, *, server: str = "") -> AsyncIterator[None]:
+async def enforce_timeout(node: Node, service: str, timeout: float, *, server: str = "") -> AsyncIterator[None]:
     """Cancel a request at its timeout, which is longer on a slow machine; raises TimedOut or NodeUnreachable.
 
     `server` is the node with the service, if the connection leads from `node` to another one.
@@ -89,7 +89,7 @@ async def limit_time(node: Node, service: str, timeout: float, *, server: str = 
         async with deadline.enforce():
             yield
     except TimeoutError:
-        require_link(node)
+        require_ssh_connection(node)
         raise TimedOut(f"{service} does not answer {deadline.describe()}", node=server or node.name) from None
 
 
@@ -107,7 +107,7 @@ async def get(
     use_tls = _use_tls.setdefault(node, {})
     tls = use_tls.get((host, port), False)
     try:
-        async with limit_time(node, service, timeout):
+        async with enforce_timeout(node, service, timeout):
             try:
                 return await _get(node, port, host, path, tls=tls)
             except aiohttp.ClientConnectionError:

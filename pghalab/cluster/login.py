@@ -45,7 +45,7 @@ class LoginTarget:
 
 
 @dataclass(frozen=True, slots=True)
-class Login:
+class LoginResult:
     """The result of one attempt to log in."""
 
     result: Literal["admitted", "rejected", "unreachable", "unknown"]
@@ -79,26 +79,28 @@ def build_command(target: LoginTarget, connect_timeout: float = CONNECT_TIMEOUT_
     return f"PGPASSWORD=$(cat) runuser -u postgres -- {shlex.join(words)} -c '\\echo admitted' 2>&1"
 
 
-def parse_result(target: LoginTarget, exit_status: int, output: str) -> Login:
+def parse_result(target: LoginTarget, exit_status: int, output: str) -> LoginResult:
     """Return the result of a login, from the exit status and output of the command of `build_command`."""
     lines = output.splitlines()
     if exit_status == 0 and "admitted" in lines:
-        return Login("admitted")
+        return LoginResult("admitted")
     errors = [_PREAMBLE.sub("", line) for line in lines if _PREAMBLE.match(line)]
     if exit_status != _NO_CONNECTION or not errors:
-        return Login("unknown")
+        return LoginResult("unknown")
     message = errors[0]
     # The monitor polls these two states separately, and so notices at once when they end.
-    if postgres.NOT_READY in message or postgres.is_out_of_connections(message):
-        return Login("unknown")
+    if postgres.NOT_READY_TEXT in message or postgres.is_out_of_connections(message):
+        return LoginResult("unknown")
     if "no password supplied" in message:
-        return Login("rejected", "the client has no password") if target.sends_password else Login("admitted")
+        return (
+            LoginResult("rejected", "the client has no password") if target.sends_password else LoginResult("admitted")
+        )
     if message.startswith("FATAL:"):
-        return Login("rejected", message.removeprefix("FATAL:").strip())
-    return Login("unreachable", message)
+        return LoginResult("rejected", message.removeprefix("FATAL:").strip())
+    return LoginResult("unreachable", message)
 
 
-async def attempt(client: Node, target: LoginTarget) -> Login:
+async def attempt(client: Node, target: LoginTarget) -> LoginResult:
     """Try to log in from the node `client`, and return the result."""
     password = target.password if target.sends_password else ""
     connect_timeout = client.speed.stretch_timeout(CONNECT_TIMEOUT_SECONDS)
@@ -106,13 +108,13 @@ async def attempt(client: Node, target: LoginTarget) -> Login:
     try:
         output = await client.run(command, timeout=COMMAND_TIMEOUT_SECONDS, stdin=password)
     except LabError as error:
-        return Login("unknown", error.what)
+        return LoginResult("unknown", error.what)
     answer = parse_result(target, output.exit_status, output.stdout)
-    if TIMED_OUT in answer.message and await was_too_short(client, connect_timeout):
-        return Login("unknown", answer.message)
+    if TIMED_OUT in answer.message and await is_timeout_inconclusive(client, connect_timeout):
+        return LoginResult("unknown", answer.message)
     return answer
 
 
-async def was_too_short(client: Node, connect_timeout: float) -> bool:
+async def is_timeout_inconclusive(client: Node, connect_timeout: float) -> bool:
     """Return whether an expired timeout is inconclusive: it was not extended, but the machine turns out to be slow."""
     return connect_timeout == CONNECT_TIMEOUT_SECONDS and await client.speed.is_slow()

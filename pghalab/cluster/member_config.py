@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 import yaml
 
 from pghalab.cluster.config_load import ConfigLoad, build_load_command, parse_load
-from pghalab.cluster.curl import Identity
+from pghalab.cluster.curl import ClientCredentials
 from pghalab.cluster.data_dirs import PATRONI_CONFIG
 from pghalab.cluster.login import LoginTarget
 from pghalab.cluster.postgres import DEFAULT_LISTENER, LOOPBACK_HOSTS, Listener
@@ -54,9 +54,9 @@ class MemberConfig:
     superuser: LoginTarget | None = None
     replication: LoginTarget | None = None
     rewind: LoginTarget | None = None
-    api_identity: Identity | None = None
+    api_identity: ClientCredentials | None = None
     """This field and the three before it are the credentials that Patroni is using, without a host; None if unknown."""
-    etcd_identity: Identity = field(default_factory=Identity)
+    etcd_identity: ClientCredentials = field(default_factory=ClientCredentials)
     switches: Mapping[str, bool] = field(default_factory=dict)
     """The boolean settings under `postgresql` that decide which connections Patroni opens, such as `use_pg_rewind`."""
     load: ConfigLoad | None = None
@@ -88,12 +88,12 @@ async def fetch_config(node: Node, earlier: MemberConfig = _UNREAD) -> tuple[Mem
     else:
         config = replace(parse_config(text), superuser=None, replication=None, rewind=None, api_identity=None)
     config = replace(config, load=load)
-    if account := _parse_source(source):
+    if account := _parse_replication_login(source):
         config = replace(config, replication=account, replication_user=account.user)
     return config, parse_listener(pid_file)
 
 
-def _parse_source(text: str) -> LoginTarget | None:
+def _parse_replication_login(text: str) -> LoginTarget | None:
     """Return a replica's login from its `primary_conninfo` and its password file, which Patroni keeps current."""
     setting, _, passfile = text.partition("\n")
     options = dict(re.findall(r"(\w+)=([^ ']+)", setting))
@@ -112,12 +112,12 @@ def _parse_account(section: Mapping[str, Any] | None, *, replicates: bool = Fals
     return LoginTarget("", user=str(section["username"]), replicates=replicates, password=password, options=options)
 
 
-def _parse_api_identity(config: Mapping[str, Any]) -> Identity:
+def _parse_api_identity(config: Mapping[str, Any]) -> ClientCredentials:
     """Return the credentials that Patroni sends to other members' REST APIs (`PatroniRequest` in its request.py)."""
     client = config.get("ctl") or {}
     account = client.get("authentication") or (config.get("restapi") or {}).get("authentication")
     login = f"{account.get('username')}:{account.get('password')}" if account else ""
-    return Identity(str(client.get("certfile") or ""), str(client.get("keyfile") or ""), login)
+    return ClientCredentials(str(client.get("certfile") or ""), str(client.get("keyfile") or ""), login)
 
 
 def parse_listener(pid_file: str) -> Listener | None:
@@ -149,7 +149,7 @@ def parse_config(text: str) -> MemberConfig:
             replication=_parse_account(accounts.get("replication"), replicates=True),
             rewind=_parse_account(accounts.get("rewind", accounts.get("superuser"))),
             api_identity=_parse_api_identity(config),
-            etcd_identity=Identity(str(etcd.get("cert") or ""), str(etcd.get("key") or "")),
+            etcd_identity=ClientCredentials(str(etcd.get("cert") or ""), str(etcd.get("key") or "")),
             switches={name: bool(server[name]) for name in _SWITCHES if name in server},
         )
     except (yaml.YAMLError, LookupError, TypeError, AttributeError, ValueError, RecursionError):

@@ -16,7 +16,7 @@ from typing import Any, Final
 
 from pghalab.cluster import etcd, events, postgres
 from pghalab.cluster.collectors import Collectors
-from pghalab.cluster.connectivity import VALID_SECONDS
+from pghalab.cluster.connectivity import RESULT_TTL_SECONDS
 from pghalab.cluster.etcd import CONFIRM_AFTER_SECONDS, PrefixWatch
 from pghalab.cluster.health import assess_cluster, judge_health
 from pghalab.cluster.models import ClusterEvent, ClusterState, Publish
@@ -95,7 +95,9 @@ class Monitor:
         self._postgres_poller = create_poller(self._poll_postgres, self._postgres_polled, POSTGRES_EVERY)
         self._data_poller = create_poller(self._poll_machine, self._nodes_changed, DATA_EVERY)
         self._config_poller = create_poller(self._poll_config, self._config_polled, CONFIG_EVERY)
-        self._connectivity_poller = create_poller(self._poll_connectivity, self._connectivity_polled, VALID_SECONDS)
+        self._connectivity_poller = create_poller(
+            self._poll_connectivity, self._connectivity_polled, RESULT_TTL_SECONDS
+        )
         self._key_watch = PrefixWatch(
             self._collectors.nodes,
             PREFIX,
@@ -314,7 +316,7 @@ class Monitor:
                 # The next nodes form another cluster, which must not be compared with this one.
                 self._nodes_replaced.set()
         if reading.value is not None and not outdated:
-            self._changes.update("writes", events.writer_facts(reading.value))
+            self._changes.update("writes", events.write_acceptance_facts(reading.value))
         self._publisher.publish_reading("nodes", reading)
 
     # PostgreSQL
@@ -360,7 +362,7 @@ class Monitor:
             return False
         has_answered = await collectors.configs.poll(name)
         # A server that rejects pghalab, too, does not show the reload that repairs Patroni's login.
-        logins = collectors.peer_connectivity.get_logins(name)
+        logins = collectors.peer_connectivity.get_login_connectivity(name)
         return has_answered and (logins is None or logins.state != "closed")
 
     async def _poll_connectivity(self, name: str) -> bool:

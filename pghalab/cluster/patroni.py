@@ -305,7 +305,7 @@ def build_view(
     key decides that. Nodes whose Patroni has another scope are grouped into separate clusters.
     """
     writable = {name: accepts_writes(status) for name, status in statuses.items()} | dict(writes or {})
-    others = _build_others(statuses, writable)
+    others = _build_other_clusters(statuses, writable)
     statuses = {name: status for name, status in statuses.items() if get_scope(status) in ("", SCOPE)}
     if dcs is None:
         alone = tuple(
@@ -334,18 +334,24 @@ def build_view(
     )
 
 
-def _build_others(statuses: Mapping[str, PatroniStatus], writes: Mapping[str, bool | None]) -> tuple[OtherCluster, ...]:
+def _build_other_clusters(
+    statuses: Mapping[str, PatroniStatus], writes: Mapping[str, bool | None]
+) -> tuple[OtherCluster, ...]:
     """Return the Patroni clusters whose scope differs from that of the lab's main cluster."""
     scopes = sorted({get_scope(status) for status in statuses.values()} - {"", SCOPE})
     return tuple(
-        _build_other(scope, {name: status for name, status in statuses.items() if get_scope(status) == scope}, writes)
+        _build_other_cluster(
+            scope, {name: status for name, status in statuses.items() if get_scope(status) == scope}, writes
+        )
         for scope in scopes
     )
 
 
-def _build_other(scope: str, statuses: Mapping[str, PatroniStatus], writes: Mapping[str, bool | None]) -> OtherCluster:
+def _build_other_cluster(
+    scope: str, statuses: Mapping[str, PatroniStatus], writes: Mapping[str, bool | None]
+) -> OtherCluster:
     """Return a cluster that is known only from its members' own answers, because its keys can be in another etcd."""
-    roles = {name: _describe_own_role(status) for name, status in statuses.items()}
+    roles = {name: _describe_reported_role(status) for name, status in statuses.items()}
     leader = next((status for name, status in statuses.items() if "Leader" in roles[name]), {})
     leader_lsn = get_lsn(leader, "location") or get_lsn(leader, "received_location")
     ids = {str(status.get("database_system_identifier") or "") for status in statuses.values()} - {""}
@@ -373,7 +379,7 @@ def _build_other(scope: str, statuses: Mapping[str, PatroniStatus], writes: Mapp
     )
 
 
-def _describe_own_role(status: PatroniStatus) -> str:
+def _describe_reported_role(status: PatroniStatus) -> str:
     """Return the role that a node reports, as printed by `patronictl list`."""
     if is_true(status.get("sync_standby")):
         return "Sync Standby"

@@ -12,13 +12,13 @@ from typing import Final
 
 from pghalab.cluster import curl, login, postgres
 from pghalab.cluster.connectivity import (
-    LOGGED_RETRY_SECONDS,
     OPEN,
+    REJECTED_LOGIN_RETRY_SECONDS,
+    RESULT_TTL_SECONDS,
     RETRY_SECONDS,
     UNKNOWN,
-    VALID_SECONDS,
     Attempt,
-    ConnectivityCheck,
+    ConnectivityCache,
     log_in,
 )
 from pghalab.cluster.etcd import EtcdMemberReader
@@ -29,7 +29,7 @@ from pghalab.cluster.write_roles import WriteRoleTracker
 from pghalab.lab.types import Node
 from pghalab.text import join_words
 
-VALID_LOGIN_SECONDS: Final = 300.0
+LOGIN_RESULT_TTL_SECONDS: Final = 300.0
 """How long a successful login is cached. This is long, because three members have up to 16 logins to test.
 
 A reload, a restart, a promotion or a changed database role invalidates the result earlier.
@@ -41,7 +41,7 @@ _PEER_PATH: Final = "/raft/probing"
 
 
 @dataclass(frozen=True, slots=True)
-class _Route:
+class _LoginPath:
     """A login of the Patroni on `client` to the PostgreSQL on `server`."""
 
     client: str
@@ -72,11 +72,11 @@ class PeerConnectivityProbe:
         self._members = members
         self._configs = configs
         self._etcd = etcd
-        self._logins = ConnectivityCheck(self._get_server_state, self._try_login)
-        self._failsafe = ConnectivityCheck(self._get_failsafe_state, self._try_failsafe)
-        self._addresses = ConnectivityCheck(self._get_etcd_state, self._try_etcd)
+        self._logins = ConnectivityCache(self._get_server_state, self._try_login)
+        self._failsafe = ConnectivityCache(self._get_failsafe_state, self._try_failsafe)
+        self._addresses = ConnectivityCache(self._get_etcd_state, self._try_etcd)
 
-    def get_logins(self, name: str) -> Connectivity | None:
+    def get_login_connectivity(self, name: str) -> Connectivity | None:
         """Return whether a node's Patroni can log in to its local PostgreSQL and to each possible leader.
 
         Return None if it is not a working member. Also return None if its passwords are unknown and no other login has
@@ -92,12 +92,12 @@ class PeerConnectivityProbe:
         worst = _select_worst(results)
         return None if worst == OPEN and self._configs.get(name).superuser is None else worst
 
-    def get_rewind(self, name: str) -> Connectivity | None:
+    def get_rewind_connectivity(self, name: str) -> Connectivity | None:
         """Return whether a node's pg_rewind can log in to each failover candidate; None if there is nothing to test."""
         routes = self._list_rewinds(name)
         return _select_worst(map(self._logins.get, routes)) if routes else None
 
-    def get_etcd(self, name: str) -> Connectivity | None:
+    def get_etcd_connectivity(self, name: str) -> Connectivity | None:
         """Return whether an etcd member answers at its advertised URLs; None if there is nothing to test."""
         return None if self._get_etcd_state(name) is None else self._addresses.get(name) or UNKNOWN
 
@@ -110,9 +110,11 @@ class PeerConnectivityProbe:
         """Try the connections of a node that are due."""
         routes = (*self._list_logins(name), *self._list_rewinds(name))
         by_server = [[route for route in routes if route.server == server] for server in self._nodes]
-        await asyncio.gather(*map(self._poll_in_turn, by_server), self._failsafe.poll(name), self._addresses.poll(name))
+        await asyncio.gather(
+            *map(self._poll_sequentially, by_server), self._failsafe.poll(name), self._addresses.poll(name)
+        )
 
-    async def _poll_in_turn(self, routes: Sequence[_Route]) -> None:
+    async def _poll_sequentially(self, routes: Sequence[_LoginPath]) -> None:
         # Sequentially, because a node has few SSH sessions for probes, and a server may have few free connections.
         for route in routes:
             await self._logins.poll(route)
@@ -131,7 +133,7 @@ class PeerConnectivityProbe:
 
     # Patroni to PostgreSQL
 
-    def _list_logins(self, name: str) -> list[_Route]:
+    def _list_logins(self, name: str) -> list[_LoginPath]:
         if not self._is_working(name):
             return []
         config = self._configs.get(name)
@@ -145,23 +147,23 @@ class PeerConnectivityProbe:
                     routes.append(_route_to(name, member, config.replication))
         return routes
 
-    def _list_rewinds(self, name: str) -> list[_Route]:
+    def _list_rewinds(self, name: str) -> list[_LoginPath]:
         account = self._configs.get(name).rewind
         if account is None or not self._is_working(name) or not self._is_enabled(name, "use_pg_rewind"):
             return []
         replicas = [member for member in self._list_others(name) if member.name != self._members.leader]
         return [_route_to(name, member, account) for member in replicas if not member.nofailover]
 
-    def _route_locally(self, name: str, account: login.LoginTarget, socket_setting: str) -> _Route:
+    def _route_locally(self, name: str, account: login.LoginTarget, socket_setting: str) -> _LoginPath:
         listener = self._configs.listeners[name]
         # With `localhost`, the first error of psql would be about IPv6.
         host = "" if self._is_enabled(name, socket_setting) else listener.local_host.replace("localhost", "127.0.0.1")
-        return _Route(name, name, replace(account, host=host, port=listener.port))
+        return _LoginPath(name, name, replace(account, host=host, port=listener.port))
 
-    def _get_server_state(self, route: _Route) -> object:
+    def _get_server_state(self, route: _LoginPath) -> object:
         return self._roles.get_login_state(route.server)
 
-    async def _try_login(self, route: _Route) -> Attempt:
+    async def _try_login(self, route: _LoginPath) -> Attempt:
         target = route.target
         role = self._roles.get_role(route.server)
         # A delayed replica has the current password only after its promotion.
@@ -171,7 +173,7 @@ class PeerConnectivityProbe:
             target = replace(target, sends_password=False)
         answer = await log_in(self._nodes[route.client], route.server, target, self._roles)
         if answer.result == "admitted":
-            return OPEN, VALID_LOGIN_SECONDS
+            return OPEN, LOGIN_RESULT_TTL_SECONDS
         # On a busy machine, one of so many logins can time out.
         if answer.result == "unknown" or login.TIMED_OUT in answer.message:
             return UNKNOWN, 0.0
@@ -182,7 +184,9 @@ class PeerConnectivityProbe:
         reason = answer.message
         if "password authentication" not in reason:
             reason += f" (as {target.user} on {route.server})"
-        return Connectivity("closed", reason), LOGGED_RETRY_SECONDS if answer.result == "rejected" else RETRY_SECONDS
+        return Connectivity(
+            "closed", reason
+        ), REJECTED_LOGIN_RETRY_SECONDS if answer.result == "rejected" else RETRY_SECONDS
 
     # Patroni to Patroni
 
@@ -210,8 +214,8 @@ class PeerConnectivityProbe:
                 return UNKNOWN, RETRY_SECONDS
             if response.status in (401, 403):
                 reason = f"the REST API of {member.name} rejects it with HTTP {response.status}, so failsafe_mode fails"
-                return Connectivity("closed", reason), VALID_SECONDS
-        return OPEN, VALID_SECONDS
+                return Connectivity("closed", reason), RESULT_TTL_SECONDS
+        return OPEN, RESULT_TTL_SECONDS
 
     # Patroni to etcd, and etcd to etcd
 
@@ -231,11 +235,11 @@ class PeerConnectivityProbe:
             if is_there:
                 continue
             # Since its last answer, the member may have stopped or got another URL, which invalidates this result.
-            self._etcd.expire_list()
+            self._etcd.invalidate_member_list()
             if is_there is None or not await self._etcd.poll(name):
                 return UNKNOWN, 0.0
             return Connectivity("closed", f"it is not at its advertised {kind} URL {join_words(urls)}"), RETRY_SECONDS
-        return OPEN, VALID_SECONDS
+        return OPEN, RESULT_TTL_SECONDS
 
     async def _find_etcd(self, name: str, clients: Sequence[str], urls: Sequence[str]) -> bool | None:
         """Return whether any of the `clients` reaches this node's etcd at any of the `urls`; None if unknown."""
@@ -249,5 +253,5 @@ class PeerConnectivityProbe:
         return None if None in responses or not responses else False
 
 
-def _route_to(client: str, member: DcsMember, account: login.LoginTarget) -> _Route:
-    return _Route(client, member.name, replace(account, host=member.host, port=member.port or postgres.PORT))
+def _route_to(client: str, member: DcsMember, account: login.LoginTarget) -> _LoginPath:
+    return _LoginPath(client, member.name, replace(account, host=member.host, port=member.port or postgres.PORT))

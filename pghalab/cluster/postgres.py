@@ -42,8 +42,8 @@ _UNLOGGED: Final = "-c log_min_duration_statement=-1 -c log_statement=none"
 """Session options that turn off statement logging. On a busy machine, each poll would be logged as slow."""
 _PREAMBLE: Final = re.compile(r"^(?:connection failed: )?(?:connection to server on .*? failed: )?", re.DOTALL)
 PROBE_TIMEOUT_SECONDS: Final = 2.0
-NOT_READY: Final = "the database system is"
-BY_RULES: Final = "pg_hba.conf"
+NOT_READY_TEXT: Final = "the database system is"
+HBA_REJECTION_TEXT: Final = "pg_hba.conf"
 """Substrings of login errors: from a server that is starting or stopping, and from a rejection by pg_hba.conf."""
 _OUT_OF_CONNECTIONS: Final = ("too many clients already", "remaining connection slots are reserved")
 
@@ -85,7 +85,7 @@ async def fetch_role(
     existing = _connections.get(lab_node)
     if existing is not None:
         try:
-            async with http.limit_time(lab_node, _SERVICE, timeout):
+            async with http.enforce_timeout(lab_node, _SERVICE, timeout):
                 answer = await _read_role(existing)
             # A session keeps the `default_transaction_read_only` of its login even after a reset, so confirm it with a
             # new connection.
@@ -99,7 +99,7 @@ async def fetch_role(
     await close_connection(lab_node)
     connection = await _connect(lab_node, tunnel, "postgres", "postgres", lab.password, timeout, options=_UNLOGGED)
     try:
-        async with http.limit_time(lab_node, _SERVICE, timeout):
+        async with http.enforce_timeout(lab_node, _SERVICE, timeout):
             answer = await _read_role(connection)
     except BaseException as error:
         await connection.close()
@@ -224,7 +224,7 @@ async def probe(node: Node, *, timeout: float = PROBE_TIMEOUT_SECONDS, listener:
     """
     tunnel = await http.open_tunnel(node, listener.port, listener.local_host)
     try:
-        async with http.limit_time(node, _SERVICE, timeout):
+        async with http.enforce_timeout(node, _SERVICE, timeout):
             reader, writer = await asyncio.open_unix_connection(tunnel.socket)
             try:
                 writer.write(_GSS_REQUEST)
@@ -265,7 +265,7 @@ async def _connect(
     """
     psycopg = _import_psycopg()
     try:
-        async with http.limit_time(node, _SERVICE, max(timeout, MIN_CONNECT_TIMEOUT_SECONDS), server=server):
+        async with http.enforce_timeout(node, _SERVICE, max(timeout, MIN_CONNECT_TIMEOUT_SECONDS), server=server):
             return await _open_connection(tunnel.socket, user, database, password, options)
     except psycopg.OperationalError as error:
         raise _explain_connection_error(node, server or node.name, tunnel, error) from error

@@ -9,7 +9,7 @@ from pghalab.cluster.models import NodeHealth
 from pghalab.text import join_words
 
 
-def find_writers(nodes: Iterable[NodeHealth]) -> list[str]:
+def find_writable_servers(nodes: Iterable[NodeHealth]) -> list[str]:
     """Return the servers of the lab's cluster that report that they accept writes."""
     rows = tuple(nodes)
     primaries = find_primaries(rows)
@@ -28,14 +28,14 @@ def find_primaries(nodes: Iterable[NodeHealth]) -> list[str]:
     return [node.name for node in writing if node.system_id in ("", cluster_id)]
 
 
-def describe_writers(names: Sequence[str]) -> str:
+def describe_split_brain(names: Sequence[str]) -> str:
     """Return `two servers accept writes: pgha1 and pgha2`."""
     return f"{'two' if len(names) == 2 else len(names)} servers accept writes: {' and '.join(names)}"
 
 
 def describe_read_only_defaults(rows: Sequence[NodeHealth]) -> str:
     """Return `pgha1 is read-only by default`; empty if no primary has `default_transaction_read_only`."""
-    writing = find_writers(rows)
+    writing = find_writable_servers(rows)
     names = [name for name in find_primaries(rows) if name not in writing]
     if not names:
         return ""

@@ -74,7 +74,7 @@ class ReplicationTracker:
         """Return the servers that stream WAL or take a base backup from the server `name`."""
         return self._answers[name].receivers if name in self._answers else ()
 
-    def find_behind(self) -> dict[str, int]:
+    def find_lagging(self) -> dict[str, int]:
         """Return the LSN of each server that is behind its source, but does not count as stalled yet."""
         positions = {}
         for name, answer in self._answers.items():

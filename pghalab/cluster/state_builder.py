@@ -80,9 +80,9 @@ class StateBuilder:
             has_unloaded_edit=collectors.patroni.answers(name) and config.has_unloaded_edit,
             has_pre_promote=config.has_pre_promote or collectors.patroni.has_server_setting("pre_promote"),
             replay_hold="" if role is None else role.replay_hold,
-            patroni_logins=collectors.peer_connectivity.get_logins(name),
-            rewind_logins=collectors.peer_connectivity.get_rewind(name),
-            etcd_access=collectors.peer_connectivity.get_etcd(name) if runs else None,
+            patroni_logins=collectors.peer_connectivity.get_login_connectivity(name),
+            rewind_logins=collectors.peer_connectivity.get_rewind_connectivity(name),
+            etcd_access=collectors.peer_connectivity.get_etcd_connectivity(name) if runs else None,
         )
 
     def _get_server_state(self, service: ServiceName, name: str) -> Service:

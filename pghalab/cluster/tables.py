@@ -155,7 +155,7 @@ def join_cells(parts: Sequence[Cell]) -> Line:
     return tuple(line)
 
 
-def list_statements(line: Line) -> list[Cell]:
+def split_cells(line: Line) -> list[Cell]:
     """Return the cells that `join_cells` has joined."""
     return [cell for cell in line if cell != _SEPARATOR]
 
@@ -171,7 +171,7 @@ def fit_line(line: Line, width: int) -> Line:
     Good news is dropped first, then warnings, then problems, and bold cells last. Within each group, the rightmost cell
     goes first.
     """
-    parts = list_statements(line)
+    parts = split_cells(line)
     for cell in sorted(reversed(parts), key=_rank_importance):
         if len(parts) > 1 and measure_line(join_cells(parts)) > width:
             parts.remove(cell)

@@ -100,7 +100,7 @@ class WriteRoleTracker:
         self._full: set[str] = set()
         """Servers that refused the last login because all connections are in use."""
         self._next_probe: dict[str, float] = {}
-        self._silences: dict[str, tuple[float, float]] = {}
+        self._timeout_spans: dict[str, tuple[float, float]] = {}
         """The start and end of each server's current run of timeouts. An answer from its Patroni does not end it."""
         self._patroni_answers: dict[str, float] = {}
         """When each node's Patroni last reported the role."""
@@ -148,11 +148,11 @@ class WriteRoleTracker:
 
         async def wait(name: str, position: int) -> None:
             while await self.poll(name, timeout=postgres.TIMEOUT_SECONDS):
-                if self.replication.find_behind().get(name) != position:
+                if self.replication.find_lagging().get(name) != position:
                     return
                 await asyncio.sleep(WAL_POLL_SECONDS)
 
-        await asyncio.gather(*(wait(name, position) for name, position in self.replication.find_behind().items()))
+        await asyncio.gather(*(wait(name, position) for name, position in self.replication.find_lagging().items()))
 
     def _get_listener(self, name: str) -> postgres.Listener:
         return self._listeners.get(name, postgres.DEFAULT_LISTENER)
@@ -166,7 +166,7 @@ class WriteRoleTracker:
         return [
             name
             for name in self._lab.nodes
-            if (self.answers.writes(name) is not None or name in self._silences)
+            if (self.answers.writes(name) is not None or name in self._timeout_spans)
             and name not in {*self._roles, *self._next_login}
         ]
 
@@ -182,7 +182,7 @@ class WriteRoleTracker:
 
     def describe_refusal(self, name: str) -> str:
         """Return the text for an alert if new local connections to this server keep timing out; otherwise empty."""
-        since, until = self._silences.get(name, (0.0, 0.0))
+        since, until = self._timeout_spans.get(name, (0.0, 0.0))
         return "new connections get no answer" if until - since >= postgres.TIMEOUT_SECONDS else ""
 
     def archive_problem(self, name: str) -> str:
@@ -213,13 +213,13 @@ class WriteRoleTracker:
     def update_from_patroni(self, name: str, writes: bool, system_id: str, asked: float) -> None:
         """Store the role that a node's Patroni has just read from its PostgreSQL."""
         self._services.mark_answered("postgres", name)
-        since, until = self._silences.get(name, (0.0, 0.0))
+        since, until = self._timeout_spans.get(name, (0.0, 0.0))
         # If Patroni was silent too, the whole machine was frozen, and the timeouts prove nothing about the present.
         if (
             until - since >= postgres.TIMEOUT_SECONDS
             and until - self._patroni_answers.get(name, since) >= postgres.TIMEOUT_SECONDS
         ):
-            del self._silences[name]
+            del self._timeout_spans[name]
         self._patroni_answers[name] = time.monotonic()
         self.answers.record(name, writes, asked, time.monotonic())
         self.system_ids[name] = system_id
@@ -236,7 +236,7 @@ class WriteRoleTracker:
 
     def _forget_refusals(self, name: str) -> None:
         self._full.discard(name)
-        self._silences.pop(name, None)
+        self._timeout_spans.pop(name, None)
 
     def _delay_login(self, name: str, error: LabError) -> None:
         """Delay the next login: the server is starting, or its pg_hba.conf or the password is wrong."""
@@ -248,7 +248,7 @@ class WriteRoleTracker:
         self._forget_role(name)
         self._forget_refusals(name)
         # A server that refuses pghalab may accept the writes of others.
-        if postgres.NOT_READY in error.what or not self.answers.is_fresh(name):
+        if postgres.NOT_READY_TEXT in error.what or not self.answers.is_fresh(name):
             self.answers.forget(name)
         if postgres.is_out_of_connections(error.what):
             self._full.add(name)
@@ -257,8 +257,8 @@ class WriteRoleTracker:
         self._next_login.pop(name, None)
         self._pauses.pop(name, None)
         self._next_probe.pop(name, None)
-        since, _ = self._silences.pop(name, (asked, asked))
+        since, _ = self._timeout_spans.pop(name, (asked, asked))
         if self._services.mark_failed("postgres", name, error):
             self.forget(name)
         if isinstance(error, NoAnswer):
-            self._silences[name] = since, time.monotonic()
+            self._timeout_spans[name] = since, time.monotonic()

@@ -40,7 +40,7 @@ def is_down(writer: WriterStatus) -> bool:
     return writer.runs and writer.silent >= OUTAGE_AFTER_SECONDS
 
 
-def name_writer(writer: WriterStatus) -> str:
+def get_writer_label(writer: WriterStatus) -> str:
     """Return the name that the lessons use for a writer."""
     return "shop" if writer.name == DEFAULT_WRITER else writer.name
 
@@ -54,7 +54,7 @@ def judge_writes(cluster: ClusterState) -> WriteStatus | None:
     running = [writer for writer in cluster.writes.value or () if writer.runs and not cluster.writes.error]
     servers = _judge_servers(cluster)
     if down := [writer for writer in running if is_down(writer)]:
-        names = "the shop" if len(running) == 1 else join_words([name_writer(writer) for writer in down])
+        names = "the shop" if len(running) == 1 else join_words([get_writer_label(writer) for writer in down])
         text = f"{names} cannot write: down {min(writer.silent for writer in down):.0f} s"
         ready = {row.name for row in _list_servers(cluster) if _is_ready(row)}
         # A program that has not found the new leader proves nothing about that server.

@@ -10,7 +10,7 @@ from rich.text import Text
 
 from pghalab.course.answers.pages import Part, to_pattern
 from pghalab.course.models import Answer
-from pghalab.out import render_markdown, to_control_codes
+from pghalab.out import render_ansi, render_markdown
 from pghalab.text import clean
 
 _CODE_SPAN: Final = re.compile(r"`[^`]+`")
@@ -22,7 +22,7 @@ def to_colours(answer: Answer, parts: Sequence[Part]) -> str:
     """Return the given parts of an article with ANSI colour codes, and highlight the article's placeholders."""
     page = Text("\n\n").join(map(_format_part, parts))
     page.highlight_regex(to_pattern(answer.placeholders), "bold magenta")
-    return to_control_codes(page).replace(_JOINER, " ")
+    return render_ansi(page).replace(_JOINER, " ")
 
 
 def _format_part(part: Part) -> Text:

@@ -25,9 +25,9 @@ from pghalab.classroom.address import (
     read_certificate_url,
     require_public_url,
 )
-from pghalab.classroom.board import Board, describe_undone
+from pghalab.classroom.board import Board, describe_incomplete_steps
 from pghalab.classroom.board_server import BoardClient, BoardCommand
-from pghalab.classroom.handouts import name_folder, save_handouts
+from pghalab.classroom.handouts import handouts_folder, save_handouts
 from pghalab.classroom.labs.capacity import Capacity, measure_capacity
 from pghalab.classroom.labs.clones import create_instructor_lab
 from pghalab.classroom.labs.engine_labs import EngineLabs, choose_group, list_class_labs, list_other_labs
@@ -196,11 +196,11 @@ async def _start(arguments: argparse.Namespace) -> int:
         say_error(f"{warning}\n")
     status = await _follow_start(arguments.number)
     if not status:
-        await _create_own_lab(classroom)
+        await _set_up_instructor_lab(classroom)
     return status
 
 
-async def _create_own_lab(classroom: Classroom) -> None:
+async def _set_up_instructor_lab(classroom: Classroom) -> None:
     """Create the instructor's lab from the snapshot of the class's starting lesson, unless that lab has data."""
     lab = classroom.instructor_lab
     try:
@@ -379,7 +379,7 @@ def _print_board(board: Board) -> None:
         say_table([("N", "NAME", "LESSON", "STEP", "MIN", "CLUSTER", "UNDONE", ""), *rows])
     for row in board.rows:
         if row.undone:
-            say(f"{row.name}, {describe_undone(row)}")
+            say(f"{row.name}, {describe_incomplete_steps(row)}")
     for line in filter(None, (board.forecast, board.activity, board.problem)):
         say(line)
 
@@ -438,7 +438,7 @@ async def _stop(arguments: argparse.Namespace) -> int:
     if should_ask and not confirm(question):
         say("The class continues.")
         return 1
-    handouts = name_folder(classroom)
+    handouts = handouts_folder(classroom)
     if classroom is not None and classroom.machines:
         await end_machines(classroom, handouts)
     await end_server()

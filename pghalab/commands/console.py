@@ -45,7 +45,7 @@ def console(
 
     def print_leaving(closed: PghalabApp) -> None:
         if not closed.return_code and connect is None and not closed.is_web:
-            _print_leaving(closed, lab, demo_arguments)
+            _print_exit_message(closed, lab, demo_arguments)
 
     app = _run_console(
         lab, print_leaving, on_open, connect=connect, recorded=recorded, notice=notice, presents=presents
@@ -110,13 +110,13 @@ def _run_console(
     return app
 
 
-def _print_leaving(app: PghalabApp, lab: str, demo_arguments: Sequence[str]) -> None:
+def _print_exit_message(app: PghalabApp, lab: str, demo_arguments: Sequence[str]) -> None:
     state = app.session.state
     demo = ""
     # A night is always presented from its alert.
     if app.unfinished_lessons and lab != suggested_commands.NIGHT_LAB:
         demo = format_demo_command(state.course, app.unfinished_lessons, demo_arguments)
-    out.say(describe_leaving(state.cluster, demo))
+    out.say(format_exit_message(state.cluster, demo))
 
 
 def format_demo_command(course: Course, lessons: Sequence[Lesson], arguments: Sequence[str] = ()) -> str:
@@ -126,7 +126,7 @@ def format_demo_command(course: Course, lessons: Sequence[Lesson], arguments: Se
     return suggested_commands.complete_commands(shlex.join(["pghalab", "demo", *arguments]))
 
 
-def describe_leaving(cluster: ClusterState, demo: str = "") -> str:
+def format_exit_message(cluster: ClusterState, demo: str = "") -> str:
     """Return the exit message: how to reopen the console, and how to stop the nodes if they were last seen running.
 
     `demo` is the command that continues an unfinished presentation.
@@ -209,7 +209,7 @@ def open_recording(path: Path | None = None, *, step_id: str = "") -> int:
 
     def open_step(app: PghalabApp) -> None:
         if step_id:
-            app.session.progress_actions.set_place(step_id)
+            app.session.progress_actions.set_position(step_id)
             app.open_step(step_id)
 
     with use_recording(path) as (position, connect):

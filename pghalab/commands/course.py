@@ -14,7 +14,7 @@ from pathlib import Path
 
 from pghalab import __version__
 from pghalab.commands.lab_context import open_lab, open_lab_for_course, run_until_signal
-from pghalab.commands.parser import CommandParser, choose_own_lab, report_ignored_lab
+from pghalab.commands.parser import CommandParser, choose_scratch_lab, report_ignored_lab
 from pghalab.commands.try_lesson import TRY_LAB, try_lesson
 from pghalab.course.authoring.new_course import write_course
 from pghalab.course.authoring.proof_printer import ProofPrinter
@@ -121,7 +121,7 @@ def _try(arguments: argparse.Namespace) -> int:
         raise LabError(
             "The lesson is missing.", fix="For example: pghalab course try forgotten-transactions", kind="bad-value"
         )
-    name = choose_own_lab(arguments, TRY_LAB)
+    name = choose_scratch_lab(arguments, TRY_LAB)
     with use_course(find_authored_course()):
         tried = load_course()
         if skipped := {problem.path for problem in tried.problems}:
@@ -149,7 +149,7 @@ def _test(arguments: argparse.Namespace) -> int:
         # A test of the built-in course takes hours. It must be requested.
         raise LabError("The folder is missing.", fix="For example: pghalab course test ./acme", kind="bad-value")
     # A test on the user's own lab would prove nothing, and change it.
-    lab = choose_own_lab(arguments, TEST_LAB)
+    lab = choose_scratch_lab(arguments, TEST_LAB)
     with use_course(folder):
         tested = parse_draft()
         problems = lint(tested)
@@ -192,8 +192,8 @@ async def _test_on_lab(arguments: argparse.Namespace, tested: Course, name: str)
                 await printer.print_proofs(prove_course(runner, lessons))
                 for night in nights:
                     # The lessons have changed the cluster.
-                    evening = partial(restore_initial_state, lab, runner, night, wipe=bool(lessons))
-                    await printer.print_proofs(prove_night(runner, night, evening))
+                    reset_lab = partial(restore_initial_state, lab, runner, night, wipe=bool(lessons))
+                    await printer.print_proofs(prove_night(runner, night, reset_lab))
             finally:
                 if not arguments.keep:
                     await lab.down(volumes=True)

@@ -92,11 +92,11 @@ def run(arguments: argparse.Namespace) -> int:
         )
 
     return console(
-        arguments.lab, present, presents=True, demo_arguments=[*arguments.lessons, *_list_lasting_options(arguments)]
+        arguments.lab, present, presents=True, demo_arguments=[*arguments.lessons, *_list_resume_options(arguments)]
     )
 
 
-def _list_lasting_options(arguments: argparse.Namespace) -> list[str]:
+def _list_resume_options(arguments: argparse.Namespace) -> list[str]:
     """Return the options that a continued presentation needs too. Open notes connect to it by themselves."""
     options = []
     if arguments.no_optional:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from pghalab.commands.lab_context import open_lab_for_course, run_until_signal, stop_afterwards
-from pghalab.commands.parser import CommandParser, choose_own_lab
+from pghalab.commands.parser import CommandParser, choose_scratch_lab
 from pghalab.course.parsing.discovery import LESSONS_FOLDER, use_course
 from pghalab.course.running.junit import write_report
 from pghalab.drill.display import DrillDisplay
@@ -106,7 +106,7 @@ def _parse_limit(text: str) -> int:
 
 def run(arguments: argparse.Namespace) -> int:
     """Run a drill and print its report; raises LabError."""
-    name = choose_own_lab(arguments, DRILL_LAB)
+    name = choose_scratch_lab(arguments, DRILL_LAB)
     # However early this drill fails, the files of an earlier one must not pass for its own.
     if arguments.junit:
         write_report(arguments.junit, "")

@@ -14,7 +14,7 @@ from pghalab.course.authoring.output_recorder import (
 )
 from pghalab.course.journal import Journal
 from pghalab.course.models import Course, Problem
-from pghalab.course.templating import LabNames, require_width
+from pghalab.course.templating import LabNames, require_same_name_lengths
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.settings import load_settings
 from pghalab.lab.types import LabError
@@ -53,7 +53,7 @@ def _read_last_outputs(lab: str, course: Course, *, to_write: bool = False) -> l
     settings = load_settings(lab, read_only=True)
     names = LabNames.from_lab(settings)
     if to_write:
-        require_width(names, course.definition.node_prefix)
+        require_same_name_lengths(names, course.definition.node_prefix)
     journal = Journal(lab_folder(lab) / "journal", read_only=True)
     authored = replace(course, lessons=course.own_lessons)
     recordings = read_recorded_outputs(authored, journal, names, settings.password)

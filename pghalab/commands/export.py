@@ -10,7 +10,7 @@ from pghalab.commands.lab_context import open_lab
 from pghalab.commands.parser import CommandParser, report_ignored_lab
 from pghalab.lab.deploy.config_export.files import make_files
 from pghalab.lab.deploy.config_export.folder import write_folder
-from pghalab.lab.deploy.config_export.machines import describe_widened_networks, find_remark, parse_networks
+from pghalab.lab.deploy.config_export.machines import describe_widened_networks, parse_networks, warn_about_even_members
 from pghalab.lab.deploy.config_export.passwords import read_passwords
 from pghalab.lab.deploy.config_export.previous_export import PreviousExport, read_earlier_export
 from pghalab.lab.deploy.lab_export import plan_export, to_compose_file, to_shell_script, write_file
@@ -97,7 +97,7 @@ def _export_own_machines(arguments: argparse.Namespace) -> int:
         say_error(f"{path} has your changes and was kept. Its new version is {path.name}.new.")
     for change in (*describe_widened_networks(options.applications), *earlier.describe_changes(options)):
         say_error(change)
-    if remark := find_remark(machines):
+    if remark := warn_about_even_members(machines):
         say_error(remark)
     say(f"{folder}: configuration for {len(machines)} machines. Begin with {folder / 'README.md'}.")
     return 0

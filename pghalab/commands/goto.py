@@ -14,11 +14,11 @@ from pghalab.commands.lab_context import (
 from pghalab.commands.parser import CommandParser
 from pghalab.course.journal.journal import record_cluster
 from pghalab.course.running import reporting
-from pghalab.course.running.preparation import find_building_steps, find_goal, is_passive
+from pghalab.course.running.preparation import find_building_steps, find_target_step, is_passive
 from pghalab.course.running.reporting import StepReport
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.stall_diagnosis import watch_causes
-from pghalab.course.step_lookup import find_place
+from pghalab.course.step_lookup import find_lesson_or_step
 from pghalab.lab.host.paths import state_dir
 from pghalab.out import say, say_error
 
@@ -41,8 +41,8 @@ def run(arguments: argparse.Namespace) -> int:
 
 async def _goto(arguments: argparse.Namespace) -> int:
     course = open_course()
-    place = find_place(course, arguments.place).id
-    goal = find_goal(course, place)
+    place = find_lesson_or_step(course, arguments.place).id
+    goal = find_target_step(course, place)
     building = {step.id for step in find_building_steps(course, course.lesson_of(goal.id))}
     reports: list[StepReport] = []
     async with open_lab_with_activity(arguments.lab) as lab:

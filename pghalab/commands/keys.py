@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from pghalab.actions import PLACES
+from pghalab.actions import KEY_CONTEXTS
 from pghalab.commands.parser import CommandParser, report_ignored_lab
 from pghalab.keymap import format_key, keys_of, load
 from pghalab.lab.host.paths import user_settings_file
@@ -23,7 +23,7 @@ def run(arguments: argparse.Namespace) -> int:
     """List the actions and their keys, mark those that the user has remapped, and report invalid keymap entries."""
     report_ignored_lab(arguments)
     keymap, problems = load()
-    for name, place in PLACES.items():
+    for name, place in KEY_CONTEXTS.items():
         say(place.title)
         for action in place.actions:
             id_ = f"{name}.{action.name}"

@@ -19,8 +19,8 @@ from pghalab.course.running.activity import ActivityBar
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.lab_lock import COURSE, LabLock
 from pghalab.lab.local_lab import LocalLab
-from pghalab.lab.settings import LabSettings, checked, load_settings
-from pghalab.lab.types import CauseLine, LabError, ProgressLine, Report, ReportLine
+from pghalab.lab.settings import LabSettings, load_settings, validate_settings
+from pghalab.lab.types import LabError, ProgressLine, Report, ReportLine, StallReason
 from pghalab.out import OutputPrinter, confirm, is_terminal, say, say_error
 
 Claim = Callable[[LocalLab], Awaitable[None]]
@@ -186,7 +186,7 @@ def print_output(bar: ActivityBar | None = None, *, bar_only: bool = False) -> I
             if isinstance(line, ProgressLine):
                 shown.set_progress(line.number, line.of, line.words)
             text = str(line)
-            if text and bar_only and isinstance(line, CauseLine):
+            if text and bar_only and isinstance(line, StallReason):
                 say_error(text, end="")
             elif text and not bar_only:
                 shown.note_output()
@@ -198,7 +198,7 @@ def print_output(bar: ActivityBar | None = None, *, bar_only: bool = False) -> I
 def with_options(settings: LabSettings, arguments: argparse.Namespace) -> LabSettings:
     """Return the lab's settings, overridden by the options on the command line."""
     changed = {name: value for name in _SETTINGS if (value := getattr(arguments, name, None)) is not None}
-    return checked(replace(settings, **changed)) if changed else settings
+    return validate_settings(replace(settings, **changed)) if changed else settings
 
 
 def may_delete(arguments: argparse.Namespace, question: str) -> bool:

@@ -23,9 +23,9 @@ from pghalab.oncall.debrief import build_timeline, describe_result, describe_ver
 from pghalab.oncall.lab import FIRST_START, has_initial_snapshot, restore_initial_state
 from pghalab.oncall.night import Night, list_nights
 from pghalab.oncall.phases import play
-from pghalab.oncall.player import run_standard_input
 from pghalab.oncall.proof import list_proven_steps, prove_night
 from pghalab.oncall.results import describe_best, read_results, save_if_best
+from pghalab.oncall.stdin_player import run_standard_input
 from pghalab.out import is_terminal, say, say_error, say_json, say_markdown, say_table
 from pghalab.presenter.playlist import Playlist
 from pghalab.suggested_commands import NIGHT_LAB, use_lab
@@ -107,7 +107,7 @@ async def _play(course: Course, night: Night, arguments: argparse.Namespace) -> 
             _print_json(runner.names, attempt)
         else:
             _print_debrief(runner.names, attempt)
-            _print_again(night, arguments)
+            _print_retry_command(night, arguments)
     return 0 if attempt.safe else 1
 
 
@@ -122,7 +122,7 @@ def _play_on_screen(course: Course, night: Night, arguments: argparse.Namespace)
     elif session is not None:
         verdict = describe_verdict(session.attempt)
         say(f"{verdict}{' (new best)' if session.is_best else ''}: {describe_result(session.attempt)}")
-        _print_again(night, arguments)
+        _print_retry_command(night, arguments)
     if app.return_code == INTERNAL_ERROR_STATUS:
         return INTERNAL_ERROR_STATUS
     if app.error is not None:
@@ -188,6 +188,6 @@ def _print_debrief(names: LabNames, attempt: NightAttempt) -> None:
     say()
 
 
-def _print_again(night: Night, arguments: argparse.Namespace) -> None:
+def _print_retry_command(night: Night, arguments: argparse.Namespace) -> None:
     course = f"--course {shlex.quote(arguments.course)} " if arguments.course else ""
     say(f"Again: pghalab {course}night {night.name}")

@@ -17,7 +17,7 @@ from pghalab.lab.lab_lock import NIGHT
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
 from pghalab.oncall.lab import NIGHT_OWNER
-from pghalab.oncall.night import Night, draw_night, list_nights
+from pghalab.oncall.night import Night, list_nights, pick_random_night
 from pghalab.suggested_commands import NIGHT_LAB, use_lab
 
 if TYPE_CHECKING:
@@ -35,7 +35,7 @@ def find_night(course: Course, name: str) -> Night:
     """Return the night of this name, or for `random` a short one; raises LabError."""
     nights = {night.name: night for night in list_nights(course)}
     if name == "random" and nights:
-        return draw_night(list(nights.values()))
+        return pick_random_night(list(nights.values()))
     if name not in nights:
         fix = f"Nights: {', '.join(nights)}" if nights else "This course has no nights."
         raise LabError(f"There is no night `{name}`.", fix=fix)

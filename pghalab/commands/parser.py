@@ -146,7 +146,7 @@ def report_ignored_lab(arguments: argparse.Namespace, reason: str = "This comman
         out.say_error(f"`--lab {arguments.lab}` is ignored. {reason}")
 
 
-def choose_own_lab(arguments: argparse.Namespace, own_lab: str) -> str:
+def choose_scratch_lab(arguments: argparse.Namespace, own_lab: str) -> str:
     """Return the lab that `--lab` names, or `own_lab` instead of the default lab, whose data must not be replaced."""
     if arguments.lab != DEFAULT_LAB:
         return str(arguments.lab)

@@ -24,9 +24,9 @@ from pghalab.presenter.audience.address import (
     reachable_addresses,
     save_address,
 )
-from pghalab.presenter.audience.code_server import hide_in_log
 from pghalab.presenter.audience.feed_client import FeedClient
 from pghalab.presenter.audience.page_state import AudiencePageState
+from pghalab.presenter.audience.secret_code_server import hide_in_log
 from pghalab.presenter.audience.server import PageServer
 from pghalab.qr_code import draw_qr_code
 

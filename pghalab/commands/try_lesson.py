@@ -19,7 +19,7 @@ from pghalab.course.authoring.self_test import Proof, prove_steps
 from pghalab.course.models import Course, Lesson
 from pghalab.course.running.reporting import StepReport, TextReporter
 from pghalab.course.running.runner import Runner
-from pghalab.course.templating import LabNames, require_width
+from pghalab.course.templating import LabNames, require_same_name_lengths
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
@@ -29,7 +29,7 @@ from pghalab.session.lesson_start import LessonStart, return_to_start
 
 TRY_LAB: Final = "pgtr"
 """The lab for tries. Its name is as long as that in the lessons, so that tables stay aligned."""
-TRY_OWNER: Final = LabOwner("try", "a try", earlier_lab=TRY_LAB)
+TRY_OWNER: Final = LabOwner("try", "a try", legacy_lab=TRY_LAB)
 
 
 class _TryReporter(TextReporter):
@@ -74,7 +74,7 @@ async def _claim(course: Course, lab: LocalLab) -> None:
 def _require_recordable(course: Course, lab: LocalLab) -> None:
     """Raise LabError if the outputs of a lab cannot be written into the lessons."""
     try:
-        require_width(LabNames.from_lab(lab), course.definition.node_prefix)
+        require_same_name_lengths(LabNames.from_lab(lab), course.definition.node_prefix)
     except LabError as error:
         if lab.name == TRY_LAB:
             raise

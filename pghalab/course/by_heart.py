@@ -22,17 +22,17 @@ _OPTION = re.compile(r"(?<![\w-])--?\w[\w-]*")
 _REDIRECTION = re.compile(r"\s\d?>.*")
 
 
-def list_named(by_heart: Collection[str], text: str) -> list[str]:
+def list_used_commands(by_heart: Collection[str], text: str) -> list[str]:
     """Return the listed commands that occur in a text of one or more commands."""
     commands = _SEPARATOR.split(text.replace("\\\n", ""))
     return [listed for listed in by_heart if any(_is_use_of(listed, command) for command in commands)]
 
 
-def list_practised(by_heart: Collection[str], text: str) -> set[str]:
+def list_practised_forms(by_heart: Collection[str], text: str) -> set[str]:
     """Return the forms of the listed commands that a user has practised by typing this text."""
     practised: set[str] = set()
     for command in _SEPARATOR.split(text.replace("\\\n", "")):
-        for listed in list_named(by_heart, command):
+        for listed in list_used_commands(by_heart, command):
             practised |= _list_forms(listed, _REDIRECTION.sub("", command))
     return practised
 
@@ -66,7 +66,7 @@ def _takes_value(word: str) -> bool:
     return word.startswith("-") and "=" not in word
 
 
-def find_listed(by_heart: Collection[str], step: Step, command: str) -> str:
+def find_recallable_command(by_heart: Collection[str], step: Step, command: str) -> str:
     """Return the listed command that `command` uses, if the step may hide it for recall; otherwise an empty string.
 
     Exercises do not qualify, because they hide their whole solution anyway. Nor do setup steps, or a command for every
@@ -75,7 +75,7 @@ def find_listed(by_heart: Collection[str], step: Step, command: str) -> str:
     kind = step.kind
     if kind.exercise or kind.is_setup or kind.target.node == EVERY_NODE or _DOES_MORE.search(command):
         return ""
-    matching = list_named(by_heart, command.partition("|")[0])
+    matching = list_used_commands(by_heart, command.partition("|")[0])
     return max(matching, key=lambda listed: len(listed.split()), default="")
 
 

@@ -46,30 +46,30 @@ def find_values(step: Step, output: str) -> dict[str, str]:
 
 def collect_values(course: Course, get_values: Callable[[Step], Mapping[str, str]]) -> dict[str, str]:
     """Return all values that were captured so far, by name. `get_values` returns the saved values of one step."""
-    values = {name: get_values(step).get(name, "") for name, step in course.keeping_steps.items()}
+    values = {name: get_values(step).get(name, "") for name, step in course.capturing_steps.items()}
     return {name: value for name, value in values.items() if VALUE.fullmatch(value)}
 
 
-def name_value(name: str) -> str:
+def describe_placeholder(name: str) -> str:
     """Return the words for a placeholder whose value is unknown: `old_leader` is “the old leader”."""
     return "a replica" if name == "replica" else f"the {name.replace('_', ' ')}"
 
 
-def name_unknown_values(course: Course, values: Mapping[str, str]) -> dict[str, str]:
+def add_placeholder_descriptions(course: Course, values: Mapping[str, str]) -> dict[str, str]:
     """Return `values` with a description for each one that is not captured yet: “the old leader” for `old_leader`."""
-    return {name: name_value(name) for name in course.keeping_steps} | dict(values)
+    return {name: describe_placeholder(name) for name in course.capturing_steps} | dict(values)
 
 
 def fill_without_lab(course: Course, text: str) -> str:
     """Return prose for display without a lab, with general words such as “the leader” for its placeholders."""
     if "{{" in text or find_diagrams(text):
-        return LabNames().adapt_prose(text, name_unknown_values(course, {}))
+        return LabNames().adapt_prose(text, add_placeholder_descriptions(course, {}))
     return text
 
 
 def describe_unknown_value(course: Course, name: str) -> str:
     """Return the message that a value is not captured yet, which names the step that captures it."""
-    return f"{name_value(name)} is not known yet: the step “{course.keeping_steps[name].title}” provides it"
+    return f"{describe_placeholder(name)} is not known yet: the step “{course.capturing_steps[name].title}” provides it"
 
 
 def quote_values(values: Mapping[str, str]) -> dict[str, str]:

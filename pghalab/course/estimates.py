@@ -74,7 +74,7 @@ def find_measurement(lesson: Lesson, question: EstimateStep, get_output: Callabl
     for step in reversed(lesson.steps[:end]):
         output = get_output(step.id)
         if output is not None or not step.added:
-            return None if output is None else measure(question.pattern, output)
+            return None if output is None else parse_measurement(question.pattern, output)
     return None
 
 
@@ -95,7 +95,7 @@ def format_value(value: float, unit: str) -> str:
 
 
 @lru_cache(maxsize=16)
-def measure(pattern: str, output: str) -> float | None:
+def parse_measurement(pattern: str, output: str) -> float | None:
     """Return the value that the pattern's group finds in an output; None if there is none.
 
     A duration such as `00:00:30.6` is converted to seconds.

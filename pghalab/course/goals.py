@@ -42,7 +42,7 @@ def list_goals(step: Step, status: StepStatus) -> tuple[Goal, ...]:
     return tuple(goals)
 
 
-def list_other_failures(step: Step, status: StepStatus) -> tuple[CheckResult, ...]:
+def list_failures_without_goal(step: Step, status: StepStatus) -> tuple[CheckResult, ...]:
     """Return the results that did not pass, of the checks that belong to no goal."""
     of_goals = {number for number, spec in enumerate(step.checks, 1) if spec.goal}
     return tuple(result for result in _list_failures(status) if result.number not in of_goals)

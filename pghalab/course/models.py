@@ -23,7 +23,7 @@ StepState = Literal["todo", "done"]
 """The state of a step. It is done once its checks have passed, and stays so until the user resets it."""
 WidgetName = Literal["quorum-table", "failover"]
 PaneName = Literal["map", "nodes", "writes", "etcd", "patroni", "events"]
-ClusterCondition = Literal[
+ClusterPrecondition = Literal[
     "image", "nodes", "etcd-config", "etcd", "patroni-config", "leader", "replicas", "cluster", "free"
 ]
 """The precondition of a lesson: how far the cluster must be built. See `course/running/preconditions.py`."""
@@ -181,7 +181,7 @@ class Lesson:
     path: Path
     part: str = ""
     """The id of the part of the course to which it belongs; empty for the first part."""
-    begins_with: ClusterCondition | None = None
+    begins_with: ClusterPrecondition | None = None
     """The cluster that it needs at its start; by default, the cluster that the lessons in `needs` build."""
     remember: str = ""
     """The rule to remember, in a sentence."""
@@ -215,7 +215,7 @@ class Lesson:
         """The steps that the learner sees and counts. The first one always has the introduction."""
         return (*self.steps[:1], *filter(is_page, self.steps[1:]))
 
-    def number_page(self, step: Step) -> int:
+    def get_page_number(self, step: Step) -> int:
         """Return the number of a step's page, from 1.
 
         A step that is not a page gets the number of the page before it.
@@ -297,12 +297,12 @@ class Course:
         return any(lesson.has_unread_steps or "command" in lesson.unread_step_keys for lesson in self.lessons)
 
     @cached_property
-    def keeping_steps(self) -> Mapping[str, Step]:
+    def capturing_steps(self) -> Mapping[str, Step]:
         """The step that captures each value from its output (lesson key `keeps`), by the value's name."""
         return {name: step for step in self.steps for name in step.keeps}
 
     @cached_property
-    def _places(self) -> Mapping[str, tuple[Lesson, Step]]:
+    def _steps_by_id(self) -> Mapping[str, tuple[Lesson, Step]]:
         """Each step with its lesson, by its id and its aliases."""
         places = [(lesson, step) for lesson in self.lessons for step in lesson.steps]
         aliases = {alias: place for place in places for alias in place[1].aliases}
@@ -324,7 +324,7 @@ class Course:
             titled.insert(0, ("Start here", (self.first_failure,)))
         return titled if len(titled) > 1 else [("", self.lessons)]
 
-    def keep_ids_of(self, before: Course) -> Course:
+    def alias_removed_ids(self, before: Course) -> Course:
         """Return this reloaded course with aliases for the step ids that only its earlier version, `before`, had.
 
         Each such id then resolves to the step that is now at the same position in the lesson.
@@ -334,7 +334,7 @@ class Course:
             old = next((candidate for candidate in before.lessons if candidate.path == lesson.path), lesson)
             steps = list(lesson.steps)
             for index, step in enumerate(old.steps):
-                if step.id not in self._places:
+                if step.id not in self._steps_by_id:
                     at = min(index, len(steps) - 1)
                     steps[at] = replace(steps[at], aliases=(*steps[at].aliases, step.id))
             lessons.append(replace(lesson, steps=tuple(steps)))
@@ -342,7 +342,7 @@ class Course:
 
     def step(self, step_id: str) -> Step:
         """Return the step with this id or alias; raises KeyError."""
-        return self._places[step_id][1]
+        return self._steps_by_id[step_id][1]
 
     def find_answer(self, name: str) -> Answer | None:
         """Return this course's answer with this name, or else the built-in one, or None."""
@@ -352,18 +352,18 @@ class Course:
     def get_full_id(self, name: str) -> str:
         """Return the id of a lesson or step that a user named without its course: `check-rules`."""
         full_id = self.definition.qualify(name)
-        return full_id if full_id in self._places or any(lesson.id == full_id for lesson in self.lessons) else name
+        return full_id if full_id in self._steps_by_id or any(lesson.id == full_id for lesson in self.lessons) else name
 
     def to_current_ids(self, step_ids: Iterable[str]) -> set[str]:
         """Return the current ids for ids that an earlier release saved. Removed steps are left out."""
-        return {self._places[step_id][1].id for step_id in step_ids if step_id in self._places}
+        return {self._steps_by_id[step_id][1].id for step_id in step_ids if step_id in self._steps_by_id}
 
     def update_saved_ids(self, step_ids: Iterable[str]) -> set[str]:
         """Return the current ids for saved ids, like `to_current_ids`, but keep unknown ids unchanged.
 
         They may belong to another course, to a newer version, or to a lesson that could not be loaded.
         """
-        return {self._places[step_id][1].id if step_id in self._places else step_id for step_id in step_ids}
+        return {self._steps_by_id[step_id][1].id if step_id in self._steps_by_id else step_id for step_id in step_ids}
 
     @cached_property
     def first_failure(self) -> Lesson | None:
@@ -386,7 +386,7 @@ class Course:
 
     def lesson_of(self, step_id: str) -> Lesson:
         """Return the lesson of the step with this id or alias; raises KeyError."""
-        return self._places[step_id][0]
+        return self._steps_by_id[step_id][0]
 
 
 def hash_course(course: Course) -> str:

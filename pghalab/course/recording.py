@@ -16,7 +16,7 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
-from pghalab.codec import from_json, tagged, to_json, wire_name
+from pghalab.codec import from_json, to_json, to_tagged_json, wire_name
 from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.journal.cluster_history import ClusterTimeline
 from pghalab.course.journal.journal import Versions
@@ -34,7 +34,7 @@ MAX_FILE_BYTES = 50_000_000
 """The most bytes of a recording, compressed or not."""
 _GZIP = b"\x1f\x8b"
 """The first bytes of a gzip file."""
-_PLAYED = b'{"event": "Played"'
+_RUN_LINE_START = b'{"event": "Played"'
 _MAX_TEXT_CHARACTERS = 200_000
 """The limit for the length of each string and list in a recording."""
 
@@ -83,7 +83,7 @@ class CourseRecording:
 
 def write_recording(head: RecordingHeader, lines: Iterable[bytes]) -> bytes:
     """Return the content of a recording's file. The same lines always give the same bytes."""
-    parts = [json.dumps({"format": FORMAT, "version": VERSION, **tagged(head)}).encode(), *lines]
+    parts = [json.dumps({"format": FORMAT, "version": VERSION, **to_tagged_json(head)}).encode(), *lines]
     packer = zlib.compressobj(9, zlib.DEFLATED, 31)
     return packer.compress(b"\n".join(part.rstrip(b"\n") for part in parts) + b"\n") + packer.flush()
 
@@ -129,8 +129,8 @@ def _read_first_line(line: bytes) -> dict[str, Any]:
 
 
 def _read_runs(lines: Iterable[bytes]) -> Iterator[Run]:
-    for line in takewhile(lambda line: line.startswith(_PLAYED), lines):
-        yield from_played(json.loads(line))
+    for line in takewhile(lambda line: line.startswith(_RUN_LINE_START), lines):
+        yield deserialize_run(json.loads(line))
 
 
 _RUN_FIELDS = (
@@ -139,14 +139,14 @@ _RUN_FIELDS = (
 """The fields of `Run` that a recording stores, besides the step's id and the start time."""
 
 
-def to_played(run: Run) -> dict[str, Any]:
+def serialize_run(run: Run) -> dict[str, Any]:
     """Serialize a run as the JSON object that stands for it in a recording."""
     facts = {name: to_json(getattr(run, name)) for name in _RUN_FIELDS}
     return {"event": "Played", "step": run.step, "began": run.at, **facts}
 
 
-def from_played(data: Mapping[str, Any]) -> Run:
-    """Deserialize a run from the JSON object of `to_played`; raises ValueError."""
+def deserialize_run(data: Mapping[str, Any]) -> Run:
+    """Deserialize a run from the JSON object of `serialize_run`; raises ValueError."""
     if missing := {"step", "began", *_RUN_FIELDS} - {"reason", "results"} - data.keys():
         raise ValueError(f"a step has no {min(missing)}")
     run: Run = from_json(

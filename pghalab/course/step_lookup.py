@@ -18,7 +18,7 @@ from pghalab.lab.types import LabError
 _RANGE = re.compile(r"([0-9]{1,9})-([0-9]{1,9})")
 
 
-def find_place(course: Course, name: str) -> Lesson | Step:
+def find_lesson_or_step(course: Course, name: str) -> Lesson | Step:
     """Return the lesson or the step with this name; raises LabError with similar names."""
     number = name.lstrip("0")
     full_id = course.get_full_id(name)
@@ -32,8 +32,8 @@ def find_place(course: Course, name: str) -> Lesson | Step:
 
 
 def find_lesson(course: Course, name: str) -> Lesson:
-    """Return the lesson with this name, or the one that has the step; raises LabError like `find_place`."""
-    place = find_place(course, name)
+    """Return the lesson with this name, or the one that has the step; raises LabError like `find_lesson_or_step`."""
+    place = find_lesson_or_step(course, name)
     return place if isinstance(place, Lesson) else course.lesson_of(place.id)
 
 
@@ -77,20 +77,20 @@ def _list_range(course: Course, first: Lesson, last: Lesson) -> list[Lesson]:
     return [lesson for lesson in course.lessons if first.number <= lesson.number <= last.number]
 
 
-def find_question_places(course: Course) -> dict[str, Lesson | Step]:
+def find_question_targets(course: Course) -> dict[str, Lesson | Step]:
     """Return the lesson or step that answers each question."""
-    return _find_places(course, course.definition.questions.items())
+    return _resolve_names(course, course.definition.questions.items())
 
 
-def find_practice(course: Course, answer: Answer) -> Step | None:
+def find_practice_step(course: Course, answer: Answer) -> Step | None:
     """Return the step at which a reader can start to practise an answer page's subject; None if there is none."""
-    place = _find_places(course, [(answer.id, answer.lesson)]).get(answer.id) if answer.lesson else None
+    place = _resolve_names(course, [(answer.id, answer.lesson)]).get(answer.id) if answer.lesson else None
     return None if place is None else get_first_step(place)
 
 
 def find_practice_lesson(course: Course, answer: Answer) -> Lesson | None:
     """Return the lesson in which a reader can practise an answer page's subject; None if the course has none."""
-    step = find_practice(course, answer)
+    step = find_practice_step(course, answer)
     return None if step is None else course.lesson_of(step.id)
 
 
@@ -102,10 +102,10 @@ def get_first_step(place: Lesson | Step) -> Step:
 def find_index_entries(course: Course) -> dict[str, Lesson | Step]:
     """Return the lesson or step of each phrase in the course's search index."""
     index = course.definition.index
-    return _find_places(course, ((phrase, name) for name, phrases in index.items() for phrase in phrases))
+    return _resolve_names(course, ((phrase, name) for name, phrases in index.items() for phrase in phrases))
 
 
-def _find_places(course: Course, names: Iterable[tuple[str, str]]) -> dict[str, Lesson | Step]:
+def _resolve_names(course: Course, names: Iterable[tuple[str, str]]) -> dict[str, Lesson | Step]:
     """Resolve pairs of a text and a name to lessons or steps.
 
     Unknown names are skipped; `pghalab lint` reports them.
@@ -113,7 +113,7 @@ def _find_places(course: Course, names: Iterable[tuple[str, str]]) -> dict[str, 
     places = {}
     for text, name in names:
         with suppress(LabError):
-            places[text] = find_place(course, name)
+            places[text] = find_lesson_or_step(course, name)
     return places
 
 

@@ -33,7 +33,7 @@ def find_placeholders(*texts: str) -> frozenset[str]:
     return frozenset(word for text in texts for word in PLACEHOLDER.findall(text))
 
 
-def names_member(*texts: str) -> bool:
+def has_member_placeholder(*texts: str) -> bool:
     """Return whether any of the texts contains `{{leader}}` or `{{replica}}`."""
     return not find_placeholders(*texts).isdisjoint(MEMBER_PLACEHOLDERS)
 
@@ -145,7 +145,7 @@ def use_lesson_names(text: str, names: LabNames) -> str:
     return text
 
 
-def require_width(names: LabNames, node_prefix: str = "") -> None:
+def require_same_name_lengths(names: LabNames, node_prefix: str = "") -> None:
     """Raise LabError unless the lab's names are as long as the lessons' names, so that table columns stay aligned.
 
     `node_prefix` is the prefix in the course's lessons, if that is not the standard one.

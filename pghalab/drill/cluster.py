@@ -129,7 +129,7 @@ class DrillCluster:
         streaming, synchronous = (await run(leader, "psql -AtX", stdin=_REPLICAS, timeout=10)).split("|")
         return int(streaming), int(synchronous)
 
-    async def revive_first(self, *, is_replaced: bool) -> None:
+    async def restart_first_server(self, *, is_replaced: bool) -> None:
         """Start the first server after its failure. If another server has replaced it as leader, it is recloned."""
         # A copy works with any settings, and a lab's data is small.
         wipe = f"rm -rf {PGDATA}" if is_replaced else ""

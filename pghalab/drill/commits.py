@@ -53,7 +53,7 @@ class CommitLog:
     """The commits of the program and of the drill itself, on all servers."""
 
     def __init__(self) -> None:
-        self.beats: list[Commit] = []
+        self.heartbeats: list[Commit] = []
         """The drill's heartbeat commits, each added after the server has confirmed it."""
         self.commits: list[Commit] = []
         """The program's commits. The WAL does not show whether they were confirmed."""
@@ -68,7 +68,7 @@ class CommitLog:
     @property
     def leader(self) -> str:
         """The server that has confirmed the last heartbeat."""
-        return self.beats[-1].node
+        return self.heartbeats[-1].node
 
     def add(self, node: str, line: str) -> None:
         """Add a line of `watch-commits`; raises ValueError."""
@@ -78,13 +78,13 @@ class CommitLog:
             self._fork_lsn_by_timeline[commit.timeline] = commit.lsn
         elif kind == "beat":
             self._delay = min(self._delay, time.monotonic() - commit.at)
-            self.beats.append(commit)
+            self.heartbeats.append(commit)
         else:
             self.commits.append(commit)
 
     def forget(self) -> None:
         """Forget all commits except the last heartbeat."""
-        del self.beats[:-1]
+        del self.heartbeats[:-1]
         self.commits.clear()
 
     def count_missing(self, commits: Sequence[Commit]) -> int:
@@ -96,7 +96,7 @@ class CommitLog:
 
         Those are in the WAL, but were still waiting for a synchronous replica.
         """
-        begin, end = find_longest_gap([beat.at for beat in self.beats])
+        begin, end = find_longest_gap([beat.at for beat in self.heartbeats])
         writes = [commit for commit in self.commits if not begin + SLACK_SECONDS < commit.at < end - SLACK_SECONDS]
         return sorted(writes, key=lambda commit: commit.at)
 

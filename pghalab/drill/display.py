@@ -15,7 +15,7 @@ from rich.text import Text
 from pghalab.course.running.activity import REPEAT_SECONDS
 from pghalab.drill.models import Outcome
 from pghalab.drill.trial import Trial
-from pghalab.lab.types import CauseLine, ProgressLine, ReportLine
+from pghalab.lab.types import ProgressLine, ReportLine, StallReason
 from pghalab.out import LiveLines, say_error, supports_utf8
 from pghalab.text import one_line
 
@@ -76,7 +76,7 @@ class DrillDisplay:
     def report(self, line: ReportLine) -> None:
         """Show a progress line of the lab command that prepares the cluster."""
         is_due = self.lines.is_shown or time.monotonic() - self._since > REPEAT_SECONDS
-        if isinstance(line, CauseLine):
+        if isinstance(line, StallReason):
             self.show_activity(
                 f"The cluster is not ready. {one_line(line.text)}" if line.text else "Preparing the cluster"
             )

@@ -13,14 +13,14 @@ from pghalab.drill.cluster import DrillCluster
 from pghalab.drill.commits import CommitLog
 from pghalab.drill.database import create_database, load_schema
 from pghalab.drill.models import DrillResult, Outcome, Plan, Program
-from pghalab.drill.packet_filter import admit
-from pghalab.drill.proxies import open_route, wait_for_route
+from pghalab.drill.packet_filter import allow_address
+from pghalab.drill.proxies import start_proxies, wait_for_haproxy
 from pghalab.drill.settings import PatroniSettings, describe_settings, find_effective
 from pghalab.drill.startup import check_probe, run_setup
-from pghalab.drill.supervisor import Setup
+from pghalab.drill.supervisor import DrillContext
 from pghalab.drill.trial import Trial
 from pghalab.failures import FAILURES
-from pghalab.lab.background import run_beside
+from pghalab.lab.background import run_in_background
 from pghalab.lab.local_lab import LocalLab
 
 
@@ -56,12 +56,12 @@ async def run_drill(
     database = await create_database(cluster)
     if plan.schema:
         await load_schema(await cluster.find_leader(), plan.schema)
-    target = await open_route(cluster, plan.via)
+    target = await start_proxies(cluster, plan.via)
     clients: tuple[str, ...] = ()
     if program is not None:
         clients = (program.address,) if plan.via == "direct" else target.hosts
         ports = {node.name: [target.port] for node in cluster.nodes if node.address in target.hosts}
-        await admit(lab, program.address, ports)
+        await allow_address(lab, program.address, ports)
     # While Patroni considers a server as starting, it does not apply a change of pg_hba.
     await cluster.make_healthy(synchronous=False)
     await cluster.configure(settings.patch if settings else {}, clients)
@@ -69,7 +69,7 @@ async def run_drill(
     effective = find_effective(cluster.config, warnings)
     is_synchronous = bool(effective["synchronous_mode"])
     waits = is_synchronous and effective["synchronous_commit"] not in ("off", "local")
-    setup = Setup(plan, cluster, log, target, clients, waits_for_replica=waits)
+    setup = DrillContext(plan, cluster, log, target, clients, waits_for_replica=waits)
     result = replace(
         DrillResult.begin(plan, program.name if program else ""),
         settings=describe_settings(settings, warnings, plan.failures) if settings else None,
@@ -77,7 +77,7 @@ async def run_drill(
         versions=await lab.image_versions() or {},
     )
     on_result(result)
-    async with run_beside(*(log.follow(node, database) for node in cluster.servers)):
+    async with run_in_background(*(log.follow(node, database) for node in cluster.servers)):
         for failure in plan.failures:
             await _repair_cluster(setup, display, result.outcomes, synchronous=is_synchronous)
             if program is not None and not result.outcomes:
@@ -96,7 +96,7 @@ async def run_drill(
     return result
 
 
-async def _prepare_program(setup: Setup, program: Program, display: Display) -> None:
+async def _prepare_program(setup: DrillContext, program: Program, display: Display) -> None:
     if setup.plan.setup:
         display.show_activity("Running the setup")
         await run_setup(setup, program)
@@ -105,17 +105,19 @@ async def _prepare_program(setup: Setup, program: Program, display: Display) -> 
         await check_probe(setup, program)
 
 
-async def _repair_cluster(setup: Setup, display: Display, earlier: Sequence[Outcome], *, synchronous: bool) -> None:
+async def _repair_cluster(
+    setup: DrillContext, display: Display, earlier: Sequence[Outcome], *, synchronous: bool
+) -> None:
     """Undo the last failure, and wait until the first server is the leader again."""
     cluster = setup.cluster
 
-    async def has_beat() -> bool:
-        return bool(setup.log.beats) and setup.log.leader == cluster.first.name
+    async def has_heartbeat() -> bool:
+        return bool(setup.log.heartbeats) and setup.log.leader == cluster.first.name
 
     display.show_activity(f"Waiting until {cluster.first.name} is the leader with two replicas")
     if earlier and FAILURES[earlier[-1].failure].kills_leader:
-        await cluster.revive_first(is_replaced=earlier[-1].leader not in ("", cluster.first.name))
+        await cluster.restart_first_server(is_replaced=earlier[-1].leader not in ("", cluster.first.name))
     await cluster.make_healthy(synchronous=synchronous)
-    await cluster.wait_for(has_beat, "the first write")
+    await cluster.wait_for(has_heartbeat, "the first write")
     if setup.plan.via != "direct":
-        await wait_for_route(cluster)
+        await wait_for_haproxy(cluster)

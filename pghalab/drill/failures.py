@@ -27,7 +27,7 @@ async def switch_over(cluster: DrillCluster) -> None:
 async def cause(failure: Failure, cluster: DrillCluster) -> None:
     """Run the shell command that causes a failure of the first server."""
     kind = FAILURES[failure]
-    node = cluster.nodes[-1] if kind.runs_elsewhere else cluster.first
+    node = cluster.nodes[-1] if kind.runs_on_other_node else cluster.first
     replicas = [server.address for server in cluster.servers[1:]]
     await run(node, kind.format_command(cluster.first.name, replicas), user="root")
 

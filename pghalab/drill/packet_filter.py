@@ -10,7 +10,7 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
 
 
-async def admit(lab: LocalLab, address: str, ports_by_node: Mapping[str, Sequence[int]]) -> None:
+async def allow_address(lab: LocalLab, address: str, ports_by_node: Mapping[str, Sequence[int]]) -> None:
     """Allow an IP address to reach these TCP ports, until a node restarts or reloads its firewall; raises LabError."""
 
     async def admit_on(name: str, ports: Sequence[int]) -> None:

@@ -41,7 +41,7 @@ pidfile = /tmp/pgbouncer.pid
 """
 
 
-async def open_route(cluster: DrillCluster, via: Via) -> ConnectionTarget:
+async def start_proxies(cluster: DrillCluster, via: Via) -> ConnectionTarget:
     """Start the proxies that `via` needs on the last node, and return where the program connects; raises LabError."""
     password = cluster.password
     if via == "direct":
@@ -59,7 +59,7 @@ async def open_route(cluster: DrillCluster, via: Via) -> ConnectionTarget:
     )
 
 
-async def wait_for_route(cluster: DrillCluster) -> None:
+async def wait_for_haproxy(cluster: DrillCluster) -> None:
     """Wait until HAProxy sends connections only to the first server; raises LabError."""
     query = f"psql -AtX 'host=127.0.0.1 port={HAPROXY_PORT} connect_timeout=2' -c 'select host(inet_server_addr())'"
 

@@ -14,9 +14,9 @@ from dataclasses import dataclass, replace
 from pghalab.drill.causes import find_cause
 from pghalab.drill.cluster import POLL_EVERY
 from pghalab.drill.models import DelayCause, RecoveryEvidence, WorkloadComparison
-from pghalab.drill.startup import watch_start
+from pghalab.drill.startup import wait_for_workload
 from pghalab.drill.supervisor import ProgramSupervisor
-from pghalab.drill.workload import MIN_LASTING_SECONDS, Workload, compare_work
+from pghalab.drill.workload import MIN_SUSTAINED_SECONDS, Workload, compare_work
 from pghalab.failures import FAILURES, Failure
 
 MAX_RECOVERY_SECONDS = 60.0
@@ -49,7 +49,7 @@ class Recovery:
 async def measure_baseline(monitor: ProgramSupervisor) -> Baseline:
     """Wait until the program works regularly, and return its baseline; raises LabError."""
     setup = monitor.setup
-    workload = await watch_start(monitor)
+    workload = await wait_for_workload(monitor)
     begin = setup.log.now() - workload.window
     return Baseline(
         workload,
@@ -83,7 +83,7 @@ async def wait_for_recovery(
         now = log.now()
         last_work = max(monitor.work_times, default=0.0)
         has_resumed = last_work > cluster_back
-        is_over = now > deadline + (workload.patience if has_resumed else 0)
+        is_over = now > deadline + (workload.comparison_timeout if has_resumed else 0)
         has_stopped = not has_resumed or now > last_work + workload.window
         if await monitor.fetch_final_status() is not None or (is_over and has_stopped):
             return Recovery(now, None, await _find_cause(monitor, failure, began, None))
@@ -110,7 +110,7 @@ async def _compare(
     workload = baseline.workload
     activity = await monitor.read_activity()
     now = setup.log.now()
-    lately = max(since, now - MIN_LASTING_SECONDS)
+    lately = max(since, now - MIN_SUSTAINED_SECONDS)
     failed_requests = _count_failed_requests(monitor, lately)
     durations = [request.ended - request.began for request in monitor.requests if request.began > lately]
     rates = compare_work(workload, activity, since, now)

@@ -32,7 +32,7 @@ class Driver:
     """A driver, and the settings that a test has proven for it."""
 
     name: str
-    sign: str
+    signature: str
     """A regex that detects the driver by its names and messages. It also runs on the output, so avoid common words."""
     settings: Mapping[Need, tuple[str, ...]]
     programs: str = ""
@@ -89,14 +89,14 @@ DRIVERS = (
         programs=r"php[\w.-]*",
     ),
 )
-_PRICES = {
+_DRAWBACKS = {
     r"connect_timeout|connectTimeout|ATTR_TIMEOUT": "a slow login",
     r"keepalives_idle": "a pause of the network",
     r"tcp_user_timeout": "a bulk load that waits for a lock",
     r"socketTimeout|WithTimeout|deadline": "any longer query",
 }
 """For each timeout setting, the healthy operation that it can also abort."""
-_PRINCIPLES: Mapping[Need, str] = {
+_GENERIC_ADVICE: Mapping[Need, str] = {
     "leader": "Let it accept only a server that allows writes. Many drivers take target_session_attrs=read-write.",
     "timeouts": "Give it a time limit for connecting, and one for a server that has fallen silent.",
     "deadline": "Give it a time limit for connecting, and a deadline for each query.",
@@ -123,12 +123,12 @@ def list_remedies(code: str, description: str, output: str) -> tuple[tuple[str, 
     if need == "errors":
         return (*remedies, _SUPERVISOR)
     if not drivers:
-        remedies.append(("Your driver", _PRINCIPLES[need]))
+        remedies.append(("Your driver", _GENERIC_ADVICE[need]))
     return (*remedies, _HAPROXY)
 
 
 def _is_used(driver: Driver, description: str, output: str) -> bool:
-    if re.search(driver.sign, f"{description}\n{output}"):
+    if re.search(driver.signature, f"{description}\n{output}"):
         return True
     command = rf"{_COMMAND_START}(?:[^\s=]*/)?(?:{driver.programs})(?: |$)"
     return bool(driver.programs and re.search(command, description, re.MULTILINE))
@@ -151,7 +151,7 @@ def _advise(driver: Driver, need: Need, description: str) -> str:
     depends_on_version = driver.name == _RUBY and need == "timeouts"
     if depends_on_version and not _is_sufficient("connect_timeout", "2", description):
         sentences.append("With pg 1.6 or later, set connect_timeout=2.")
-    if prices := [price for pattern, price in _PRICES.items() if re.search(pattern, " ".join(sentences))]:
+    if prices := [price for pattern, price in _DRAWBACKS.items() if re.search(pattern, " ".join(sentences))]:
         sentences.append(f"The price: this also ends {join_words(prices)}.")
     if depends_on_version and _find_values("connect_timeout", description):
         sentences.append("With pg before 1.6, remove connect_timeout: when it expires, pg does not try the next host.")

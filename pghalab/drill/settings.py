@@ -115,7 +115,7 @@ class PatroniSettings:
 def read_user_settings(name: str) -> PatroniSettings:
     """Read the settings from a file, or from standard input for `-`; raises LabError."""
     try:
-        return _choose(read_settings_file(name))
+        return _select_settings(read_settings_file(name))
     except SettingsError as error:
         raise error.to_lab_error(name) from None
 
@@ -165,7 +165,7 @@ def _find_corrections(patroni_log: str) -> list[tuple[str, int, int, str]]:
     return list(dict.fromkeys(corrections))
 
 
-def _choose(root: Mapping[str, SettingValue]) -> PatroniSettings:
+def _select_settings(root: Mapping[str, SettingValue]) -> PatroniSettings:
     values, notes = _collect(root)
     chosen: dict[str, object] = {}
     for name, setting in _SETTINGS.items():

@@ -67,7 +67,7 @@ class SettingValue:
 
 def read_settings_file(name: str) -> Mapping[str, SettingValue]:
     """Return the top level of a file, or of standard input for `-`; raises SettingsError."""
-    text = _remove_surroundings(_read(name))
+    text = _strip_fences_and_prompts(_read(name))
     try:
         _check_size(text)
         documents = [_Builder().build(node, 0).content for node in yaml.compose_all(text, _LOADER)]
@@ -93,7 +93,7 @@ def _read(name: str) -> str:
         raise SettingsError(str(error), fix=f"{USE_SHOW_CONFIG} To read a pipe, use `--config -`.") from error
 
 
-def _remove_surroundings(text: str) -> str:
+def _strip_fences_and_prompts(text: str) -> str:
     """Remove Markdown fences and shell prompts around pasted settings. All lines keep their numbers."""
     lines = [remove_control_characters(line).rstrip() for line in normalize_spaces(SEQUENCE.sub("", text)).splitlines()]
     if any(map(_FENCE.match, lines)):

@@ -12,7 +12,7 @@ from pathlib import PurePath
 from pghalab.drill.cluster import POLL_EVERY
 from pghalab.drill.database import MAX_SCRIPT_SECONDS, lock_out
 from pghalab.drill.models import Program
-from pghalab.drill.supervisor import ProgramSupervisor, Setup
+from pghalab.drill.supervisor import DrillContext, ProgramSupervisor
 from pghalab.drill.workload import MAX_PERIOD_SECONDS, Workload, learn_workload
 from pghalab.lab.types import LabError
 
@@ -30,7 +30,7 @@ _THREE_HOSTS = (
 _OTHER_CONTAINERS = "Containers that your command starts cannot reach the nodes. Use --image, and --network for others."
 
 
-async def run_setup(setup: Setup, program: Program) -> None:
+async def run_setup(setup: DrillContext, program: Program) -> None:
     """Run the command of `--setup` in place of the program; raises LabError unless it succeeds."""
     monitor = ProgramSupervisor(setup, program)
     await program.start(setup.target, "setup", setup.plan.setup)
@@ -44,7 +44,7 @@ async def run_setup(setup: Setup, program: Program) -> None:
     await program.stop()
 
 
-async def check_probe(setup: Setup, program: Program) -> None:
+async def check_probe(setup: DrillContext, program: Program) -> None:
     """Verify that the probe depends on the database; raises LabError if it is answered while logins are refused."""
     monitor = ProgramSupervisor(setup, program)
     async with monitor.run("without the database"):
@@ -68,7 +68,7 @@ async def check_probe(setup: Setup, program: Program) -> None:
                 await asyncio.sleep(POLL_EVERY)
 
 
-async def watch_start(monitor: ProgramSupervisor) -> Workload:
+async def wait_for_workload(monitor: ProgramSupervisor) -> Workload:
     """Wait until the program works regularly, and return its workload; raises LabError."""
     await _wait_for_first_work(monitor)
     while (workload := learn_workload(await monitor.read_activity(), monitor.setup.log.now())) is None:

@@ -17,7 +17,7 @@ from pghalab.drill.commits import Commit, CommitLog
 from pghalab.drill.database import fetch_table_names
 from pghalab.drill.models import SLOW_AFTER_SECONDS, ConnectionTarget, Plan, Probe, Program
 from pghalab.drill.workload import Activity, Operation
-from pghalab.lab.background import run_beside
+from pghalab.lab.background import run_in_background
 
 RESTART_AFTER_SECONDS = 1.0
 """Seconds between the end of a program and its restart."""
@@ -26,7 +26,7 @@ MAX_OPEN_REQUESTS = 3
 
 
 @dataclass(frozen=True, slots=True)
-class Setup:
+class DrillContext:
     """What all trials of a drill share."""
 
     plan: Plan
@@ -52,7 +52,7 @@ class Request:
 class ProgramSupervisor:
     """One run of the program. Times are those of the nodes. Methods raise LabError."""
 
-    def __init__(self, setup: Setup, program: Program) -> None:
+    def __init__(self, setup: DrillContext, program: Program) -> None:
         self.setup = setup
         self.program = program
         self.started = setup.log.now()
@@ -82,7 +82,7 @@ class ProgramSupervisor:
             background.append(self._send_requests(plan.probe))
         if plan.restarts:
             background.append(self._supervise())
-        async with run_beside(*background):
+        async with run_in_background(*background):
             yield
         # A connection that one failure has left hanging would count against the next one.
         await self.program.stop()

@@ -11,7 +11,7 @@ from pghalab.drill.database import run_check
 from pghalab.drill.failures import TRIGGERS
 from pghalab.drill.models import Check, Outcome, Program
 from pghalab.drill.recovery import MAX_RECOVERY_SECONDS, count_connections, measure_baseline, wait_for_recovery
-from pghalab.drill.supervisor import ProgramSupervisor, Setup
+from pghalab.drill.supervisor import DrillContext, ProgramSupervisor
 from pghalab.failures import Failure
 from pghalab.lab.types import LabError
 
@@ -23,7 +23,7 @@ MAX_QUOTED_ROWS = 5
 class Trial:
     """A failure and its measurement. Times are those of the nodes. Methods raise LabError."""
 
-    def __init__(self, setup: Setup, program: Program | None, failure: Failure) -> None:
+    def __init__(self, setup: DrillContext, program: Program | None, failure: Failure) -> None:
         self.setup = setup
         self.failure = failure
         self.started = setup.log.now()
@@ -36,7 +36,7 @@ class Trial:
     @property
     def cluster_writes(self) -> list[float]:
         """The times at which a server has confirmed a heartbeat commit of the drill."""
-        return [beat.at for beat in self.setup.log.beats]
+        return [beat.at for beat in self.setup.log.heartbeats]
 
     async def run(self) -> Outcome:
         """Start the program, cause the failure, and return the measurements."""
@@ -107,7 +107,7 @@ class Trial:
             return Outcome(self.failure, None, None, waited=log.now() - failed_at, lost=None, leader="")
         outage = measure_outage(self.cluster_writes, failed_at)
         waited = log.now() - self._find_begin(failed_at)
-        return Outcome(self.failure, outage, None, waited, lost=log.count_missing(log.beats), leader=log.leader)
+        return Outcome(self.failure, outage, None, waited, lost=log.count_missing(log.heartbeats), leader=log.leader)
 
     def _find_begin(self, failed_at: float) -> float:
         """Return when the failure took effect. For the loss of etcd, that takes at least `retry_timeout`."""

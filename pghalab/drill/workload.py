@@ -24,9 +24,9 @@ MAX_PERIOD_SECONDS = 90
 """The range of a program's period: the shortest time that is longer than each of its pauses."""
 MAX_STARTUP_SECONDS = 60.0
 """Seconds after the first work in which a write to another table shows that the program is still starting."""
-MIN_LASTING_SECONDS = 12.0
+MIN_SUSTAINED_SECONDS = 12.0
 """Seconds for which work has to continue after a failure."""
-CHANCES = 20
+AWAITED_INTERVALS = 20
 """Rare work may occur at random, so the drill waits for this many of its usual intervals."""
 MAX_WAIT_SECONDS = 60.0
 """The most seconds to wait for rare work."""
@@ -94,10 +94,10 @@ class Workload:
         return MIN_REGULAR_PERIODS * self.period
 
     @property
-    def patience(self) -> float:
+    def comparison_timeout(self) -> float:
         """The longest time in seconds that the comparison can need once the program works again."""
         rarest = min(map(min, [*self.counts.values(), *self.counts_by_operation.values()]))
-        return max(self.window, min(CHANCES * self.period / rarest, MAX_WAIT_SECONDS))
+        return max(self.window, min(AWAITED_INTERVALS * self.period / rarest, MAX_WAIT_SECONDS))
 
 
 def learn_workload(activity: Activity, now: float) -> Workload | None:
@@ -137,7 +137,7 @@ def compare_work(workload: Workload, activity: Activity, since: float, now: floa
         latest = _select(resumed, begin, now)
         is_rare_part = min(counts) == 1 and bool(part_of)
         is_back = len(latest) >= count_required(counts) and (
-            is_rare_part or resumed[-1] - resumed[0] >= MIN_LASTING_SECONDS
+            is_rare_part or resumed[-1] - resumed[0] >= MIN_SUSTAINED_SECONDS
         )
         seconds = max(workload.period, now - max(begin, resumed[0])) if latest else math.inf
         return Rate(name, sum(counts) / workload.window, len(latest) / seconds, is_back, part_of)

@@ -9,7 +9,7 @@ from typing import Any
 
 
 @asynccontextmanager
-async def run_beside(*work: Coroutine[Any, Any, object]) -> AsyncGenerator[None]:
+async def run_in_background(*work: Coroutine[Any, Any, object]) -> AsyncGenerator[None]:
     """Run coroutines as background tasks, and cancel them when the block exits. If one fails, the block is cancelled.
 
     The first exception is raised directly instead of in an ExceptionGroup, so that a LabError reaches the user.

@@ -20,7 +20,7 @@ from pghalab.lab.deploy.create import RECREATE, find_outdated
 from pghalab.lab.deploy.planning import survey_engine
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host import disk_space, engine_address, install, paths
-from pghalab.lab.host.environment import describe_withheld_keys
+from pghalab.lab.host.environment import describe_intercepted_keys
 from pghalab.lab.host.permissions import suggest_access, suggest_state_folder
 from pghalab.lab.image.build import find_mismatch, image_versions
 from pghalab.lab.lab_lock import UNLOCK_ADVICE, fetch_controller, format_unlock_command, may_be_stale
@@ -294,7 +294,7 @@ def check_terminal(environ: Mapping[str, str], size: os.terminal_size, is_termin
     if not is_terminal:
         return [DoctorFinding("terminal", True, "the output is not a terminal")]
     findings = [_check_terminal_size(size), _check_terminal_type(environ)]
-    if withheld_keys := describe_withheld_keys(environ):
+    if withheld_keys := describe_intercepted_keys(environ):
         findings.append(DoctorFinding("terminal keys", True, withheld_keys))
     return findings
 

@@ -52,9 +52,9 @@ MAX_WAIT_SECONDS = 90.0
 POLL_SECONDS = 0.5
 UNLOCK_ADVICE = "If that process is no longer running, remove its lock:"
 
-Right = Literal["driver", "change"]
+LockKind = Literal["driver", "change"]
 """The kind of a lock: `driver` is the control lock, and `change` is the change lock."""
-RIGHT_LABEL = "pghalab.right"
+LOCK_LABEL = "pghalab.right"
 """The label of a lock's volume, with the value `LAB/KIND`.
 
 These volumes do not have the lab's usual label, so that removing the lab's volumes does not release a lock.
@@ -207,7 +207,7 @@ async def fetch_controller(engine: Engine, lab: str) -> ProcessIdentity | None:
 
 def remove_dead_locks(api: Any, lab: str) -> list[str]:
     """Remove a lab's lock volumes whose processes have ended, and return their names; raises the SDK's exceptions."""
-    return [name for right in get_args(Right) for name in _VolumeLock(lab, right).remove_dead(api)]
+    return [name for right in get_args(LockKind) for name in _VolumeLock(lab, right).remove_dead(api)]
 
 
 def remove_released_locks(api: Any) -> None:
@@ -225,10 +225,10 @@ def may_be_stale(lab: str, controller: ProcessIdentity) -> bool:
     return controller.is_elsewhere and _FileLock(lab).holder() is None
 
 
-def format_unlock_command(lab: str, right: Right = "driver") -> str:
+def format_unlock_command(lab: str, right: LockKind = "driver") -> str:
     """Return the shell command with which the user can remove a lock that may be stale."""
     client = find_client_command()
-    return f"{client} volume rm $({client} volume ls -q -f label={RIGHT_LABEL}={lab}/{right})"
+    return f"{client} volume rm $({client} volume ls -q -f label={LOCK_LABEL}={lab}/{right})"
 
 
 def _lab_controlled_error(lab: str, holder: ProcessIdentity, fix: str) -> LabError:
@@ -352,8 +352,8 @@ class _VolumeLock:
     MAX_ATTEMPTS = 20
     """Attempts when several processes take the lock at the same moment."""
 
-    def __init__(self, lab: str, right: Right) -> None:
-        self._label = f"{RIGHT_LABEL}={lab}/{right}"
+    def __init__(self, lab: str, right: LockKind) -> None:
+        self._label = f"{LOCK_LABEL}={lab}/{right}"
         self._prefix = f"pghalab.{lab}.{right}."
         self._name = ""
         self._marker: LockMarker | None = None

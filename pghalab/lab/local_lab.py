@@ -29,7 +29,7 @@ from pghalab.lab.settings import LabSettings, save_settings
 from pghalab.lab.snapshots.clone import clone_snapshot
 from pghalab.lab.snapshots.manager import OnStart, SnapshotManager
 from pghalab.lab.snapshots.store import (
-    NOWHERE,
+    NO_POSITION,
     CoursePosition,
     SnapshotInfo,
     find_pausable_containers,
@@ -295,7 +295,7 @@ class LocalLab:
         report: Report = report_nothing,
         *,
         remove: bool = False,
-        place: CoursePosition = NOWHERE,
+        place: CoursePosition = NO_POSITION,
         automatic: bool = False,
     ) -> None:
         """Take a snapshot, or with `remove` delete the snapshot `name`.

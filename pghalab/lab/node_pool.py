@@ -16,7 +16,7 @@ from pghalab.lab.docker.resources import FoundContainer
 from pghalab.lab.lab_lock import fetch_controller
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.speed import MAX_SAMPLE_SECONDS, SpeedMeter
-from pghalab.lab.ssh.connection import Cause
+from pghalab.lab.ssh.connection import LoginFailureCause
 from pghalab.lab.ssh.node import SshNode
 from pghalab.lab.ssh.remote_process import controller_run_prefix
 from pghalab.lab.types import ErrorKind, LabError, LinkChanged
@@ -256,7 +256,7 @@ class NodePool:
         await self._access.pin_host_key(engine, name, container)
         return container.ssh_port
 
-    async def _repair_login(self, name: str, cause: Cause) -> bool:
+    async def _repair_login(self, name: str, cause: LoginFailureCause) -> bool:
         engine = await self._engine()
         container = await self._fetch_container(engine, name)
         if container is None or container.state != "running":

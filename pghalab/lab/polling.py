@@ -45,7 +45,9 @@ class Backoff:
         return SLOW_POLL_FACTOR if self._speed.was_slow else 1.0
 
 
-async def rest_after(began: float, shortest: float, longest: float = MAX_PAUSE_SECONDS, *, factor: float = 4.0) -> None:
+async def sleep_after_attempt(
+    began: float, shortest: float, longest: float = MAX_PAUSE_SECONDS, *, factor: float = 4.0
+) -> None:
     """Sleep between two attempts, `factor` times as long as the last attempt took.
 
     `began` is the `time.monotonic()` at which that attempt started. The delay is clamped to between `shortest` and

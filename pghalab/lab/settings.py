@@ -113,7 +113,7 @@ class LabSettings:
 def default_settings(lab: str) -> LabSettings:
     """Return the settings of a new lab, with a random password; raises LabError for an invalid name."""
     prefix = lab.replace("_", "-")
-    return checked(
+    return validate_settings(
         LabSettings(
             name=lab,
             # `lab2` and node 1 would become `lab21`.
@@ -137,7 +137,7 @@ def _require_prefix(prefix: str) -> None:
         )
 
 
-def checked(settings: LabSettings) -> LabSettings:
+def validate_settings(settings: LabSettings) -> LabSettings:
     """Return the settings unchanged if all values are valid; raises LabError."""
     paths.require_name(settings.name)
     _require_prefix(settings.prefix)
@@ -212,7 +212,7 @@ def load_settings(lab: str = DEFAULT_LAB, *, read_only: bool = False) -> LabSett
 
 def save_settings(settings: LabSettings) -> None:
     """Store the settings in a file that only the user can read; raises LabError."""
-    checked(settings)
+    validate_settings(settings)
     stored = {key: value for key, value in asdict(settings).items() if key not in ("purpose", "origin", "notices")}
     # Few labs have these, so other files look as in earlier releases and follow new defaults.
     if not settings.containers:
@@ -257,7 +257,7 @@ def _from_mapping(lab: str, stored: Any) -> LabSettings:
         raise ValueError("`packages` has a name that is not that of a package")
     if stored["name"] != lab:
         raise ValueError(f"it belongs to the lab {stored['name']!r}")
-    return checked(
+    return validate_settings(
         LabSettings(
             **{key: stored[key] for key in kinds},
             open_network=open_network,

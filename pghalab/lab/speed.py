@@ -23,11 +23,11 @@ MIN_SLOWDOWN: Final = 4.0
 """The slowdown factor from which the machine counts as slow. Five nodes on two cores already cause a factor of 2.5."""
 MAX_SAMPLE_SECONDS: Final = 20.0
 MIN_SAMPLE_INTERVAL_SECONDS: Final = 5.0
-MAX_VERDICT_AGE_SECONDS: Final = 60.0
+SLOW_RESULT_TTL_SECONDS: Final = 60.0
 """Seconds for which the machine counts as slow after a measurement, since the nodes must catch up after the load."""
-SLOW_LIMIT_FACTOR: Final = 5
+SLOW_TIMEOUT_FACTOR: Final = 5
 """On a slow machine, a wait without any progress may take this many times its normal timeout."""
-MAX_LIMIT_FACTOR: Final = 10
+MAX_TIMEOUT_FACTOR: Final = 10
 """On a slow machine, a wait may take at most this many times its normal timeout, even if it makes progress."""
 
 T = TypeVar("T")
@@ -69,21 +69,21 @@ class SpeedMeter:
     @property
     def was_slow(self) -> bool:
         """Whether a recent measurement has found the machine slow."""
-        return self.clock() - self._slow_at < MAX_VERDICT_AGE_SECONDS
+        return self.clock() - self._slow_at < SLOW_RESULT_TTL_SECONDS
 
     def stretch_timeout(self, seconds: float) -> float:
-        """Return `seconds`, multiplied by `SLOW_LIMIT_FACTOR` if the machine was recently slow.
+        """Return `seconds`, multiplied by `SLOW_TIMEOUT_FACTOR` if the machine was recently slow.
 
         Use it for timeouts that cannot be extended once they have started, such as that of a program on a node.
         """
-        return SLOW_LIMIT_FACTOR * seconds if self.was_slow else seconds
+        return SLOW_TIMEOUT_FACTOR * seconds if self.was_slow else seconds
 
     async def is_slow(self) -> bool:
         """Return whether the machine is slow, and measure that first unless a recent result is cached."""
         now = self.clock()
         is_due = now - self._sampled_at >= MIN_SAMPLE_INTERVAL_SECONDS
         # A slow result is renewed before it expires, so that the machine does not count as fast in between.
-        is_ageing = now - self._slow_at >= MAX_VERDICT_AGE_SECONDS / 2
+        is_ageing = now - self._slow_at >= SLOW_RESULT_TTL_SECONDS / 2
         if self._sample is not None and is_due and is_ageing:
             if self._measuring is None or self._measuring.done():
                 self._measuring = asyncio.create_task(self._measure(self._sample), name="measuring the speed")
@@ -108,8 +108,8 @@ class SpeedMeter:
 class Deadline:
     """A timeout that is renewed whenever it expires while the machine is slow.
 
-    Without progress, it expires after at most `SLOW_LIMIT_FACTOR` times its normal length.
-    Even with progress, it expires after `MAX_LIMIT_FACTOR` times that length.
+    Without progress, it expires after at most `SLOW_TIMEOUT_FACTOR` times its normal length.
+    Even with progress, it expires after `MAX_TIMEOUT_FACTOR` times that length.
     """
 
     def __init__(self, seconds: float, speed: SpeedMeter, *, waited: float = 0.0) -> None:
@@ -145,8 +145,8 @@ class Deadline:
         if self.is_slow:
             self.seconds = min(
                 self._speed.clock() - self._began + self._normal_seconds,
-                self._progress_after + SLOW_LIMIT_FACTOR * self._normal_seconds,
-                MAX_LIMIT_FACTOR * self._normal_seconds,
+                self._progress_after + SLOW_TIMEOUT_FACTOR * self._normal_seconds,
+                MAX_TIMEOUT_FACTOR * self._normal_seconds,
             )
         return self.remaining <= 0
 

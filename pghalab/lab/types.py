@@ -117,7 +117,7 @@ class ProgressLine:
 
 
 @dataclass(frozen=True, slots=True)
-class CauseLine:
+class StallReason:
     """A message that explains why a task is currently stalled."""
 
     text: str
@@ -128,7 +128,7 @@ class CauseLine:
         return self.text
 
 
-ReportLine = str | ProgressLine | CauseLine
+ReportLine = str | ProgressLine | StallReason
 """A message of a task; `str` returns its text."""
 
 Report = Callable[[ReportLine], object]

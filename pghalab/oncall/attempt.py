@@ -15,8 +15,8 @@ from pghalab.course.figures import Figures
 from pghalab.course.run import Run
 from pghalab.oncall.night import Night
 
-Phase = Literal["evening", "awake", "ending", "counting", "over"]
-"""`evening` is the time before the alert, and `awake` is the player's time to work.
+Phase = Literal["preparing", "awake", "ending", "counting", "over"]
+"""`preparing` is the time before the alert, and `awake` is the player's time to work.
 
 After `ending`, the phase is `awake` a second time if the shop does not recover.
 """
@@ -37,7 +37,7 @@ class NightAttempt:
     night: Night
     after_solution: bool = False
     """The player has seen the solution."""
-    phase: Phase = "evening"
+    phase: Phase = "preparing"
     began: float = 0.0
     """When the alert came."""
     deadline: float = 0.0

@@ -12,13 +12,13 @@ from contextlib import aclosing
 from dataclasses import dataclass
 from typing import Literal
 
-from pghalab.cluster.health.replicas import follow_chain
+from pghalab.cluster.health.replicas import trace_replication_chain
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.monitor import Monitor
 from pghalab.cluster.patroni import get_role, get_state
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.running.runner import Runner
-from pghalab.lab.polling import rest_after
+from pghalab.lab.polling import sleep_after_attempt
 from pghalab.lab.types import LabError, Node
 from pghalab.oncall.attempt import NightAttempt
 from pghalab.text import join_words
@@ -47,7 +47,7 @@ class _Fault:
 
     text: str
     is_known: bool = True
-    may_pass: bool = True
+    may_recover: bool = True
     """Patroni may still repair it."""
 
 
@@ -101,10 +101,10 @@ class Inspection:
             began = time.monotonic()
             faults = _find_faults(await self._ask_servers())
             self._faults_by_server = {name: faults[name] for name in self._faults_by_server if name in faults}
-            if time.monotonic() >= deadline or not any(fault.may_pass for fault in self._faults_by_server.values()):
+            if time.monotonic() >= deadline or not any(fault.may_recover for fault in self._faults_by_server.values()):
                 break
-            await rest_after(began, CHECK_EVERY)
-        own_faults = await self._find_own_faults()
+            await sleep_after_attempt(began, CHECK_EVERY)
+        own_faults = await self._run_still_broken_checks()
         for fault in dict.fromkeys([*self._faults_of_dead, *self._faults_by_server.values(), *own_faults]):
             if fault.is_known:
                 self._attempt.still_broken.append(fault.text)
@@ -118,12 +118,12 @@ class Inspection:
             async with aclosing(self._runner.evaluator.new_probe()) as probe:
                 answers = await asyncio.gather(*(_ask_server(probe, node) for node in self._living))
             servers = {node.name: server for node, server in zip(self._living, answers, strict=True)}
-            servers |= await self._check_chains(servers)
+            servers |= await self._check_upstream_chains(servers)
             if time.monotonic() >= deadline or all(server.state != "unknown" for server in servers.values()):
                 return servers
-            await rest_after(began, CHECK_EVERY)
+            await sleep_after_attempt(began, CHECK_EVERY)
 
-    async def _check_chains(self, servers: dict[str, _Server]) -> dict[str, _Server]:
+    async def _check_upstream_chains(self, servers: dict[str, _Server]) -> dict[str, _Server]:
         """Return a corrected state for each streaming replica whose upstream chain is not known to reach the leader."""
         leaders = [name for name, server in servers.items() if server.state == "leads"]
         replicas = [name for name, server in servers.items() if server.state == "streams"]
@@ -132,12 +132,12 @@ class Inspection:
         cluster = await read_replication(self._runner, list(servers))
         corrected = {}
         for name in replicas:
-            answer, reason = follow_chain(cluster, name, leaders[0])
+            answer, reason = trace_replication_chain(cluster, name, leaders[0])
             if answer != "yes":
                 corrected[name] = _Server("waits" if answer == "no" else "unknown", reason)
         return corrected
 
-    async def _find_own_faults(self) -> list[_Fault]:
+    async def _run_still_broken_checks(self) -> list[_Fault]:
         """Return a fault for each `still_broken` check of the night that detects its problem or gets no answer."""
         findings = self._attempt.night.lesson.still_broken
         faults = []
@@ -191,7 +191,7 @@ def _find_faults(servers: dict[str, _Server], *, is_past: bool = False) -> dict[
     if not leaders and any(server.state == "unknown" for server in servers.values()):
         faults[_LEADER] = _Fault("whether the cluster has a leader: not every server answers", is_known=False)
     elif not leaders:
-        faults[_LEADER] = _Fault("The cluster has no leader.", may_pass=False)
+        faults[_LEADER] = _Fault("The cluster has no leader.", may_recover=False)
     for name, server in servers.items():
         if server.state == "unknown":
             faults[name] = _Fault(f"whether {name} is streaming: {server.reason}", is_known=False)
@@ -200,5 +200,5 @@ def _find_faults(servers: dict[str, _Server], *, is_past: bool = False) -> dict[
             faults[name] = _Fault(f"{join_words(leaders)} {verb}.")
         elif server.state in ("waits", "stopped"):
             text = "was not streaming when you went to bed" if is_past else f"is not streaming: {server.reason}"
-            faults[name] = _Fault(f"{name} {text}.", may_pass=server.state == "waits")
+            faults[name] = _Fault(f"{name} {text}.", may_recover=server.state == "waits")
     return faults

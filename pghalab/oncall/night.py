@@ -44,7 +44,7 @@ def list_nights(course: Course) -> list[Night]:
     return [Night(lesson, *lesson.steps) for lesson in course.lessons if lesson.moments]
 
 
-def draw_night(nights: Sequence[Night]) -> Night:
+def pick_random_night(nights: Sequence[Night]) -> Night:
     """Return one of the short nights at random. If none is short, return one of the shortest."""
     limit = max(MAX_SHORT_NIGHT_MINUTES, min(night.lesson.minutes for night in nights))
     return random.choice([night for night in nights if night.lesson.minutes <= limit])

@@ -16,12 +16,12 @@ from pghalab.cluster.models import WriterStatus, Writes
 from pghalab.cluster.writers import WriterWatch, find_writer_node
 from pghalab.course.figures import Figures, ShopOutage
 from pghalab.course.running.runner import Runner
-from pghalab.lab.background import run_beside
+from pghalab.lab.background import run_in_background
 from pghalab.oncall.attempt import Mark, NightAttempt
 
 CHECK_EVERY = 2.0
 """Seconds between two checks of the marks."""
-LAPSED = "That was no longer true when you went to bed."
+NO_LONGER_TRUE = "That was no longer true when you went to bed."
 CLOSED_AFTER_SECONDS = 2.0
 """Seconds without an order after which the shop counts as closed."""
 STATUS_TIMEOUT_SECONDS = 5.0
@@ -38,7 +38,7 @@ class NightObserver:
         self._attempt = attempt
         self._reached: dict[int, int] = {}
         """Maps the index of each mark in the night's file that has passed to its index in `NightAttempt.marks`."""
-        self._seller: str | None = None
+        self._order_server: str | None = None
         """The server that stores the orders; empty while the shop is closed, None before its first status."""
         self._shop_marks: list[Mark] = []
         """The marks from the shop's status, which lags by seconds. The outages of `shop count` replace them."""
@@ -59,7 +59,7 @@ class NightObserver:
                     await self.check_marks()
                 await asyncio.sleep(CHECK_EVERY)
 
-        async with run_beside(writers.run(), poll()):
+        async with run_in_background(writers.run(), poll()):
             yield
 
     async def wait_for_orders(self) -> None:
@@ -89,7 +89,7 @@ class NightObserver:
         for (place, mark), results in zip(marks.items(), groups, strict=True):
             text = self._runner.names.adapt_text(mark.text)
             if any(result.verdict == "fails" for result in results):
-                text = f"{text} {LAPSED}"
+                text = f"{text} {NO_LONGER_TRUE}"
             self._attempt.marks[place] = Mark(self._attempt.marks[place].at, text)
 
     def note_writers(self, writes: Writes) -> None:
@@ -99,20 +99,20 @@ class NightObserver:
         shop = min(writers, key=lambda writer: writer.started, default=None)
         self._attempt.shop = shop
         if shop is not None and shop.runs:
-            self._mark_seller(shop)
+            self._mark_server_change(shop)
         is_closed = shop is not None and shop.runs and shop.per_second[-1:] == (0,)
         if is_closed:
             self._shows_orders.clear()
         else:
             self._shows_orders.set()
 
-    def _mark_seller(self, shop: WriterStatus) -> None:
-        before = self._seller
-        self._seller = shop.server if shop.silent < CLOSED_AFTER_SECONDS else ""
-        if before is None or before == self._seller:
+    def _mark_server_change(self, shop: WriterStatus) -> None:
+        before = self._order_server
+        self._order_server = shop.server if shop.silent < CLOSED_AFTER_SECONDS else ""
+        if before is None or before == self._order_server:
             return
         now = time.time()
-        mark = Mark(now, _SELLS.format(self._seller)) if self._seller else Mark(now - shop.silent, _STOPS)
+        mark = Mark(now, _SELLS.format(self._order_server)) if self._order_server else Mark(now - shop.silent, _STOPS)
         self._shop_marks.append(mark)
         self._attempt.marks.append(mark)
 

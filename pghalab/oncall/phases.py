@@ -21,16 +21,16 @@ from pghalab.oncall.inspection import MAX_RECOVERY_SECONDS, Inspection
 from pghalab.oncall.observation import NightObserver
 from pghalab.text import Cleaner
 
-Act = Callable[[NightAttempt], Awaitable[object]]
+PlayerCallback = Callable[[NightAttempt], Awaitable[object]]
 """A callback that returns when the player goes to bed. It is cancelled at the deadline."""
-SELLS_WITHIN_SECONDS = 3
+RECENT_ORDER_SECONDS = 3
 """The shop is open if it had an order in this many seconds."""
 _NOT_STARTED = (126, 127)
 """The exit statuses of a shell that cannot run a command."""
 
 
 async def play(
-    runner: Runner, attempt: NightAttempt, act: Act, *, patience: float = MAX_RECOVERY_SECONDS
+    runner: Runner, attempt: NightAttempt, act: PlayerCallback, *, patience: float = MAX_RECOVERY_SECONDS
 ) -> NightAttempt:
     """Play a night whose cluster is ready, and return the finished attempt; raises LabError if it cannot begin.
 
@@ -45,7 +45,7 @@ async def play(
     inspection = Inspection(runner, attempt)
     await inspection.note_alert()
     async with observer.watch():
-        await _wake_player(attempt, act, observer, inspection)
+        await _run_player_turn(attempt, act, observer, inspection)
         attempt.phase = "ending"
         attempt.mark(f"{runner.names.adapt_text(night.ending.title).rstrip('.')}.")
         ending = await run_night_step(runner, night.ending, _EndingReporter(attempt))
@@ -58,10 +58,10 @@ async def play(
         else:
             attempt.rang_again = True
             attempt.mark("The phone rings again.")
-            await _wake_player(attempt, act, observer, inspection)
+            await _run_player_turn(attempt, act, observer, inspection)
         attempt.phase = "counting"
         # While the shop is closed, the wait would count against the player.
-        sells = ending.ok or (attempt.shop is not None and any(attempt.shop.per_second[-SELLS_WITHIN_SECONDS:]))
+        sells = ending.ok or (attempt.shop is not None and any(attempt.shop.per_second[-RECENT_ORDER_SECONDS:]))
         # Before the count, because the last step may clean up.
         await inspection.finish(patience if sells else 0.0)
     if not attempt.error:
@@ -77,7 +77,9 @@ async def run_night_step(runner: Runner, step: Step, reporter: Reporter | None =
     return await run_step(runner, step, reporter or SilentReporter(), RunOptions(again=True))
 
 
-async def _wake_player(attempt: NightAttempt, act: Act, observer: NightObserver, inspection: Inspection) -> None:
+async def _run_player_turn(
+    attempt: NightAttempt, act: PlayerCallback, observer: NightObserver, inspection: Inspection
+) -> None:
     """Let the player work until they go to bed, or until the night's minutes are over."""
     seconds = 60.0 * attempt.night.lesson.minutes
     attempt.phase = "awake"

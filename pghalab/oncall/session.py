@@ -13,7 +13,7 @@ from contextlib import AbstractAsyncContextManager
 from pghalab.course.running.runner import Runner
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, LabNames, fill_placeholders
 from pghalab.lab.local_lab import LocalLab
-from pghalab.lab.types import CauseLine, LabError, Node, ProgressLine, ReportLine
+from pghalab.lab.types import LabError, Node, ProgressLine, ReportLine, StallReason
 from pghalab.oncall.attempt import NightAttempt
 from pghalab.oncall.lab import has_initial_snapshot, restore_initial_state
 from pghalab.oncall.phases import play
@@ -93,7 +93,7 @@ class NightSession:
             self.is_waiting = True
             await self._player_ready.wait()
         self.progress = ProgressLine("", 1, 1, "waiting for the alert")
-        await play(runner, self.attempt, lambda _: self._stay_awake(runner))
+        await play(runner, self.attempt, lambda _: self._run_shell_until_bedtime(runner))
         has_earlier = bool(describe_best(read_results(), night.lesson))
         is_saved = save_if_best(self.attempt)
         self.is_best = is_saved and has_earlier
@@ -101,10 +101,10 @@ class NightSession:
     def _note_progress(self, line: ReportLine) -> None:
         if isinstance(line, ProgressLine) and line.words:
             self.progress = line
-        elif isinstance(line, CauseLine):
+        elif isinstance(line, StallReason):
             self.obstacle = line.text.strip()
 
-    async def _stay_awake(self, runner: Runner) -> None:
+    async def _run_shell_until_bedtime(self, runner: Runner) -> None:
         """Keep the shell open until the player goes to bed."""
         self._in_bed.clear()
         async with asyncio.TaskGroup() as group:

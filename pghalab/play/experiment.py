@@ -19,7 +19,7 @@ from pghalab.play.questions import Question, Role
 from pghalab.play.results import ExperimentResult, KeyChange, split_outage
 from pghalab.play.settings import Settings
 from pghalab.play.shop import WriterMeasurement
-from pghalab.play.timers import DECISION_SECONDS, STEADY_SECONDS, Timer, list_silent_timers, list_task_timers
+from pghalab.play.timers import DECISION_SECONDS, STEADY_SECONDS, Timer, list_invisible_timers, list_task_timers
 
 SPLIT_BRAIN_LESSON = 19
 LOST_QUORUM_LESSON = 20
@@ -137,7 +137,7 @@ class Experiment:
 
     def has_recovered(self, now: float) -> bool:
         """Return whether no failure is left, and the cluster has been healthy for a while."""
-        if self._healthy_since is None or any(self.failures_by_node.values()) or not self.observation.is_selling:
+        if self._healthy_since is None or any(self.failures_by_node.values()) or not self.observation.is_taking_orders:
             return False
         return now >= max(self._healthy_since, self.changed_at) + STEADY_SECONDS
 
@@ -154,16 +154,16 @@ class Experiment:
         # Patroni uses another member of etcd instead of a stopped one.
         broken = {node for node, failures in self.failures_by_node.items() if set(failures) - {"stop-etcd"}}
         yield from list_task_timers(state, self.settings, broken, self._outcome_at)
-        if self._has_sound_successor(broken):
+        if self._has_healthy_successor(broken):
             yield Timer(f"{state.leader} to stay the leader", self._outcome_at + STEADY_SECONDS)
         else:
-            yield from list_silent_timers(state, self.settings, self.moved_at, self._demoted_at)
+            yield from list_invisible_timers(state, self.settings, self.moved_at, self._demoted_at)
             yield Timer("Patroni's next cycle", self.changed_at + DECISION_SECONDS)
 
-    def _has_sound_successor(self, broken: set[str]) -> bool:
+    def _has_healthy_successor(self, broken: set[str]) -> bool:
         """Return whether a new leader is taking orders, and depends on no server that has a failure."""
         state = self.observation
-        if not state.is_selling or state.leader not in state.writable or state.leader == self._leader_at_move:
+        if not state.is_taking_orders or state.leader not in state.writable or state.leader == self._leader_at_move:
             return False
         return broken.isdisjoint({state.leader, *state.replicas}) and not state.lacks_protection(self.settings)
 
@@ -188,7 +188,7 @@ class Experiment:
             measurement=measurement,
             phases=split_outage(gaps, self._key_changes, has_stuck_primary=bool(self.observation.stuck)),
             earlier_outage=sum(gap.end - gap.begin for gap in measurement.gaps if gap not in gaps),
-            was_held_back=self.survivor in held_back,
+            was_delayed_by_failsafe=self.survivor in held_back,
             has_etcd_elected=self._etcd_elected_at >= since,
             lesson=self._choose_lesson(),
         )

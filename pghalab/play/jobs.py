@@ -21,7 +21,7 @@ WAITING = "Waiting for the cluster…"
 REPAIRING = "Repairing the cluster…"
 
 
-class Jobs:
+class JobQueue:
     """The job queue of a `Playground`. An error is added to the event log that the screen shows."""
 
     def __init__(self, playground: Playground) -> None:

@@ -127,5 +127,5 @@ async def run_move(lab: Lab, move: Move, node: str, failures: Sequence[Failure])
         await run_command(lab.nodes[node], build_undo_script(failures))
         return
     kind = FAILURES[move]
-    place = get_client(lab) if kind.runs_elsewhere else lab.nodes[node]
+    place = get_client(lab) if kind.runs_on_other_node else lab.nodes[node]
     await run_command(place, format_command(lab, move, node, failures), success=kind.success)

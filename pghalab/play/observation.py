@@ -10,10 +10,10 @@ from dataclasses import dataclass
 from typing import Literal
 
 from pghalab.cluster.health import judge_health, replicas
-from pghalab.cluster.health.verdict import get_current_view
+from pghalab.cluster.health.verdict import get_current_patroni_view
 from pghalab.cluster.models import ClusterState, NodeHealth, PatroniMember, WriterStatus
-from pghalab.cluster.primaries import find_writers
-from pghalab.cluster.story.situation import list_candidates
+from pghalab.cluster.primaries import find_writable_servers
+from pghalab.cluster.story.situation import list_leader_candidates
 from pghalab.cluster.write_status import DEFAULT_WRITER, is_down
 from pghalab.play.settings import Settings
 
@@ -29,7 +29,7 @@ class Observation:
     """The holder of the leader key; empty if it is free, None while etcd has no quorum."""
     writable: tuple[str, ...]
     """The servers that accept writes, and do not wait for a replica that is gone."""
-    is_selling: bool
+    is_taking_orders: bool
     """The shop's orders are being confirmed."""
     is_key_expiring: bool = False
     protection: Protection | None = None
@@ -50,7 +50,7 @@ class Observation:
     @property
     def outcome(self) -> tuple[object, ...]:
         """The facts that make up the outcome. When one changes, the wait for a stable result starts again."""
-        return self.leader, self.writable, self.stuck, self.is_selling, self.is_key_expiring
+        return self.leader, self.writable, self.stuck, self.is_taking_orders, self.is_key_expiring
 
     @property
     def deposed(self) -> list[str]:
@@ -75,26 +75,26 @@ def observe(cluster: ClusterState) -> Observation:
     # While the monitor changes to another member of etcd, its last view still has the holder.
     view = cluster.patroni.value if etcd is not None and etcd.has_quorum else None
     shop = find_shop(cluster)
-    is_selling = shop is not None and not is_down(shop)
+    is_taking_orders = shop is not None and not is_down(shop)
     rows = cluster.nodes.value or ()
     writable = {row.name: row for row in rows if row.accepts_writes and not row.sync_wait}
     streaming = tuple(row.name for row in rows if row.source in writable and not row.stalled)
     managed = [row for row in rows if row.patroni in ("running", "starting")]
     protection = None
-    if is_selling and len(writable) == 1:
+    if is_taking_orders and len(writable) == 1:
         (primary,) = writable.values()
         protection = _judge_protection(primary, streaming, rows)
     return Observation(
         leader=None if view is None else view.leader or "",
         writable=tuple(writable),
-        is_selling=is_selling,
+        is_taking_orders=is_taking_orders,
         is_key_expiring=view is not None and view.lease_left is not None,
         protection=protection,
         replicas=streaming,
-        primaries=tuple(find_writers(rows)),
+        primaries=tuple(find_writable_servers(rows)),
         managed=tuple(row.name for row in managed),
         restarting=tuple(row.name for row in managed if row.postgres != "running"),
-        candidates=tuple(list_candidates(cluster)),
+        candidates=tuple(list_leader_candidates(cluster)),
         etcd_term=0 if etcd is None else max((row.raft_term or 0 for row in etcd.endpoints), default=0),
     )
 
@@ -119,13 +119,13 @@ def find_shop(cluster: ClusterState) -> WriterStatus | None:
 
 def find_leader(cluster: ClusterState) -> str:
     """Return the holder of the leader key; empty if it is free or unknown."""
-    view = get_current_view(cluster)
+    view = get_current_patroni_view(cluster)
     return "" if view is None else view.leader or ""
 
 
 def list_replicas(cluster: ClusterState) -> list[PatroniMember]:
     """Return the replicas, the synchronous one first."""
-    view = get_current_view(cluster)
+    view = get_current_patroni_view(cluster)
     members = [] if view is None else replicas.list_replicas(view)
     return sorted(members, key=lambda member: member.role == "Replica")
 

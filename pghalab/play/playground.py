@@ -21,10 +21,10 @@ from pghalab.lab.speed import Deadline
 from pghalab.lab.types import Lab, LabError
 from pghalab.play import moves, repair, shop
 from pghalab.play.experiment import Experiment
+from pghalab.play.history import ExperimentHistory
 from pghalab.play.inspection import fetch_failures
 from pghalab.play.moves import MOVES, Move
 from pghalab.play.nodes import NodeCommandFailed, get_client, run_command
-from pghalab.play.notebook import Notebook
 from pghalab.play.observation import find_shop, is_healthy, observe
 from pghalab.play.questions import list_nodes_by_role
 from pghalab.play.results import describe_cost, describe_earlier_outage
@@ -61,7 +61,7 @@ class Playground:
         """The settings that were changed, but are not in effect yet."""
         self.experiment: Experiment | None = None
         """The current experiment, or else the last one."""
-        self.notebook = Notebook()
+        self.notebook = ExperimentHistory()
         self.actions: tuple[ClusterEvent, ...] = ()
         """The lines of the story that report the user's moves and pghalab's actions."""
         self.story_since = time.time()
@@ -110,7 +110,7 @@ class Playground:
         await shop.open_shop(self.lab)
         self._shop_opened_at = time.time()
         self._monitor.refresh()
-        await self._wait_until(lambda: observe(self.cluster).is_selling, "The shop has not taken an order")
+        await self._wait_until(lambda: observe(self.cluster).is_taking_orders, "The shop has not taken an order")
 
     async def wait_for_replicas(self) -> None:
         """Wait until the cluster is healthy after its start."""
@@ -170,7 +170,7 @@ class Playground:
             await repair.wait_until_healthy(self.lab, lambda: self.cluster)
         except LabError as error:
             self.report_error("The repair has failed, so the snapshot is being restored.", error)
-            await self._start_again()
+            await self._restore_snapshot()
             return
         cost = ""
         if experiment is not None:
@@ -186,7 +186,7 @@ class Playground:
         log.info("%s %s", text, error)
         self._add_to_story("lab", f"{text} {self._describe_error(error)}", good=False)
 
-    async def _start_again(self) -> None:
+    async def _restore_snapshot(self) -> None:
         self.experiment = None
         await self._restore()
         self._config_changed.set()

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 
 from pghalab.cluster.health import assess_cluster
-from pghalab.cluster.health.verdict import get_current_view
+from pghalab.cluster.health.verdict import get_current_patroni_view
 from pghalab.cluster.models import ClusterState
 from pghalab.failures import FAILURES, build_undo_script
 from pghalab.lab.speed import Deadline
@@ -53,7 +53,7 @@ async def wait_until_healthy(lab: Lab, get_cluster: Callable[[], ClusterState]) 
             continue
         if await deadline.is_over():
             raise LabError(f"After {deadline.seconds:.0f} s, {_describe_problem(cluster)}.")
-        view = get_current_view(cluster)
+        view = get_current_patroni_view(cluster)
         if view is not None and view.paused and not has_resumed:
             await run_command(get_client(lab), "patronictl resume")
             has_resumed = True

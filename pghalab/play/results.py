@@ -54,7 +54,7 @@ class ExperimentResult:
     """The seconds of the outage, by the state of the leader key."""
     earlier_outage: float
     """The seconds of the outages that had ended before the last failure."""
-    was_held_back: bool
+    was_delayed_by_failsafe: bool
     """The new leader had to delay taking the free key, because it had accepted the old leader's failsafe call."""
     has_etcd_elected: bool
     lesson: int
@@ -178,7 +178,7 @@ def explain_delays(result: ExperimentResult) -> list[str]:
             sentences.append("etcd elected a leader of its own, which started the key's ttl again.")
         else:
             sentences.append("The ttl counts from the key's last renewal, not from the last order.")
-    if result.was_held_back and result.has_failed_over and NO_LEADER in result.phases:
+    if result.was_delayed_by_failsafe and result.has_failed_over and NO_LEADER in result.phases:
         sentences.append(f"{result.survivor} had to wait for one ttl after the old leader's last failsafe call.")
     return sentences
 

@@ -9,8 +9,8 @@ from functools import partial
 from typing import Literal
 
 from pghalab.lab.local_lab import LocalLab
-from pghalab.lab.types import CauseLine, ProgressLine, ReportLine, report_nothing
-from pghalab.play.jobs import Jobs
+from pghalab.lab.types import ProgressLine, ReportLine, StallReason, report_nothing
+from pghalab.play.jobs import JobQueue
 from pghalab.play.playground import Playground
 from pghalab.session.interruption import Interruption
 from pghalab.session.lesson_start import explain_failed_start
@@ -33,7 +33,7 @@ class PlaySession:
         self.obstacle = ""
         """Why the start makes no progress, if that is known."""
         self.playground: Playground
-        self.jobs: Jobs
+        self.jobs: JobQueue
         """`playground` and `jobs` exist once the phase is `ready`."""
         self._interruption = Interruption()
 
@@ -53,7 +53,7 @@ class PlaySession:
         await PLAY.restore(lab, progress.report)
         self.progress = ProgressLine("", 1, 1, "opening the shop")
         self.playground = Playground(lab, partial(PLAY.restore, lab, report_nothing))
-        self.jobs = Jobs(self.playground)
+        self.jobs = JobQueue(self.playground)
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(self.playground.watch())
@@ -68,5 +68,5 @@ class PlaySession:
     def _note_progress(self, line: ReportLine) -> None:
         if isinstance(line, ProgressLine) and line.words:
             self.progress = line
-        elif isinstance(line, CauseLine):
+        elif isinstance(line, StallReason):
             self.obstacle = line.text.strip()

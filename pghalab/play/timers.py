@@ -48,7 +48,7 @@ def list_task_timers(state: Observation, settings: Settings, broken: Collection[
         yield Timer(f"{join_words(state.deposed)} to step down", ends_at)
     if state.candidates and not state.deposed:
         yield Timer(f"{join_words(state.candidates, 'or')} to take the free key", ends_at)
-    if not state.is_selling:
+    if not state.is_taking_orders:
         if state.leader in state.managed and state.leader not in state.writable:
             yield Timer(f"{state.leader} to accept writes", ends_at)
         if state.restarting:
@@ -60,7 +60,9 @@ def list_task_timers(state: Observation, settings: Settings, broken: Collection[
             yield Timer(f"{join_words(spare, 'or')} to {goal}", ends_at)
 
 
-def list_silent_timers(state: Observation, settings: Settings, moved_at: float, demoted_at: float) -> Iterator[Timer]:
+def list_invisible_timers(
+    state: Observation, settings: Settings, moved_at: float, demoted_at: float
+) -> Iterator[Timer]:
     """Yield the timers that the cluster's state does not show while they run, such as `wal_sender_timeout`.
 
     `moved_at` is the time of the user's last move, and `demoted_at` is when a server last ceased to be a primary.
@@ -70,7 +72,7 @@ def list_silent_timers(state: Observation, settings: Settings, moved_at: float, 
         called_at = max(moved_at, demoted_at)
         yield Timer("the ttl of the last failsafe call", called_at + settings.ttl + DECISION_SECONDS)
     is_shop_elsewhere = state.stuck and state.replicas
-    may_await_standby = settings.synchronous and state.writable and not state.is_selling and not is_shop_elsewhere
+    may_await_standby = settings.synchronous and state.writable and not state.is_taking_orders and not is_shop_elsewhere
     if may_await_standby or state.protection == "unknown":
         yield Timer("the primary to drop a silent replica", moved_at + MAX_SILENT_REPLICA_SECONDS)
     yield Timer("any key that is not renewed to expire", moved_at + settings.ttl + EXPIRY_MARGIN_SECONDS)

@@ -22,7 +22,7 @@ def find_presented_experiment(playlist: Playlist, asked: Step) -> Step | None:
     return experiment if experiment is not None and playlist.is_page(experiment) else None
 
 
-def describe_kept_answer(presentation: Presentation, asked: Step) -> str:
+def describe_withheld_answer(presentation: Presentation, asked: Step) -> str:
     """Return the placeholder for the hidden answer to a prediction; empty once its experiment is over or skipped.
 
     The lab's saved progress is ignored, because the presenter has already done the experiment in the rehearsal.

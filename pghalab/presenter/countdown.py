@@ -77,18 +77,18 @@ def phase_seconds(phase: Phase, step: Step, playlist: Playlist) -> float | None:
             return reading_time(*playlist.list_texts(step))
         case "say" if isinstance(step.kind, ReadStep):
             # A step that is only read has no page with a result.
-            return pause_time(step) + _time_additions(step, playlist)
+            return pause_time(step) + _extra_reading_seconds(step, playlist)
         case "say":
             return float(talk_time(step))
         case "ready":
             return READY_SECONDS + reading_time(get_caption(step))
         case "seen":
-            return pause_time(step) + _time_additions(step, playlist)
+            return pause_time(step) + _extra_reading_seconds(step, playlist)
         case _:
             return None
 
 
-def _time_additions(step: Step, playlist: Playlist) -> float:
+def _extra_reading_seconds(step: Step, playlist: Playlist) -> float:
     """Return the time to read the answers that a step reveals and, after a lesson's last step, its rule to remember."""
     texts = []
     for asked in list_tested_questions(playlist.course, step):
@@ -99,6 +99,6 @@ def _time_additions(step: Step, playlist: Playlist) -> float:
     return reading_time(*texts)
 
 
-def time_rules(rules: Iterable[LessonRule]) -> float:
+def recap_page_seconds(rules: Iterable[LessonRule]) -> float:
     """Return how many seconds to show a closing page with these lessons' rules to remember."""
     return max(MIN_PAUSE_SECONDS, reading_time(*(f"{rule.lesson} {rule.text}" for rule in rules)))

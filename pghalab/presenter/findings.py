@@ -16,13 +16,13 @@ from pghalab.course.running.in_place_repair import asks_for_pause, find_unintend
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.service_start import describe_services
 from pghalab.course.running.stall_diagnosis import STALL_SECONDS
-from pghalab.course.running.waiting import is_stage
+from pghalab.course.running.waiting import is_transient
 from pghalab.lab.types import LabError
 from pghalab.session.session import Session
-from pghalab.session.task_runner import Background
+from pghalab.session.task_runner import BackgroundTasks
 from pghalab.text import join_words
 
-_REPAIRED = ("paused", "etcd-ended", "patroni-ended", "node-stopped")
+_REPAIRABLE_DIAGNOSES = ("paused", "etcd-ended", "patroni-ended", "node-stopped")
 """The names of the diagnoses that the presenter's repair key can fix."""
 _log = logging.getLogger(__name__)
 
@@ -37,13 +37,13 @@ class FindingStatus:
     """The presenter's repair key applies the fix. Other fixes are only shown."""
 
 
-class FindingWatch:
+class DiagnosisWatcher:
     """Runs the doctor at intervals, for one step at a time."""
 
     def __init__(self, session: Session, on_change: Callable[[], object]) -> None:
         self._state = session.state
         self._on_change = on_change
-        self._background = Background(session.bus)
+        self._background = BackgroundTasks(session.bus)
         self.current: tuple[FindingStatus, ...] = ()
 
     def follow(self, step: Step, *, is_waiting: bool, has_run: bool) -> None:
@@ -84,10 +84,10 @@ async def _diagnose(runner: Runner, step: Step, is_waiting: bool, has_run: bool)
     def is_cause(diagnosis: Diagnosis) -> bool:
         if diagnosis.name == "paused":
             return not asks_for_pause(runner.course, step)
-        return diagnosis.severity != "notice" and not (is_waiting and is_stage(diagnosis))
+        return diagnosis.severity != "notice" and not (is_waiting and is_transient(diagnosis))
 
     causes = filter(is_cause, await runner.diagnose(step.id))
-    findings = [FindingStatus(cause.problem, cause.advice, cause.name in _REPAIRED) for cause in causes]
+    findings = [FindingStatus(cause.problem, cause.advice, cause.name in _REPAIRABLE_DIAGNOSES) for cause in causes]
     # The doctor assumes that the lesson has stopped every stopped service on purpose.
     if stopped := await find_unintended_stops(runner, step, has_run=has_run):
         problem = f"Stopped, but not by this lesson: {join_words(describe_services(stopped))}."

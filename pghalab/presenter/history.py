@@ -26,7 +26,7 @@ class PresentationHistory:
         """
         self._has_text_page = has_text_page
         self._pages: list[tuple[Step, Phase]] = []
-        self._moments_by_index: dict[int, PageCapture] = {}
+        self._captures_by_index: dict[int, PageCapture] = {}
         self.back: int | None = None
         """The index of the earlier page on the screen; None if the current step is shown."""
         self.moved_backward = False
@@ -57,16 +57,16 @@ class PresentationHistory:
     def truncate(self, length: int) -> None:
         """Discard all pages except the first `length`."""
         del self._pages[length:]
-        self._moments_by_index = {index: moment for index, moment in self._moments_by_index.items() if index < length}
+        self._captures_by_index = {index: moment for index, moment in self._captures_by_index.items() if index < length}
 
     def is_last(self, step: Step, phase: Phase) -> bool:
         """Return whether the last page is that of a step in this phase."""
         return self._pages[-1:] == [(step, "ready" if phase == "typing" else phase)]
 
-    def keep_moment(self, moment: PageCapture) -> None:
+    def store_capture(self, moment: PageCapture) -> None:
         """Store a capture of the last page, replacing its previous capture."""
         cluster = replace(moment.cluster, recorded=True)
-        self._moments_by_index[len(self._pages) - 1] = replace(moment, cluster=cluster)
+        self._captures_by_index[len(self._pages) - 1] = replace(moment, cluster=cluster)
 
     @property
     def moment(self) -> PageCapture | None:
@@ -74,7 +74,7 @@ class PresentationHistory:
 
         None if the current step is shown, or if the page has no capture because it precedes this presentation's start.
         """
-        return None if self.back is None else self._moments_by_index.get(self.back)
+        return None if self.back is None else self._captures_by_index.get(self.back)
 
     @property
     def page(self) -> tuple[Step, Phase] | None:

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from pghalab.course.audience_answers import ValueCount, compare_estimates, count_estimates
-from pghalab.course.estimates import Prediction, find_repeated_estimate, measure
+from pghalab.course.estimates import Prediction, find_repeated_estimate, parse_measurement
 from pghalab.course.failures import read_figures
 from pghalab.course.figures import Figures
 from pghalab.course.models import Course, Step
@@ -42,7 +42,7 @@ class Guess:
     unit: Unit = "seconds"
     estimates: tuple[ValueCount, ...] = ()
     """The audience's estimates in ascending order, with the measured value inserted at its position."""
-    own_estimate: float | None = None
+    user_estimate: float | None = None
     """The estimate that the console's user has entered, as opposed to the audience."""
     choices: tuple[str, ...] = ()
     """Empty for a question that asks for a number."""
@@ -79,7 +79,7 @@ def build_measurement(
     for prediction in state.predictions(course.lesson_of(step.id)):
         question = prediction.question
         if question.measured_by == step.id:
-            value = measure(question.pattern, output)
+            value = parse_measurement(question.pattern, output)
             if not any((figure.value, figure.unit) == (value, question.unit) for figure in figures):
                 figures.append(Figure("Measured", value, question.unit))
             guesses.append(_build_estimate_guess(prediction, value, estimates.get(prediction.step, ())))
@@ -146,4 +146,4 @@ def _build_choice_guess(
     unit = prediction.question.unit
     value = next((figure.value for figure in figures if figure.unit == unit), None)
     compared = _compare(estimates.get(repeated.id, ()), value, unit)
-    return replace(guess, unit=unit, estimates=compared, own_estimate=prediction.estimate)
+    return replace(guess, unit=unit, estimates=compared, user_estimate=prediction.estimate)

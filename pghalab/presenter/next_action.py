@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 from pghalab.course.models import Step
 from pghalab.course.steps import QuestionStep, WaitStep
-from pghalab.presenter.answers import describe_kept_answer
-from pghalab.presenter.pages import is_typed, only_reports
+from pghalab.presenter.answers import describe_withheld_answer
+from pghalab.presenter.pages import is_report_only_setup_step, is_typed
 from pghalab.presenter.playlist import has_result
 
 if TYPE_CHECKING:
@@ -32,9 +32,9 @@ def describe_next_action(presentation: Presentation) -> str:
             return "prepare the lab for this lesson, and begin the step"
         case "say" | "typing" | "ready" if presentation.player.preparing and not presentation.player.is_typing:
             return "nothing until the step is ready"
-        case "say" if presentation.is_staging:
+        case "say" if presentation.is_in_setup_step:
             return "run the stage work for the page on the screen"
-        case "say" if describe_kept_answer(presentation, step):
+        case "say" if describe_withheld_answer(presentation, step):
             return "close the vote; the answer waits for the experiment"
         case "say":
             if not step.kind.acts:
@@ -47,7 +47,7 @@ def describe_next_action(presentation: Presentation) -> str:
             return "type the rest at once"
         case "ready":
             return "run the command"
-        case "running" if presentation.is_staging:
+        case "running" if presentation.is_in_setup_step:
             return "nothing until the stage work ends"
         case "running":
             return "nothing until the command ends"
@@ -72,7 +72,7 @@ def _describe_beginning(step: Step) -> str:
         return "type the command"
     if isinstance(step.kind, WaitStep):
         return "wait"
-    return "show the result" if only_reports(step) else "prepare the step"
+    return "show the result" if is_report_only_setup_step(step) else "prepare the step"
 
 
 def _describe_next_step(presentation: Presentation) -> str:

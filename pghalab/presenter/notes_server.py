@@ -1,7 +1,7 @@
 """Send the presenter's notes to other terminals and accept commands from them.
 
 A client connects as `notes` and receives `{"standing": …}` with each new status, null while there is no presentation.
-It may send a command such as `{"do": "next"}`, one of `ORDERS`.
+It may send a command such as `{"do": "next"}`, one of `REMOTE_COMMANDS`.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ NAME = "notes"
 MAX_CLIENTS = 4
 MAX_TEXT_CHARACTERS = 20_000
 """Maximum characters of a text, and items of a list, that a client accepts."""
-_FITS = ((8, 40, 8_000), (1, 8, 1_000), (0, 0, 100))
+_SIZE_LIMITS = ((8, 40, 8_000), (1, 8, 1_000), (0, 0, 100))
 """Size limits for a status: the number of commands, the number of checks or warnings, and the characters of a text.
 
 They are tried in order until the message fits into one line of the socket's protocol.
@@ -35,7 +35,7 @@ They are tried in order until the message fits into one line of the socket's pro
 _log = logging.getLogger(__name__)
 
 
-ORDERS = {
+REMOTE_COMMANDS = {
     **{name: name for name in ("next", "back", "pause", "skip", "again", "restart", "faster", "slower")},
     "darken": "toggle_black",
     "panes": "toggle_cluster",
@@ -78,18 +78,18 @@ class NotesServer:
         try:
             client.send(_to_message(self._status))
             async for message in client:
-                self._run_order(message)
+                self._run_command(message)
         finally:
             self._clients.discard(client)
 
-    def _run_order(self, message: Any) -> None:
+    def _run_command(self, message: Any) -> None:
         match message:
-            case {"do": str(order)} if order in ORDERS:
+            case {"do": str(order)} if order in REMOTE_COMMANDS:
                 presentation = self._presentation
                 if presentation is None or presentation.is_away:
                     return
                 if presentation.confirmations.current is None:
-                    getattr(presentation, ORDERS[order])()
+                    getattr(presentation, REMOTE_COMMANDS[order])()
                 else:
                     presentation.confirmations.press(order)
             case _:
@@ -99,7 +99,7 @@ class NotesServer:
 def _to_message(status: PresentationStatus | None) -> dict[str, Any]:
     """Return the message with a status, shortened until its JSON is below `MAX_LINE_BYTES`."""
     message: dict[str, Any] = {}
-    for commands, items, longest in _FITS:
+    for commands, items, longest in _SIZE_LIMITS:
         if status is not None:
             status = replace(
                 status,
@@ -164,5 +164,5 @@ class NotesClient:
             return NotesUpdate("strange", self._last)
 
     def order(self, order: str) -> bool:
-        """Send a command, one of `ORDERS`; return False if no console is connected."""
+        """Send a command, one of `REMOTE_COMMANDS`; return False if no console is connected."""
         return self._console is not None and self._console.send({"do": order})

@@ -40,7 +40,7 @@ def build_title_page(playlist: Playlist, text: Callable[[str], str]) -> TitlePag
     return TitlePage(definition.title or titles[0], tuple(titles), tuple(dict.fromkeys(credit_lines)))
 
 
-class Opening:
+class BackgroundPreparation:
     """The state of the background preparation, which starts with the title page.
 
     It continues while the presenter shows lessons that have no command.

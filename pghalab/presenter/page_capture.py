@@ -43,7 +43,7 @@ class PageCapture:
     """The step's command did not run, because its goals were already reached."""
 
 
-def capture_moment(presentation: Presentation, step: Step) -> PageCapture:
+def capture_page(presentation: Presentation, step: Step) -> PageCapture:
     """Return a capture of a step with the current state of the lab."""
     session = presentation.session
     state = session.state
@@ -79,6 +79,6 @@ def fill_command(presentation: Presentation, step: Step) -> StepCommand:
     return replace(command, who=entered.who, text=entered.text)
 
 
-def find_shown_moment(presentation: Presentation, step: Step) -> PageCapture:
+def find_shown_capture(presentation: Presentation, step: Step) -> PageCapture:
     """Return the stored capture if an earlier page is on the screen, or else a new capture of the step."""
-    return presentation.history.moment or capture_moment(presentation, step)
+    return presentation.history.moment or capture_page(presentation, step)

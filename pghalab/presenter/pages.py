@@ -60,7 +60,7 @@ def has_explanation_page(course: Course, step: Step, *, with_correction: bool) -
     rows = _count_text_rows(split_text(step).after)
     if has_figures(course, step):
         return rows > MAX_SHORT_TEXT_ROWS
-    if only_reports(step):
+    if is_report_only_setup_step(step):
         # Its result has only the output, which that page would repeat.
         return False
     output = min(len(step.expect.splitlines()), IMPORTANT_OUTPUT_ROWS)
@@ -73,10 +73,10 @@ def _count_text_rows(markdown: str) -> int:
 
 def runs_at_once(step: Step) -> bool:
     """Return whether a step has no command or effect to announce before it runs."""
-    return isinstance(step.kind, WaitStep) or not is_page(step) or only_reports(step)
+    return isinstance(step.kind, WaitStep) or not is_page(step) or is_report_only_setup_step(step)
 
 
-def only_reports(step: Step) -> bool:
+def is_report_only_setup_step(step: Step) -> bool:
     """Return whether a step is a setup step that only reports a result, so that it need not be announced.
 
     A setup step is a script that pghalab runs for the user. It counts as setting up a failure, and so is announced, if

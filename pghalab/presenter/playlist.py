@@ -103,11 +103,11 @@ class Playlist:
     def _planned(self) -> dict[str, float]:
         return {step: seconds for lesson in self.lessons for step, seconds in plan_times(lesson).items()}
 
-    def planned_from(self, at: int) -> float:
+    def planned_seconds_from(self, at: int) -> float:
         """Return the planned seconds from the step at this index to the end."""
         return sum(self._planned[step.id] for step in self.steps[at:])
 
-    def planned_for(self, lesson: Lesson) -> float:
+    def planned_seconds_for(self, lesson: Lesson) -> float:
         """Return the planned seconds of a lesson's presented steps."""
         return sum(self._planned[step.id] for step in self.list_steps(lesson))
 

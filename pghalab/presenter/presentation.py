@@ -21,14 +21,14 @@ from pghalab.course.events import SUCCESSFUL
 from pghalab.course.models import Lesson, Step
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.presenter.confirmation import Confirmation, Confirmations
-from pghalab.presenter.countdown import READY_SECONDS, Countdown, phase_seconds, time_rules
+from pghalab.presenter.countdown import READY_SECONDS, Countdown, phase_seconds, recap_page_seconds
 from pghalab.presenter.detour import Detour
-from pghalab.presenter.findings import FindingWatch
+from pghalab.presenter.findings import DiagnosisWatcher
 from pghalab.presenter.history import PresentationHistory
 from pghalab.presenter.lab_preparation import LabPreparation
 from pghalab.presenter.notices import Notices
-from pghalab.presenter.opening import Opening, find_opening_step
-from pghalab.presenter.page_capture import capture_moment
+from pghalab.presenter.opening import BackgroundPreparation, find_opening_step
+from pghalab.presenter.page_capture import capture_page
 from pghalab.presenter.pages import is_typed
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.recap import LessonRule, paginate_rules
@@ -36,11 +36,11 @@ from pghalab.presenter.recorded_playback import RecordedPlayback
 from pghalab.presenter.rollback import (
     describe_restart,
     describe_rollback,
-    find_first_on_nodes,
+    find_first_lesson_using_nodes,
     has_progress_past_start,
     roll_back,
 )
-from pghalab.presenter.saved_places import SavedPlace, SavedPlaces
+from pghalab.presenter.saved_positions import SavedPosition, SavedPositions
 from pghalab.presenter.status import Phase, PresentationChanged, PresentationStatus, build_status
 from pghalab.presenter.step_player import LostNodes, Projector, StepPlayer
 from pghalab.presenter.switches import PresentationSwitches
@@ -115,7 +115,7 @@ class Presentation(PresentationSwitches):
         """The index of the current page of the recap."""
         self._start = start
         self._lessons = playlist.lessons
-        self._places: SavedPlaces | None = None
+        self._saved_positions: SavedPositions | None = None
         """The store for the current position; None if the position is not saved."""
         self._continued_step = ""
         """The step at which the last presentation ended, until the next one is shown."""
@@ -133,19 +133,19 @@ class Presentation(PresentationSwitches):
         self._preparation = LabPreparation(session, self.confirmations, self._stop_step, self._announce_repair)
         self._first_command: LabCommand | None = None
         """The lab command that ran first in the last preparation, so that a retry runs it too."""
-        self.opening: Opening | None = None
+        self.opening: BackgroundPreparation | None = None
         """The preparation that runs in the background from the title page on.
 
         None without a title page, and once the first lesson with a command has begun.
         """
         self.detour: Detour | None = None
-        self.findings = FindingWatch(session, self._publish_change)
+        self.findings = DiagnosisWatcher(session, self._publish_change)
         self.repair_reason = ""
         """Why the cluster is being repaired, or was repaired, for the current step; empty without a repair."""
         self._lost_nodes = LostNodes(session.state)
         self._rerun = False
         """Run the step although it is done."""
-        self._enters_alone = False
+        self._presses_enter_automatically = False
         """Run the step without waiting for a key once its command is typed."""
         self._interrupted: tuple[int, Phase] | None = None
         """Where to return after an earlier step was run again: the index of the step, and its phase."""
@@ -186,7 +186,7 @@ class Presentation(PresentationSwitches):
         return self.session.state if moment is None else self.session.state.with_cluster(moment.cluster)
 
     @property
-    def _may_ask(self) -> bool:
+    def _can_ask_presenter(self) -> bool:
         """Whether the presenter can be asked before the lab is rolled back.
 
         An automatic presentation has no presenter, a replay cannot be changed, and a night (on-call exercise) has a
@@ -219,7 +219,7 @@ class Presentation(PresentationSwitches):
 
         The recap is already shown while the setup steps after the last page are running.
         """
-        is_cleaning_up = self.is_staging and not self.is_preparing and self.playlist.find_page(self.index) is None
+        is_cleaning_up = self.is_in_setup_step and not self.is_preparing and self.playlist.find_page(self.index) is None
         pages = self.recap if self.phase == "recap" or is_cleaning_up else []
         return pages[self.recap_index] if self.recap_index < len(pages) else []
 
@@ -231,7 +231,7 @@ class Presentation(PresentationSwitches):
         return () if is_finished or self.loop else self._lessons
 
     @property
-    def is_staging(self) -> bool:
+    def is_in_setup_step(self) -> bool:
         """Whether the current step is a setup step that is shown only as a line of progress on the following page."""
         return not self.has_ended and self.phase != "title" and not self.playlist.is_page(self.step)
 
@@ -298,7 +298,11 @@ class Presentation(PresentationSwitches):
 
     @property
     def _is_automatic(self) -> bool:
-        return self.auto or (self._enters_alone and self.phase == "ready") or (self.is_staging and self.phase == "seen")
+        return (
+            self.auto
+            or (self._presses_enter_automatically and self.phase == "ready")
+            or (self.is_in_setup_step and self.phase == "seen")
+        )
 
     def _continue_automatically(self) -> None:
         if self.phase == "stopped":
@@ -333,13 +337,13 @@ class Presentation(PresentationSwitches):
         match self.phase:
             case "title":
                 self._leave_title()
-            case "running" if self.is_staging:
+            case "running" if self.is_in_setup_step:
                 if not self.board.next_page():
-                    self._turn_rules(1)
-            case "say" | "seen" | "recap" if not self.is_staging and self.board.next_page():
+                    self._turn_recap_page(1)
+            case "say" | "seen" | "recap" if not self.is_in_setup_step and self.board.next_page():
                 self._countdown.start_page()
             case "recap":
-                if not self._turn_rules(1):
+                if not self._turn_recap_page(1):
                     self._finish()
             case "say" if not self.player.preparing:
                 self._begin_step()
@@ -348,13 +352,13 @@ class Presentation(PresentationSwitches):
             case "ready" if not self.player.preparing:
                 self.player.enter(self.step)
             case "seen":
-                self._go_on()
+                self._advance_and_begin()
             case "stopped" if self.is_preparing:
                 self.repair_reason = ""
                 self._open_step(self.index)
             case "stopped":
                 self._leave_step()
-                self._go_on()
+                self._advance_and_begin()
             case _:
                 pass
 
@@ -367,11 +371,11 @@ class Presentation(PresentationSwitches):
             self._retry()
         elif self.phase == "over" and self.history.back is None and self.recap:
             self._set_phase("recap")
-        elif not self.board.previous_page() and not self._turn_rules(-1):
+        elif not self.board.previous_page() and not self._turn_recap_page(-1):
             self.history.backward(here=self._last_page_is_shown)
         self._publish_change()
 
-    def _turn_rules(self, by: int) -> bool:
+    def _turn_recap_page(self, by: int) -> bool:
         """Move `by` pages in the recap. Return False if there is no such page, or if the recap is not shown."""
         if self.history.back is not None or not self.shown_rules or not 0 <= self.recap_index + by < len(self.recap):
             return False
@@ -392,7 +396,7 @@ class Presentation(PresentationSwitches):
     @property
     def _last_page_is_shown(self) -> bool:
         """The last page of the history is the one on the screen."""
-        return self.phase in ("say", "typing", "ready", "seen") and not self.is_staging
+        return self.phase in ("say", "typing", "ready", "seen") and not self.is_in_setup_step
 
     def skip(self) -> None:
         """Go to the next step. While the lab is being prepared or a snapshot is being saved, cancel only that."""
@@ -444,7 +448,7 @@ class Presentation(PresentationSwitches):
         return True
 
     @contextmanager
-    def step_away(self) -> Iterator[None]:
+    def lend_projector(self) -> Iterator[None]:
         """Stay at the current page while another program has the projector. A running step continues."""
         self.is_away = True
         self.notices.add(AWAY, lambda: self.is_away)
@@ -494,7 +498,7 @@ class Presentation(PresentationSwitches):
             self.end_detour()
             return
         self._leave_step()
-        if not self._may_ask:
+        if not self._can_ask_presenter:
             self._prepare_step(self._add_to_playlist(step))
             return
         if self.detour is None:
@@ -535,7 +539,7 @@ class Presentation(PresentationSwitches):
                 self._begin_step()
         return True
 
-    def _work_on_detour(self) -> None:
+    def _run_detour_step(self) -> None:
         """Prepare the lab for the step of a detour, and begin it. Ask first if that ends an unfinished lesson."""
         backend = self.session.state.backend
         unfinished = backend.runner.find_unfinished_lesson() if backend is not None else None
@@ -594,7 +598,7 @@ class Presentation(PresentationSwitches):
         self._open_step(self.index)
         if runs and self.step.kind.acts:
             self._rerun = True
-            self._enters_alone = True
+            self._presses_enter_automatically = True
             self._begin_step()
 
     # Steps
@@ -606,8 +610,8 @@ class Presentation(PresentationSwitches):
         elapsed = 0.0
         entered = 0.0
         if backend is not None and backend.folder is not None and not self.loop:
-            self._places = SavedPlaces(backend.folder)
-            place = self._places.get(self._lessons) if start is None else None
+            self._saved_positions = SavedPositions(backend.folder)
+            place = self._saved_positions.get(self._lessons) if start is None else None
             if place is not None and self.playlist.course.to_current_ids([place.step]):
                 start = self.playlist.course.step(place.step)
                 elapsed = place.elapsed
@@ -648,8 +652,8 @@ class Presentation(PresentationSwitches):
         """
         lessons = self.playlist.lessons
         rest = lessons[lessons.index(self.playlist.course.lesson_of(self.playlist.steps[position].id)) :]
-        lesson = find_first_on_nodes(rest)
-        return self._preparation.offer_rollback(lesson) if lesson is not None and self._may_ask else None
+        lesson = find_first_lesson_using_nodes(rest)
+        return self._preparation.offer_rollback(lesson) if lesson is not None and self._can_ask_presenter else None
 
     def _show_confirmation(self, confirmation: Confirmation | None) -> None:
         self.board.show_confirmation(confirmation)
@@ -670,7 +674,7 @@ class Presentation(PresentationSwitches):
         """Prepare the lab for the first lesson with a command, and save the snapshot before that lesson."""
         step = find_opening_step(self.playlist)
         if step is not None:
-            opening = Opening(step, self.session, partial(self._announce_repair, ""))
+            opening = BackgroundPreparation(step, self.session, partial(self._announce_repair, ""))
             self.opening = opening
             self._preparation.prepare(step, opening.succeed, first=self._offer_rollback(0), on_failure=opening.fail)
             self._publish_change()
@@ -764,20 +768,20 @@ class Presentation(PresentationSwitches):
         self.phase = phase
         self.stop_reason = ""
         self._rerun = False
-        self._enters_alone = False
+        self._presses_enter_automatically = False
         self.is_preparing = False
         if self.is_continued:
             self.notices.add(CONTINUED, lambda: self.is_continued)
         else:
             self._continued_step = ""
         if self.detour is None:
-            self.session.progress_actions.set_place(self.step.id)
+            self.session.progress_actions.set_position(self.step.id)
         self.session.progress_actions.open_step(self.step.id)
         if self.detour is None:
             self.session.auto_snapshots.save_in_background(self.step.id)
         self._set_phase(phase)
 
-    def _go_on(self) -> None:
+    def _advance_and_begin(self) -> None:
         """Open the next step. Begin it at once if it has no text to read first; otherwise, wait for a key.
 
         Beginning a step only shows its command or announces its deliberate failure. Another key runs it.
@@ -786,7 +790,7 @@ class Presentation(PresentationSwitches):
         self._begin_unless_text()
 
     def _begin_unless_text(self) -> None:
-        has_no_text = self.is_staging or not self.playlist.has_text_page(self.step)
+        has_no_text = self.is_in_setup_step or not self.playlist.has_text_page(self.step)
         if self.phase == "say" and has_no_text and self.detour is None:
             self._begin_step()
 
@@ -825,9 +829,9 @@ class Presentation(PresentationSwitches):
             self._set_phase("seen")
         elif not step.kind.acts:
             self.session.progress_actions.mark_read(step.id)
-            self._go_on()
+            self._advance_and_begin()
         elif self.detour is not None:
-            self._work_on_detour()
+            self._run_detour_step()
         else:
             self.player.begin(step, self.typing_speed, again=self._rerun)
 
@@ -842,7 +846,7 @@ class Presentation(PresentationSwitches):
         self.phase = phase
         self._phase_began = self.clock()
         self.stop_reason = ""
-        if not self.is_staging:
+        if not self.is_in_setup_step:
             self.history.at(self.step, phase)
         self.recorded_playback.set_running_step(self.step if phase == "running" else None)
         if phase == "running":
@@ -852,29 +856,31 @@ class Presentation(PresentationSwitches):
         else:
             self.findings.stop()
         self._countdown.stop()
-        wait = time_rules(self.shown_rules) if phase == "recap" else phase_seconds(phase, self.step, self.playlist)
+        wait = (
+            recap_page_seconds(self.shown_rules) if phase == "recap" else phase_seconds(phase, self.step, self.playlist)
+        )
         if wait is not None:
-            if phase == "ready" and self._enters_alone:
+            if phase == "ready" and self._presses_enter_automatically:
                 # The audience has read the text before the repair.
                 wait = READY_SECONDS
-            self._countdown.start(0.0 if self.typing_speed.instant or self.is_staging else wait)
+            self._countdown.start(0.0 if self.typing_speed.instant or self.is_in_setup_step else wait)
         if phase == "say":
             self._ask_audience()
         if phase in ("title", "say", "running", "seen", "recap", "over"):
-            self._save_place()
+            self._save_position()
         self._publish_change()
 
-    def _save_place(self) -> None:
+    def _save_position(self) -> None:
         """Save where the next presentation continues: at this step, or after it once its result was shown."""
-        if self._places is None or self._interrupted is not None or self.detour is not None:
+        if self._saved_positions is None or self._interrupted is not None or self.detour is not None:
             return
         first_unseen = self.index + 1 if self.phase == "seen" or self.has_ended else self.index
         rest = self.playlist.steps[first_unseen:]
         entered = time.time() if self.phase == "running" else 0.0
         first = self.playlist.list_steps(self._lessons[0])[0]
         is_between = any(map(self.playlist.is_page, rest)) and (entered or rest[0] is not first)
-        place = SavedPlace(rest[0].id, self.elapsed, entered) if is_between else None
-        self._places.set(self._lessons, place)
+        place = SavedPosition(rest[0].id, self.elapsed, entered) if is_between else None
+        self._saved_positions.set(self._lessons, place)
 
     def _ask_audience(self) -> None:
         """Ask the audience the step's question, if it has one, with no answers yet."""
@@ -940,7 +946,7 @@ class Presentation(PresentationSwitches):
 
     def _publish_status(self) -> None:
         if self.history.back is None and self.history.is_last(self.step, self.phase):
-            self.history.keep_moment(capture_moment(self, self.step))
+            self.history.store_capture(capture_page(self, self.step))
         status = build_status(self)
         if status != self._published_status:
             self._published_status = status

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.progress.lesson_progress import find_building_lessons, is_unfinished, list_lasting_steps
+from pghalab.course.progress.lesson_progress import find_building_lessons, is_unfinished, list_surviving_steps
 from pghalab.course.running.runner import Runner
 from pghalab.course.steps import ActionStep
 from pghalab.lab.snapshots.store import unused_name
@@ -21,7 +21,7 @@ SNAPSHOT = "before-presentation"
 """The name of the snapshot taken before a rollback. It is not an automatic snapshot, so newer ones never replace it."""
 
 
-def find_first_on_nodes(lessons: Sequence[Lesson]) -> Lesson | None:
+def find_first_lesson_using_nodes(lessons: Sequence[Lesson]) -> Lesson | None:
     """Return the first lesson that runs something on the nodes, or creates them."""
 
     def uses_nodes(step: Step) -> bool:
@@ -38,7 +38,7 @@ def has_progress_past_start(runner: Runner, lesson: Lesson) -> bool:
     progress = runner.progress
     if lesson.end:
         return is_unfinished(progress, lesson)
-    if building := _list_building_from(runner.course, lesson):
+    if building := _list_building_lessons_from(runner.course, lesson):
         return any(progress.record(step.id).done for other in building for step in _list_changes(other))
     # A step of another course can be done only because its checks always pass.
     records = (progress.record(step.id) for step in _list_changes(lesson))
@@ -53,12 +53,14 @@ async def is_past_start(runner: Runner, lesson: Lesson) -> bool:
         return True
     # The course's tests show that these checks fail at the start of their lesson. A failover can end the effect
     # of one of them, so two are checked.
-    first_changes = [step for other in _list_building_from(runner.course, lesson) for step in _list_changes(other)[:1]]
+    first_changes = [
+        step for other in _list_building_lessons_from(runner.course, lesson) for step in _list_changes(other)[:1]
+    ]
     results_by_step = await runner.check(step.id for step in first_changes[:2])
     return any(all(result.ok for result in results) for results in results_by_step.values())
 
 
-def _list_building_from(course: Course, lesson: Lesson) -> Sequence[Lesson]:
+def _list_building_lessons_from(course: Course, lesson: Lesson) -> Sequence[Lesson]:
     """If `lesson` is one of the lessons that build the cluster, return it and the later ones of these; else none."""
     building = find_building_lessons(course)
     return building[building.index(lesson) :] if lesson in building else ()
@@ -112,7 +114,7 @@ async def _restore_start(session: Session, backend: Backend, lesson: Lesson, rep
     snapshot = find_snapshot(runner.course, lesson, await backend.lab.snapshots())
     if snapshot is None:
         return False
-    keep = list_lasting_steps(runner.progress, runner.course).difference(step.id for step in lesson.steps)
+    keep = list_surviving_steps(runner.progress, runner.course).difference(step.id for step in lesson.steps)
     try:
         await session.snapshot_controller.restore_before(backend, snapshot.name, lesson, keep, report)
     except LabError as error:

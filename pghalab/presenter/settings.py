@@ -10,7 +10,7 @@ from pghalab.lab.host import paths, user_settings
 from pghalab.lab.host.user_settings import InvalidSetting, UserSettings, quote
 from pghalab.presenter.typing_simulator import MAX_SPEED_FACTOR, MIN_SPEED_FACTOR, TypingSpeed
 
-Light = Literal["dark", "light"]
+BackgroundTheme = Literal["dark", "light"]
 _FORM = 'expected speed = 1.5, jitter = 0.3 or background = "light"'
 
 
@@ -19,7 +19,7 @@ class PresenterSettings:
     """The user's settings for presentations, with defaults."""
 
     typing_speed: TypingSpeed = field(default_factory=TypingSpeed)
-    background: Light = "dark"
+    background: BackgroundTheme = "dark"
     """The background of the audience's screen; light is easier to read in a bright room."""
 
 
@@ -39,17 +39,17 @@ def parse_settings(settings: UserSettings) -> PresenterSettings:
     lines: dict[str, int] = {}
     for number, row in settings.rows.get("demo", ()):
         try:
-            name, value = _line(row)
+            name, value = _parse_line(row)
             if name in lines:
                 raise InvalidSetting(f"line {lines[name]} sets {name} already")
-            result = _with(result, name, value)
+            result = _apply_setting(result, name, value)
             lines[name] = number
         except InvalidSetting as error:
             settings.wrong[number] = f"{quote(row)}: {error}"
     return result
 
 
-def _line(row: str) -> tuple[str, object]:
+def _parse_line(row: str) -> tuple[str, object]:
     try:
         [(name, value)] = tomllib.loads(row).items()
     except (ValueError, RecursionError):
@@ -57,7 +57,7 @@ def _line(row: str) -> tuple[str, object]:
     return name, value
 
 
-def _with(settings: PresenterSettings, name: str, value: object) -> PresenterSettings:
+def _apply_setting(settings: PresenterSettings, name: str, value: object) -> PresenterSettings:
     match name:
         case "speed":
             return replace(

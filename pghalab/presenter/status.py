@@ -18,7 +18,7 @@ from pghalab.course.goals import list_goals
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import EstimateStep, QuestionStep
-from pghalab.presenter.answers import describe_kept_answer
+from pghalab.presenter.answers import describe_withheld_answer
 from pghalab.presenter.confirmation import Confirmation
 from pghalab.presenter.findings import FindingStatus
 from pghalab.presenter.next_action import describe_next_action
@@ -211,14 +211,14 @@ def build_status(presentation: Presentation) -> PresentationStatus:
     elapsed = float(int(presentation.elapsed))
     # A detour is not a part of the plan.
     place = presentation.detour or presentation
-    remaining = 0.0 if presentation.has_ended else place.playlist.planned_from(place.index)
+    remaining = 0.0 if presentation.has_ended else place.playlist.planned_seconds_from(place.index)
     status = PresentationStatus(
         lesson=lesson.id,
         number=lesson.number,
         lesson_title=state.text(lesson.title),
         step=step.id,
         title=state.text(step.title),
-        at=lesson.number_page(step),
+        at=lesson.get_page_number(step),
         of=len(lesson.pages),
         phase=presentation.phase,
         does=describe_next_action(presentation),
@@ -227,9 +227,10 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         next_title=state.text(next_step.title) if next_step is not None else "",
         next_command=_build_command(session, next_step) if next_step is not None else None,
         elapsed=elapsed,
-        planned=place.playlist.planned_from(0),
+        planned=place.playlist.planned_seconds_from(0),
         remaining=remaining,
-        for_step=place.playlist.planned_from(place.index) - place.playlist.planned_from(place.index + 1),
+        for_step=place.playlist.planned_seconds_from(place.index)
+        - place.playlist.planned_seconds_from(place.index + 1),
         headline=cluster_line(session),
         checks=checks,
         warnings=list_warnings(presentation, next_step),
@@ -289,7 +290,7 @@ def _show_earlier_page(
         number=lesson.number,
         lesson_title=state.text(lesson.title),
         title=state.text(step.title),
-        at=lesson.number_page(step),
+        at=lesson.get_page_number(step),
         of=len(lesson.pages),
         notes=state.text(_join_notes(step)),
         command=None,
@@ -313,7 +314,7 @@ def _describe_detour(presentation: Presentation) -> str:
         return ""
     if detour.phase == "title":
         return "the title page"
-    return f"lesson {detour.lesson.number}, step {detour.lesson.number_page(detour.step)}"
+    return f"lesson {detour.lesson.number}, step {detour.lesson.get_page_number(detour.step)}"
 
 
 def _add_recap(status: PresentationStatus, presentation: Presentation) -> PresentationStatus:
@@ -359,7 +360,7 @@ def list_shown_goals(presentation: Presentation, step: Step) -> tuple[GoalStatus
     session = presentation.session
     status = session.state.statuses[step.id]
     run = session.task_runner.runs.get(step.id)
-    if presentation.history.page == (step, "ready") or (step is presentation.page and presentation.is_staging):
+    if presentation.history.page == (step, "ready") or (step is presentation.page and presentation.is_in_setup_step):
         status = StepStatus()
     elif step is presentation.step and presentation.phase in ("seen", "recap", "over"):
         status = StepStatus("done")
@@ -374,7 +375,7 @@ def list_shown_goals(presentation: Presentation, step: Step) -> tuple[GoalStatus
 
 def describe_setup_step(presentation: Presentation) -> str:
     """Return the line of progress of the current step; empty unless it is a setup step."""
-    if not presentation.is_staging or presentation.is_preparing or presentation.phase == "moving":
+    if not presentation.is_in_setup_step or presentation.is_preparing or presentation.phase == "moving":
         return ""
     title = presentation.session.state.text(presentation.step.title)
     match presentation.phase:
@@ -426,7 +427,7 @@ def fit_bottom_line(
     if not has_countdown:
         cluster = hide_countdown(cluster)
     line = state.headline(_describe_lab_error(state), has_name=False, cluster=cluster)
-    position = f"{lesson.number_page(step)}/{len(lesson.pages)}"
+    position = f"{lesson.get_page_number(step)}/{len(lesson.pages)}"
     place = f"{state.text(lesson.title)} · {position}"
     fitted = fit_line(line, width - len(place))
     is_cut = measure_line(fitted) > width - len(place)
@@ -452,7 +453,7 @@ def _build_question(presentation: Presentation, step: Step, phase: Phase) -> Que
     text = presentation.shown_state.text
     if not isinstance(kind, QuestionStep):
         return None
-    revealed = phase not in ("moving", "say") and not describe_kept_answer(presentation, step)
+    revealed = phase not in ("moving", "say") and not describe_withheld_answer(presentation, step)
     choices = tuple(map(text, kind.choices))
     explain = tuple(map(text, kind.explain))
     return QuestionStatus(

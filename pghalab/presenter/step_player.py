@@ -20,17 +20,17 @@ from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.slow_machine import MEASURE_EVERY_SECONDS
 from pghalab.course.steps import ActionStep, CommandTarget
-from pghalab.lab.speed import SLOW_LIMIT_FACTOR, SpeedMeter
+from pghalab.lab.speed import SLOW_TIMEOUT_FACTOR, SpeedMeter
 from pghalab.lab.types import ContainerState, LabError, User
 from pghalab.lab.wait import Wait
 from pghalab.presenter.confirmation import Confirmation
-from pghalab.presenter.pages import is_typed, only_reports, runs_at_once
+from pghalab.presenter.pages import is_report_only_setup_step, is_typed, runs_at_once
 from pghalab.presenter.status import CommandStatus, Phase
 from pghalab.presenter.typing_simulator import TypingSimulator, TypingSpeed, simulate_delays
 from pghalab.session.session import Session
 from pghalab.session.shells.command_tracker import EFFECT_SECONDS
 from pghalab.session.state import SessionState
-from pghalab.session.task_runner import Background
+from pghalab.session.task_runner import BackgroundTasks
 
 
 class Projector(Protocol):
@@ -168,7 +168,7 @@ class EnteredCommand:
         """Return why the command has failed without a result, such as a timeout; empty if it can still succeed."""
         limit = self._step.kind.timeout + EFFECT_SECONDS
         if self.is_slow:
-            limit *= SLOW_LIMIT_FACTOR
+            limit *= SLOW_TIMEOUT_FACTOR
         is_late = self._clock() - self._entered > limit
         if self._ended is None:
             if problem := self._board.problem:
@@ -180,7 +180,7 @@ class EnteredCommand:
         waited = self._clock() - self._ended
         if not is_judged and (self._board.untracked_reason or waited > EFFECT_SECONDS):
             # The console has not recognised the command, so only the step's checks can tell.
-            self._session.command_tracker.judge_unseen(self._step)
+            self._session.command_tracker.judge_untracked_command(self._step)
         return ""
 
 
@@ -205,7 +205,7 @@ class StepPlayer:
         self._on_stop = on_stop
         self._clock = clock
         self._random = random
-        self._background = Background(session.bus)
+        self._background = BackgroundTasks(session.bus)
         self.commands: list[CommandStatus] = []
         """The commands entered so far."""
         self.transcripts: dict[str, list[CommandWithOutput]] = {}
@@ -323,7 +323,7 @@ class StepPlayer:
     async def _is_done(self, step: Step, printed: bool) -> bool:
         """Check now whether a step needs no run. Earlier results do not count: the lab may have changed since."""
         state = self._session.state
-        if state.backend is None or not step.checks or only_reports(step):
+        if state.backend is None or not step.checks or is_report_only_setup_step(step):
             return False
         results = (await state.backend.runner.evaluate(step.id)).results
         return bool(results) and all(result.ok for result in results) and (printed or not step.reads_output)

@@ -73,7 +73,7 @@ class PresentationSwitches(ABC):
         self.by_keys = not self.by_keys
         self._publish_change()
 
-    def use_own_shell(self) -> None:
+    def enter_shell(self) -> None:
         """Let the presenter type in a shell."""
         self.own_shell = True
         self._publish_change()

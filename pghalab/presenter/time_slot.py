@@ -28,20 +28,24 @@ def suggest_omissions(playlist: Playlist, at: int, excess_seconds: float) -> tup
     """
     current = playlist.course.lesson_of(playlist.steps[at].id)
     later = playlist.lessons[playlist.lessons.index(current) + 1 :]
-    keeps_last = sum(map(playlist.planned_for, later[:-1])) >= excess_seconds
+    keeps_last = sum(map(playlist.planned_seconds_for, later[:-1])) >= excess_seconds
     chosen = _choose(playlist, later[:-1] if keeps_last else later, excess_seconds)
     return tuple(
-        Omission(lesson.number, lesson.title, playlist.planned_for(lesson)) for lesson in later if lesson in chosen
+        Omission(lesson.number, lesson.title, playlist.planned_seconds_for(lesson))
+        for lesson in later
+        if lesson in chosen
     )
 
 
 def _choose(playlist: Playlist, lessons: Sequence[Lesson], seconds: float) -> list[Lesson]:
     """Choose lessons greedily: the shortest that saves the remaining seconds or, if none does, the longest."""
-    candidates = sorted(lessons, key=playlist.planned_for)
+    candidates = sorted(lessons, key=playlist.planned_seconds_for)
     chosen = []
     while seconds > 0 and candidates:
-        lesson = next((lesson for lesson in candidates if playlist.planned_for(lesson) >= seconds), candidates[-1])
+        lesson = next(
+            (lesson for lesson in candidates if playlist.planned_seconds_for(lesson) >= seconds), candidates[-1]
+        )
         candidates.remove(lesson)
         chosen.append(lesson)
-        seconds -= playlist.planned_for(lesson)
+        seconds -= playlist.planned_seconds_for(lesson)
     return chosen

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from pghalab.presenter.presentation import Presentation
 
 PAUSED = "The cluster is in maintenance mode, which this lesson did not ask for. Press `m` to run `patronictl resume`."
-_LEADS = re.compile(
+_LEADER_MENTION = re.compile(
     r"\|\s*(?P<row>[\w-]+)\s*\|[^|\n]*\|\s*Leader\s*\|"
     r"|I am \((?P<log>[\w-]+)\), the leader"
     r"|\b(?P<prose>[\w-]+) (?:leads|is the leader)\b"
@@ -113,5 +113,5 @@ def find_named_leader(step: Step, nodes: Collection[str], text: Callable[[str], 
 
 
 def _first_named_node(text: str, nodes: Collection[str]) -> str:
-    named = (match["row"] or match["log"] or match["prose"] for match in _LEADS.finditer(text))
+    named = (match["row"] or match["log"] or match["prose"] for match in _LEADER_MENTION.finditer(text))
     return next((name for name in named if name in nodes), "")

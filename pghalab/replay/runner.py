@@ -25,7 +25,7 @@ from pghalab.course.events import (
 )
 from pghalab.course.journal import Journal
 from pghalab.course.journal.reader import History
-from pghalab.course.models import ClusterCondition, Course, Step, StepState
+from pghalab.course.models import ClusterPrecondition, Course, Step, StepState
 from pghalab.course.progress.progress import Progress
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.recording import CourseRecording, find_outdated_steps, is_current, use_current_ids
@@ -74,10 +74,10 @@ class RecordedRunner(Runner):
     def show_step(self, step_id: str) -> None:
         """Seek to the end of the step if it is done, else to just before it."""
         super().show_step(step_id)
-        self.position.move(self._find_moment(self.course.step(step_id)))
+        self.position.move(self._find_playback_time(self.course.step(step_id)))
         self._update_states()
 
-    def _find_moment(self, step: Step) -> float:
+    def _find_playback_time(self, step: Step) -> float:
         """Return the playback time for a step, always within its lesson, as other lessons may be from another lab.
 
         For a step without a command, that is just before the next command. It never seeks back within the lesson.
@@ -89,7 +89,7 @@ class RecordedRunner(Runner):
         steps = self.course.lesson_of(step.id).steps
         if not (runs := self._list_runs(steps)):
             return now
-        end = self._find_end(runs)
+        end = self._find_settled_time(runs)
         upcoming = self._list_runs(steps[steps.index(step) :])
         moment = upcoming[0].at - _PRECISION_SECONDS if upcoming else end
         return max(now, moment) if now <= end else moment
@@ -97,7 +97,7 @@ class RecordedRunner(Runner):
     def _list_runs(self, steps: Iterable[Step]) -> list[Run]:
         return [played for step in steps if (played := self._recorded_step(step)) is not None]
 
-    def _find_end(self, runs: Iterable[Run]) -> float:
+    def _find_settled_time(self, runs: Iterable[Run]) -> float:
         """Return the time at which the cluster has settled after some runs, and the next one has not begun."""
         ended = max(run.ended for run in runs)
         later = (max(ended, run.at - _PRECISION_SECONDS) for run in self._recorded_steps.values() if run.at >= ended)
@@ -112,7 +112,7 @@ class RecordedRunner(Runner):
         self._update_states()
         return self.statuses[step_id]
 
-    async def check_condition(self, condition: ClusterCondition) -> list[CheckResult]:
+    async def check_condition(self, condition: ClusterPrecondition) -> list[CheckResult]:
         """Return no failed checks: the recorded cluster met each lesson's precondition."""
         return []
 

@@ -10,7 +10,7 @@ from typing import Any
 from textual.events import Key
 from textual.screen import Screen
 
-from pghalab.actions import PLACES
+from pghalab.actions import KEY_CONTEXTS
 from pghalab.keymap import Keymap, keys_of
 from pghalab.screens.input_parser import EscapedKey, RenamedKey
 
@@ -46,4 +46,4 @@ def _is_bound(key: str, screen: Screen[Any], keymap: Keymap) -> bool:
         return active is not None
     if active is not None and active.binding.priority:
         return True
-    return any(key in keys_of(f"shell.{action.name}", keymap) for action in PLACES["shell"].actions)
+    return any(key in keys_of(f"shell.{action.name}", keymap) for action in KEY_CONTEXTS["shell"].actions)

@@ -13,7 +13,7 @@ from textual.widgets import Static
 
 from pghalab.course.answers.pages import Part, format_page, list_commands, split_page, to_pattern
 from pghalab.course.models import Answer, Course
-from pghalab.course.step_lookup import find_practice
+from pghalab.course.step_lookup import find_practice_step
 from pghalab.screens.base import ConsoleScreen
 from pghalab.theme import ACCENT, WARN
 from pghalab.widgets.common import KeyScroll
@@ -41,7 +41,7 @@ class AnswerScreen(ConsoleScreen):
         self._course = course
         self._answer = answer
         self._notes = notes
-        self._practice = find_practice(course, answer)
+        self._practice = find_practice_step(course, answer)
         self._commands = list_commands(answer)
         self._next_command = cycle(enumerate(self._commands, 1))
 

@@ -29,7 +29,7 @@ from pghalab.session.events import (
 )
 from pghalab.text import truncate
 from pghalab.theme import WARN
-from pghalab.widgets.banner import RecordedMark
+from pghalab.widgets.banner import RecordingBanner
 from pghalab.widgets.keys import format_keys, sort_bindings
 from pghalab.widgets.text import plain
 
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from pghalab.screens.base_app import BaseApp
     from pghalab.session.task_runner import TaskRunner
 
-FREQUENT = (ClusterUpdated, RunProgressed, OutputContinued, LabCommandProgressed)
+FREQUENT_EVENTS = (ClusterUpdated, RunProgressed, OutputContinued, LabCommandProgressed)
 """Events that arrive many times a minute."""
 
 E = TypeVar("E")
@@ -93,7 +93,7 @@ def on_session_event(*kinds: type[SessionEvent]) -> Callable[[Method], Method]:
 class ConsoleScreen(Screen[None]):
     """A screen that receives the session's events."""
 
-    SKIPPED_WHEN_COVERED: ClassVar[tuple[type[SessionEvent], ...]] = FREQUENT
+    SKIPPED_WHEN_COVERED: ClassVar[tuple[type[SessionEvent], ...]] = FREQUENT_EVENTS
     """The events that are dropped while another screen covers this one. The screen refreshes itself when it resumes."""
 
     class Notified(Message, bubble=False):
@@ -111,7 +111,7 @@ class ConsoleScreen(Screen[None]):
         """Subscribe to the session's events, and mark the screen if it shows a recording."""
         self.console.state.bus.listen(self._post_event)
         if (recorded := self.console.recorded) is not None:
-            self.mount(RecordedMark(lambda: recorded.title))
+            self.mount(RecordingBanner(lambda: recorded.title))
 
     def on_unmount(self) -> None:
         """Unsubscribe from the session's events."""

@@ -24,7 +24,7 @@ from textual.screen import ModalScreen, Screen
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Lesson
 from pghalab.course.parsing.discovery import read_setting
-from pghalab.keymap import Keymap, is_foreign_letter, load
+from pghalab.keymap import Keymap, is_non_latin_letter, load
 from pghalab.lab.host import desktop
 from pghalab.lab.host.paths import lab_folder, layout_file
 from pghalab.policy import UNRESTRICTED, ConsolePolicy
@@ -44,7 +44,7 @@ from pghalab.text import clean
 if TYPE_CHECKING:
     from pghalab.session.session import Session
 
-KEY_SECONDS = 0.25
+KEY_TIMEOUT_SECONDS = 0.25
 """The timeout for `KeyHandled`, which never arrives if the widget that got the key was removed."""
 
 
@@ -124,10 +124,10 @@ class BaseApp(RootApp):
 
     def on_load(self) -> None:
         """Load the user's keys and settings before the first screen is created."""
-        if not self.policy.own_machine:
+        if not self.policy.is_users_machine:
             self.pane_layout = Layout.load(lab_folder(self.state.lab_name) / layout_file().name)
             return
-        self.state.own_notices = self.load_settings()
+        self.state.settings_notices = self.load_settings()
         self.pane_layout = Layout.load(layout_file())
         self.state.route = self.pane_layout.route
         self.set_keymap({name: ",".join(keys) for name, keys in self.user_keymap.items()})
@@ -228,12 +228,12 @@ class BaseApp(RootApp):
         await super().on_event(event)
         if target.post_message(KeyHandled()):
             loop = asyncio.get_running_loop()
-            self._key_timeout = loop.call_later(KEY_SECONDS, self.post_message, KeyHandled())
+            self._key_timeout = loop.call_later(KEY_TIMEOUT_SECONDS, self.post_message, KeyHandled())
 
     def on_key(self, event: Key) -> None:
         """Suggest a Latin keyboard layout if the user types a non-Latin letter that no widget or action handles."""
         letter = event.character or ""
-        if not is_foreign_letter(letter) or event.key in self.screen.active_bindings:
+        if not is_non_latin_letter(letter) or event.key in self.screen.active_bindings:
             return
         now = time.monotonic()
         if now - self._layout_explained > LAYOUT_NOTICE_SECONDS:
@@ -291,7 +291,7 @@ class BaseApp(RootApp):
         It needs a terminal and a second lab on the user's machine.
         """
         is_own_lab = self.recorded is None and self.state.lab_name not in (NIGHT_LAB, PLAY_LAB)
-        return is_own_lab and self.policy.own_machine and not self.is_web
+        return is_own_lab and self.policy.is_users_machine and not self.is_web
 
     @property
     def offers_recording(self) -> bool:
@@ -321,7 +321,7 @@ class BaseApp(RootApp):
         session = self.session
         if self.offers_recording:
             self.offer_recording(lesson)
-        elif warning := session.describe_ending(lesson):
+        elif warning := session.describe_pending_cleanup(lesson):
             self.confirm(warning, "Prepare this lesson", lambda: session.prepare_lesson(lesson, ends_lesson=True))
         else:
             session.prepare_lesson(lesson)

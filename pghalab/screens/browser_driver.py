@@ -20,7 +20,7 @@ from textual.events import AppFocus
 from pghalab.screens.input_parser import InputParser
 from pghalab.screens.shutdown import crash_from_thread
 
-EXIT_SECONDS = 75.0
+EXIT_GRACE_SECONDS = 75.0
 """The grace period in seconds after the server is gone. Then the process is ended by force, even if it hangs."""
 
 
@@ -78,7 +78,7 @@ class BrowserDriver(WebDriver):
         else:
             if not self.exit_event.is_set():
                 os.kill(os.getpid(), signal.SIGHUP)
-        if not self.exit_event.wait(EXIT_SECONDS):
+        if not self.exit_event.wait(EXIT_GRACE_SECONDS):
             os._exit(1)
 
     def _read_input(self) -> None:

@@ -43,10 +43,10 @@ class ClusterScreen(PaneScreen):
 
     def on_screen_resume(self) -> None:
         """Refresh the health summary."""
-        self._show_condition()
+        self._show_headline()
 
     @on_session_event(ClusterUpdated, LabOpened, LabErrorChanged)
-    def _show_condition(self) -> None:
+    def _show_headline(self) -> None:
         self.query_one(Headline).show(self.build_headline())
 
     def action_back(self) -> None:

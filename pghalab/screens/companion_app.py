@@ -50,5 +50,5 @@ class CompanionApp(RootApp):
 
     def leave(self, code: int) -> None:
         """Exit with this status."""
-        shutdown.end_without_terminal(self, code)
+        shutdown.exit_if_terminal_closed(self, code)
         self.exit(return_code=code)

@@ -88,9 +88,9 @@ class CourseEndScreen(ConsoleScreen):
             yield Static("", id="predicted", classes="predicted")
             yield Static("", id="failures", classes="part")
             yield Static("", id="measured", classes="part")
-            if self.console.policy.own_machine and self._route is None:
+            if self.console.policy.is_users_machine and self._route is None:
                 yield Static(_describe_nights(read_results()), classes="part")
-            if course.definition.sheet and self.console.policy.own_machine:
+            if course.definition.sheet and self.console.policy.is_users_machine:
                 title = "One sheet to keep, with the commands of your lessons"
                 yield _create_list(title, [(format_keys(self, _SHEET), "")], id="sheet")
             if course.definition.at_work:
@@ -103,9 +103,9 @@ class CourseEndScreen(ConsoleScreen):
         policy = self.console.policy
         course = self.console.session.state.course
         offers = list(_NEXT_STEPS) if self._route is None else [_HOME]
-        if policy.own_machine and self._route is None:
+        if policy.is_users_machine and self._route is None:
             offers += _ON_OWN_MACHINE
-        elif policy.own_machine:
+        elif policy.is_users_machine:
             offers += [_HANDOUT, _DRILL]
         steps = [
             (format_keys(self, key), description)
@@ -160,7 +160,7 @@ class CourseEndScreen(ConsoleScreen):
         if route is None:
             head = "The end of the course"
             listed = list_lessons(course, state.steps, state.route)
-            lessons = _describe_lessons(course, course_summary, listed, _describe_rest(state))
+            lessons = _describe_lessons(course, course_summary, listed, _describe_remaining_work(state))
         else:
             head = f"{'You have finished' if is_finished else 'The end of'} the route “{route.title}”"
             lessons = _describe_route(state, course.find_route(state.route), is_finished=is_finished)
@@ -180,7 +180,7 @@ class CourseEndScreen(ConsoleScreen):
             lines.append(plain(f"  Your best result: {night.best}", QUIET))
         return Content("\n").join(lines)
 
-    def _show_own_work(self, course: Course, progress: Progress) -> None:
+    def _show_exercises_and_answers(self, course: Course, progress: Progress) -> None:
         """Show how much help each exercise needed, and which of the course's questions the user can now answer."""
         state = self.console.session.state
         lessons = course.teaching_order if self._route is None else course.find_route(state.route)
@@ -194,7 +194,7 @@ class CourseEndScreen(ConsoleScreen):
         course_summary = summary(state.course, state.steps, state.cluster.events, state.skipped)
         self._show_lessons(state.course, course_summary)
         if state.backend is not None:
-            self._show_own_work(state.course, state.backend.runner.progress)
+            self._show_exercises_and_answers(state.course, state.backend.runner.progress)
         predictions = [prediction for lesson in state.course.lessons for prediction in state.predictions(lesson)]
         given = [prediction for prediction in predictions if prediction.estimate is not None]
         self.query(".predicted").set(display=bool(given))
@@ -213,7 +213,7 @@ class CourseEndScreen(ConsoleScreen):
         self.console.go_home()
 
 
-def _describe_rest(state: SessionState) -> str:
+def _describe_remaining_work(state: SessionState) -> str:
     """Return a sentence that names the running step, or else tells the user how to continue.
 
     The screen can open while the last lesson is still reverting its changes.
@@ -227,7 +227,7 @@ def _describe_route(state: SessionState, lessons: Sequence[Lesson], *, is_finish
     sign, style = state_symbol("done" if is_finished else "begun")
     done = count_done(lessons, state.steps, state.skipped)
     line = Content.assemble((f"{sign} ", style), f"{done} of {len(lessons)} lessons done.")
-    return line if is_finished else line + Content.styled(f" {_describe_rest(state)}", QUIET)
+    return line if is_finished else line + Content.styled(f" {_describe_remaining_work(state)}", QUIET)
 
 
 def _describe_exercises(progress: Progress, lessons: Sequence[Lesson], text: Callable[[str], str]) -> Content | None:

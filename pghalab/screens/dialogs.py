@@ -17,8 +17,8 @@ from textual.widgets import Button, Checkbox, Input, Label, OptionList, Static, 
 from textual.widgets.option_list import Option
 
 from pghalab import __version__
-from pghalab.lab.host.environment import describe_withheld_keys
-from pghalab.lab.settings import LabSettings, checked
+from pghalab.lab.host.environment import describe_intercepted_keys
+from pghalab.lab.settings import LabSettings, validate_settings
 from pghalab.lab.types import LabError
 from pghalab.policy import UNRESTRICTED, ConsolePolicy
 from pghalab.text import clean
@@ -145,7 +145,7 @@ class FormDialog(ModalScreen[T | None]):
         self.dismiss(None)
 
 
-class EditCommand(FormDialog[str]):
+class EditCommandDialog(FormDialog[str]):
     """Lets the user edit a step's command before it runs; returns the command or None."""
 
     BINDINGS: ClassVar[list[BindingType]] = bindings("edit")
@@ -293,7 +293,7 @@ class SettingsDialog(FormDialog[LabSettings]):
         try:
             if not nodes.isdecimal():
                 raise LabError(f"{nodes!r} is not a number of nodes.", fix="The course needs 5.")
-            settings = checked(
+            settings = validate_settings(
                 replace(self._settings, **texts, nodes=int(nodes), auth_method="md5" if md5 else "scram-sha-256")
             )
         except LabError as error:
@@ -328,13 +328,13 @@ class HelpScreen(ModalScreen[None]):
         """Create the table of keys."""
         with Vertical(classes="box") as box, KeyScroll():
             box.border_title = f"Keys · {self._table.title}"
-            yield from self.compose_first()
-            if withheld_keys := describe_withheld_keys(os.environ):
+            yield from self.compose_introduction()
+            if withheld_keys := describe_intercepted_keys(os.environ):
                 yield Static(plain(f"{withheld_keys}\n", QUIET))
             yield Static(self._render_table(), id="keys")
             yield Static(self._how)
 
-    def compose_first(self) -> ComposeResult:
+    def compose_introduction(self) -> ComposeResult:
         """Create the widgets above the table. Subclasses override this; by default there are none."""
         yield from ()
 

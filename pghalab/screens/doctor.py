@@ -68,7 +68,7 @@ class DoctorScreen(ConsoleScreen):
         self._show_notices()
         options = self.query_one(OptionList)
         try:
-            self._findings = await self.console.session.run_doctor(with_machine=self.console.policy.own_machine)
+            self._findings = await self.console.session.run_doctor(with_machine=self.console.policy.is_users_machine)
         except LabError as error:
             self._findings = []
             self._has_failed = True

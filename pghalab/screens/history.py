@@ -69,7 +69,7 @@ class HistoryScreen(ConsoleScreen):
         """Whether earlier moments are being read."""
         self._marks: list[str] = []
         """The characters of the timeline bar, without the marker of the current moment."""
-        self._place = 0
+        self._moment_index = 0
         self._output = ""
 
     def compose(self) -> ComposeResult:
@@ -104,7 +104,7 @@ class HistoryScreen(ConsoleScreen):
         """Read older parts of the journal, then apply `move`, unless the user has navigated meanwhile."""
         backend = self.console.session.state.backend
         history = self._history
-        place = self._place
+        place = self._moment_index
         if backend is None or history is None or self._reading:
             return
         self._reading = True
@@ -112,13 +112,13 @@ class HistoryScreen(ConsoleScreen):
         self._depth *= READ_MORE_FACTOR
         longer = await asyncio.to_thread(backend.runner.read_history, self._depth)
         self._reading = False
-        stayed = self._place == place
-        self._place = longer.find_moment(history.moments[self._place])
+        stayed = self._moment_index == place
+        self._moment_index = longer.find_moment(history.moments[self._moment_index])
         self._set_history(longer)
         if stayed:
             self._move(move, back=True)
         else:
-            self._show(self._place)
+            self._show(self._moment_index)
 
     def _set_history(self, history: History) -> None:
         self._history = history
@@ -137,7 +137,7 @@ class HistoryScreen(ConsoleScreen):
         history = self._history
         if history is None:
             return
-        place = max(0, min(move(history, self._place), len(history.moments) - 1))
+        place = max(0, min(move(history, self._moment_index), len(history.moments) - 1))
         if back and place == 0 and history.since:
             self._read_earlier(move)
         else:
@@ -146,7 +146,7 @@ class HistoryScreen(ConsoleScreen):
     def _show(self, place: int) -> None:
         history = self._history
         assert history is not None
-        self._place = place
+        self._moment_index = place
         at = history.moments[place]
         state = self.console.session.state
         cluster = replace(history.timeline.at(at), taught=state.cluster.taught, data_nodes=state.cluster.data_nodes)
@@ -164,12 +164,14 @@ class HistoryScreen(ConsoleScreen):
         history = self._history
         if history is None:
             return None
-        count = history.count_commands(history.moments[self._place])
+        count = history.count_commands(history.moments[self._moment_index])
         return history.commands[count - 1] if count else None
 
     def _show_when(self, history: History, at: float) -> None:
         moment = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at))
-        place = f"moment {self._place + 1} of {len(history.moments)} · {format_age(max(0.0, time.time() - at))} ago"
+        place = (
+            f"moment {self._moment_index + 1} of {len(history.moments)} · {format_age(max(0.0, time.time() - at))} ago"
+        )
         self.query_one("#when", StableStatic).set_text(
             Content.assemble((f"History {moment}", f"bold {WARN}"), f" · {place}")
         )
@@ -177,7 +179,7 @@ class HistoryScreen(ConsoleScreen):
 
     def _bar(self, history: History) -> Content:
         """Return the timeline in one line, with the current moment marked."""
-        here = self._place * len(self._marks) // len(history.moments)
+        here = self._moment_index * len(self._marks) // len(history.moments)
         return Content.assemble(
             ("".join(self._marks[:here]), QUIET), ("◆", f"bold {WARN}"), ("".join(self._marks[here + 1 :]), QUIET)
         )
@@ -203,7 +205,7 @@ class HistoryScreen(ConsoleScreen):
         last = self._last_command
         history = self._history
         assert history is not None
-        at = history.moments[self._place]
+        at = history.moments[self._moment_index]
         self._output = ""
         if isinstance(last, Run) and (not last.ended or last.ended <= at):
             self._output = await asyncio.to_thread(history.output, last)
@@ -266,7 +268,7 @@ class HistoryScreen(ConsoleScreen):
         """Redraw the timeline."""
         if self._history is not None:
             self._set_history(self._history)
-            self._show_when(self._history, self._history.moments[self._place])
+            self._show_when(self._history, self._history.moments[self._moment_index])
 
     # Actions
 

@@ -26,8 +26,8 @@ from pghalab.course.parsing.titles import read_titles
 from pghalab.course.progress.course_progress import has_begun, next_step
 from pghalab.lab.host.paths import lab_folder
 from pghalab.oncall.listing import list_playable_nights
-from pghalab.screens.base import FREQUENT, ActivityLine, ConsoleScreen, SessionMessage, on_session_event
-from pghalab.screens.rebuild_dialog import offer_own_cluster
+from pghalab.screens.base import FREQUENT_EVENTS, ActivityLine, ConsoleScreen, SessionMessage, on_session_event
+from pghalab.screens.rebuild_dialog import offer_lab_reset
 from pghalab.screens.routes import ask_for_route, follow_route
 from pghalab.session.events import (
     ClusterUpdated,
@@ -75,7 +75,7 @@ class HomeScreen(ConsoleScreen):
         (46, "-huge"),
     ]
     BINDINGS: ClassVar[list[BindingType]] = bindings("home")
-    SKIPPED_WHEN_COVERED = (*FREQUENT, StatesChanged, NoticesChanged, RunFinished, LabCommandFinished)
+    SKIPPED_WHEN_COVERED = (*FREQUENT_EVENTS, StatesChanged, NoticesChanged, RunFinished, LabCommandFinished)
 
     def __init__(self) -> None:
         super().__init__()
@@ -96,7 +96,7 @@ class HomeScreen(ConsoleScreen):
 
         The session's state cannot tell, because an empty route means both "no choice" and "the whole course".
         """
-        self._left_line = 0
+        self._previous_line = 0
         """The index of the line on which the cursor was before it jumped to the first line."""
 
     def compose(self) -> ComposeResult:
@@ -122,7 +122,7 @@ class HomeScreen(ConsoleScreen):
     @on_session_event(LabOpened)
     def _lab_opened(self, _: SessionMessage[SessionEvent]) -> None:
         # A recording and a class both fix the course, so no other courses or nights are offered there.
-        if self.console.recorded is None and self.console.policy.own_machine:
+        if self.console.recorded is None and self.console.policy.is_users_machine:
             self._find_other_courses()
             self._find_nights()
 
@@ -146,8 +146,8 @@ class HomeScreen(ConsoleScreen):
                 postponed()
 
     @on_session_event(ClusterUpdated)
-    def _seen(self, _: SessionMessage[ClusterUpdated]) -> None:
-        self._show_condition()
+    def _cluster_updated(self, _: SessionMessage[ClusterUpdated]) -> None:
+        self._show_headline()
         state = self.console.state
         if (self._repair, self._without_engine) != (find_repair(state), state.without_engine):
             self._show()
@@ -167,7 +167,7 @@ class HomeScreen(ConsoleScreen):
         course = self._listed_course
         self._repair = find_repair(state)
         self._without_engine = state.without_engine
-        self._show_condition()
+        self._show_headline()
         self._show_notices()
         if course.definition.id != BUILTIN:
             self.query_one("#logo", StableStatic).set_text(_render_logo(course.definition.title))
@@ -183,7 +183,11 @@ class HomeScreen(ConsoleScreen):
         )
         # Repeating an exercise is offered on one day only, so the screen must be visible. In a class, the instructor
         # decides what comes next.
-        if not self.is_covered and self.console.policy.own_machine and (retakes := offer_retakes(state, date.today())):
+        if (
+            not self.is_covered
+            and self.console.policy.is_users_machine
+            and (retakes := offer_retakes(state, date.today()))
+        ):
             sections[0].append(menu.describe_retakes(retakes))
         self.query_one(HomeList).show(sections)
         self._show_preview()
@@ -223,7 +227,7 @@ class HomeScreen(ConsoleScreen):
         self._nights = list_playable_nights(self.console.state.course)
         self.app.call_from_thread(self._show)
 
-    def _show_condition(self) -> None:
+    def _show_headline(self) -> None:
         self.query_one(Headline).show(self.build_headline())
 
     def action_go_on(self) -> None:
@@ -252,7 +256,7 @@ class HomeScreen(ConsoleScreen):
         At the start of the "first failure" lesson, also build that lesson's cluster in the background.
         """
         state = self.console.state
-        self.console.session.progress_actions.set_place(step.id)
+        self.console.session.progress_actions.set_position(step.id)
         self._open_step(step)
         first = state.course.first_failure
         if first is None or step is not first.steps[0] or state.is_done(first.steps[-1].id):
@@ -330,10 +334,10 @@ class HomeScreen(ConsoleScreen):
         """Move the cursor to the list's first line, or from there back to its previous line."""
         lines = self.query_one(HomeList)
         if lines.highlighted:
-            self._left_line = lines.highlighted
+            self._previous_line = lines.highlighted
             lines.action_first()
-        elif 0 < self._left_line < lines.option_count and not lines.options[self._left_line].disabled:
-            lines.highlighted = self._left_line
+        elif 0 < self._previous_line < lines.option_count and not lines.options[self._previous_line].disabled:
+            lines.highlighted = self._previous_line
         else:
             lines.action_cursor_down()
 
@@ -388,7 +392,9 @@ class HomeScreen(ConsoleScreen):
             f"Take “{session.state.text(step.title)}” again? pghalab first repeats the steps of lesson {lesson.number} "
             "before it, with their failures. That can take some minutes."
         )
-        self.console.confirm(f"{question}\n\n{session.describe_ending(lesson)}".rstrip(), "Take it again", retake)
+        self.console.confirm(
+            f"{question}\n\n{session.describe_pending_cleanup(lesson)}".rstrip(), "Take it again", retake
+        )
 
     def _open_lesson(self, key: str) -> None:
         state = self.console.state
@@ -400,7 +406,7 @@ class HomeScreen(ConsoleScreen):
             own = state.steps
             step = next((step for step in lesson.steps if own.get(step.id) != "done"), lesson.steps[0])
             self._open_step(step)
-            offer_own_cluster(self.console, step, again=True)
+            offer_lab_reset(self.console, step, again=True)
 
 
 def _render_name(title: str) -> Content:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from pghalab.course.models import Lesson, Step
 from pghalab.lab.types import LabError
-from pghalab.session.home.cluster_rebuild import find_snapshot, is_built_beyond, list_lasting_steps
+from pghalab.session.home.cluster_rebuild import find_snapshot, is_prebuilt_from, list_steps_staying_done
 
 if TYPE_CHECKING:
     from textual.screen import ModalScreen
@@ -21,15 +21,15 @@ if TYPE_CHECKING:
     from pghalab.session.backend import Backend
 
 
-def offer_own_cluster(console: BaseApp, step: Step, *, again: bool = False) -> bool:
+def offer_lab_reset(console: BaseApp, step: Step, *, again: bool = False) -> bool:
     """Offer to reset the lab if pghalab has already run this step or later ones for the user. Return whether it offers.
 
     After the user has declined once, the offer is repeated only if `again` is set.
     """
     state = console.session.state
-    if (state.keeps_cluster and not again) or not console.policy.own_machine or console.session.task_runner.busy:
+    if (state.keeps_cluster and not again) or not console.policy.is_users_machine or console.session.task_runner.busy:
         return False
-    if state.backend is None or state.lab_error is not None or not is_built_beyond(state, step):
+    if state.backend is None or state.lab_error is not None or not is_prebuilt_from(state, step):
         return False
     question = _ask(console, state.backend, state.course.lesson_of(step.id), console.last_press)
     console.run_worker(question, group="own cluster", exclusive=True, exit_on_error=False)
@@ -53,13 +53,13 @@ async def _ask(console: BaseApp, backend: Backend, lesson: Lesson, press: KeyPre
     unfinished = backend.runner.find_unfinished_lesson()
     answer = await console.push_screen_wait(_create_dialog(snapshot, unfinished))
     if answer == "restore" and snapshot is not None:
-        keep = list_lasting_steps(backend.runner)
+        keep = list_steps_staying_done(backend.runner)
         has_started = session.snapshot_controller.restore_lesson(snapshot.name, lesson, keep)
     else:
         has_started = answer in (True, "new") and session.replace_lab(lesson)
     if has_started:
         state.keeps_cluster = False
-        session.progress_actions.set_place(lesson.steps[0].id)
+        session.progress_actions.set_position(lesson.steps[0].id)
         console.select_step(lesson.steps[0].id)
 
 

@@ -88,7 +88,7 @@ class ScratchLabApp(CompanionApp):
         async def stop_and_exit() -> None:
             await self.stop_nodes()
             if not self.is_headless:
-                shutdown.end_without_terminal(self, code or 128 + signal.SIGHUP)
+                shutdown.exit_if_terminal_closed(self, code or 128 + signal.SIGHUP)
             self.exit(return_code=code)
 
         if self._leaving is None:

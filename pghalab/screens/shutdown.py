@@ -12,7 +12,7 @@ from typing import Any
 
 from textual.app import App
 
-TERMINAL_SECONDS = 5.0
+TERMINAL_POLL_SECONDS = 5.0
 """Seconds between two checks whether the terminal still exists."""
 log = logging.getLogger(__name__)
 
@@ -41,10 +41,10 @@ def listen(app: App[Any], leave: Callable[[int], object]) -> None:
     for number in (signal.SIGTERM, signal.SIGHUP):
         loop.add_signal_handler(number, signalled, number)
     if not app.is_web:
-        app.set_interval(TERMINAL_SECONDS, check_terminal)
+        app.set_interval(TERMINAL_POLL_SECONDS, check_terminal)
 
 
-def end_without_terminal(app: App[Any], code: int) -> None:
+def exit_if_terminal_closed(app: App[Any], code: int) -> None:
     """End the program at once if its terminal is closed: restoring that terminal would block forever."""
     if not app.is_web and not has_terminal():
         logging.shutdown()

@@ -30,7 +30,7 @@ from pghalab.widgets.outline import Choices
 from pghalab.widgets.text import plain
 
 
-class SnapshotName(FormDialog[str]):
+class SnapshotNameDialog(FormDialog[str]):
     """Asks for the name of a snapshot. An empty name means that it is named after the current time."""
 
     BINDINGS: ClassVar[list[BindingType]] = bindings("snapshot-name")
@@ -55,10 +55,10 @@ class SnapshotName(FormDialog[str]):
             self.query_one("#wrong", Static).update(plain(error.what + " Small letters, digits, - and _.", BAD))
 
 
-class Snapshots(ModalScreen[tuple[str, str] | None]):
+class SnapshotListDialog(ModalScreen[tuple[str, str] | None]):
     """Lists the snapshots, the newest first; returns the selected action and snapshot."""
 
-    DEFAULT_CSS = BOX_CSS + "Snapshots OptionList { text-wrap: nowrap; text-overflow: ellipsis; }"
+    DEFAULT_CSS = BOX_CSS + "SnapshotListDialog OptionList { text-wrap: nowrap; text-overflow: ellipsis; }"
     BINDINGS: ClassVar[list[BindingType]] = bindings("snapshots")
 
     def __init__(self, snapshots: Sequence[SnapshotInfo], titles: Mapping[str, str]) -> None:
@@ -109,7 +109,7 @@ def _is_allowed(console: BaseApp, refusal: str) -> bool:
 async def save_snapshot(console: BaseApp) -> bool:
     if not _is_allowed(console, console.session.snapshot_controller.refusal_to_save()):
         return False
-    name = await console.push_screen_wait(SnapshotName())
+    name = await console.push_screen_wait(SnapshotNameDialog())
     return name is not None and console.session.snapshot_controller.save(name)
 
 
@@ -125,7 +125,7 @@ async def manage_snapshots(console: BaseApp) -> bool:
         return False
     text = console.session.state.text
     titles = {lesson.id: f"before {lesson.number} {text(lesson.title)}" for lesson in course.lessons}
-    choice = await console.open_dialog(press, Snapshots(snapshots, titles))
+    choice = await console.open_dialog(press, SnapshotListDialog(snapshots, titles))
     if choice is None:
         return False
     action, name = choice

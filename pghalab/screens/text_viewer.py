@@ -128,12 +128,14 @@ class TextPage:
     """Returns the current lines, laid out for the given width in columns."""
 
 
-class WideScreen(ConsoleScreen):
+class FullScreenTextViewer(ConsoleScreen):
     """Shows one text at a time, unwrapped and alone on the screen, so that a mouse selection includes nothing else."""
 
     DEFAULT_CSS = """
-    WideScreen #head { height: 1; width: 1fr; background: $panel; text-wrap: nowrap; text-overflow: ellipsis; }
-    WideScreen OutputView { height: 1fr; max-height: 100%; padding: 0; background: $background; }
+    FullScreenTextViewer #head {
+        height: 1; width: 1fr; background: $panel; text-wrap: nowrap; text-overflow: ellipsis;
+    }
+    FullScreenTextViewer OutputView { height: 1fr; max-height: 100%; padding: 0; background: $background; }
     """
     BINDINGS: ClassVar[list[BindingType]] = bindings("wide")
 

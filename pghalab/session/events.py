@@ -156,7 +156,7 @@ class ShellClosed(SessionEvent):
 
 
 @dataclass(frozen=True, slots=True)
-class ShellMarked(SessionEvent):
+class ShellTrackingChanged(SessionEvent):
     """A shell's prompt has changed its user or node, or the tracking of its commands has stopped or resumed.
 
     `reason` is why commands cannot be tracked; it is empty if they can.

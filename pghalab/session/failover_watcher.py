@@ -10,11 +10,11 @@ import asyncio
 import time
 
 from pghalab.cluster.health.replicas import list_replicas
-from pghalab.cluster.health.verdict import get_current_view
+from pghalab.cluster.health.verdict import get_current_patroni_view
 from pghalab.course.progress.lesson_progress import find_building_lessons
-from pghalab.course.running.preparation import find_built_condition
+from pghalab.course.running.preparation import find_built_precondition
 from pghalab.course.running.rejoin import find_lockout
-from pghalab.lab.polling import rest_after
+from pghalab.lab.polling import sleep_after_attempt
 from pghalab.session.backend import Backend
 from pghalab.session.events import ClusterUpdated, ObstacleChanged, SessionEvent, StepOpened, TaskStarted
 from pghalab.session.state import SessionState
@@ -57,7 +57,7 @@ class FailoverWatcher:
         return self._task_runner.busy and self._task_runner.active is None
 
     def _note_leader(self) -> None:
-        view = get_current_view(self._state.cluster)
+        view = get_current_patroni_view(self._state.cluster)
         if view is None or view.leader is None or self._runs_lab_command:
             return
         former = self._leader
@@ -78,7 +78,7 @@ class FailoverWatcher:
         return lesson in find_building_lessons(state.course) and state.find_blocking_lesson(lesson) is None
 
     def _note_members(self) -> None:
-        view = get_current_view(self._state.cluster)
+        view = get_current_patroni_view(self._state.cluster)
         replicas = [] if view is None or view.leader is None else list_replicas(view)
         if any(member.answers and member.state != "streaming" for member in replicas):
             self._has_idle_member.set()
@@ -92,14 +92,14 @@ class FailoverWatcher:
             await self._has_idle_member.wait()
             await self._task_runner.wait()
             began = time.monotonic()
-            if find_built_condition(backend.runner) == "cluster":
+            if find_built_precondition(backend.runner) == "cluster":
                 self._show_lockout("")
             # A known lockout stays, because a late answer would hide it.
             elif not self._state.lockout:
                 lockout = await find_lockout(backend.runner.evaluator)
                 if lockout is not None and self._has_idle_member.is_set() and not self._runs_lab_command:
                     self._show_lockout(f"{lockout.names} cannot rejoin after the failover to {lockout.leader.name}")
-            await rest_after(began, LOCKOUT_INTERVAL)
+            await sleep_after_attempt(began, LOCKOUT_INTERVAL)
 
     def _show_change(self, text: str) -> None:
         if text != self._state.leader_change:

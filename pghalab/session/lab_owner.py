@@ -26,7 +26,7 @@ REMOVE_ADVICE = "Remove that lab: pghalab down -f"
 """The `refusal_advice` for a command that cannot use another lab."""
 _UNLABELLED = {""}
 """The purposes of data that pghalab 0.6 or earlier has created."""
-_EARLIER_STAMP = "prepared"
+_LEGACY_DATE_FILE = "prepared"
 """The file in which pghalab 0.5 and 0.6 saved the date of the data that they had created."""
 
 
@@ -41,12 +41,12 @@ class LabOwner:
     refusal_advice: str = "Choose another lab with --lab, or remove this one: pghalab down -f"
     subnet: str = ""
     """The subnet for a new lab of this command, because the first subnets are for the user's own labs."""
-    earlier_marker: str = ""
+    legacy_marker: str = ""
     """The file with which earlier releases marked this command's lab.
 
     If the file is empty, unlabelled data is the command's only if its creation date equals the saved one.
     """
-    earlier_lab: str = ""
+    legacy_lab: str = ""
     """The name of the lab that earlier releases reserved for this command without a marker file."""
     removes_snapshots: bool = False
     """Whether it deletes the lab's snapshots with the data."""
@@ -55,7 +55,7 @@ class LabOwner:
         """Return whether the lab has no data other than this owner's; raises LabError."""
         purposes = await lab.data_purposes()
         if purposes == _UNLABELLED:
-            return await self._has_created_earlier(lab)
+            return await self._owns_legacy_data(lab)
         return purposes <= {self.purpose}
 
     async def claim(self, lab: LocalLab) -> None:
@@ -73,7 +73,7 @@ class LabOwner:
             settings = replace(settings, subnet=self.subnet)
         await lab.configure(settings)
         if purposes == _UNLABELLED:
-            await self._remove_earlier_data(lab)
+            await self._remove_legacy_data(lab)
 
     def _describe_other_data(self, lab: str, purposes: set[str]) -> str:
         if purposes == _UNLABELLED:
@@ -93,25 +93,25 @@ class LabOwner:
             return
         raise LabError(f"The lab {lab.name} has {what}.", fix=self.refusal_advice)
 
-    async def _has_created_earlier(self, lab: LocalLab) -> bool:
+    async def _owns_legacy_data(self, lab: LocalLab) -> bool:
         """Return whether data without a label is this owner's. A marker file can outlive its lab, so it is no proof."""
         folder = state_dir(lab.name)
-        marker = folder / self.earlier_marker
-        if self.earlier_marker and not marker.is_file():
+        marker = folder / self.legacy_marker
+        if self.legacy_marker and not marker.is_file():
             return False
-        stamp = folder / _EARLIER_STAMP
+        stamp = folder / _LEGACY_DATE_FILE
         created = await lab.data_created()
         if created and stamp.is_file() and stamp.read_bytes() == created.encode():
             return True
-        may_lack_date = marker.stat().st_size > 0 if self.earlier_marker else lab.name == self.earlier_lab
+        may_lack_date = marker.stat().st_size > 0 if self.legacy_marker else lab.name == self.legacy_lab
         # Snapshots are removed with their lab.
         return may_lack_date and any(saved.name.startswith(f"{self.purpose}-") for saved in await lab.snapshots())
 
-    async def _remove_earlier_data(self, lab: LocalLab) -> None:
+    async def _remove_legacy_data(self, lab: LocalLab) -> None:
         """Remove the volumes, because only new ones can get a label. The snapshots stay."""
-        marker = state_dir(lab.name) / self.earlier_marker
+        marker = state_dir(lab.name) / self.legacy_marker
         # The date changes with the first volume that is removed, and the user may interrupt after that.
-        if self.earlier_marker and not marker.stat().st_size:
+        if self.legacy_marker and not marker.stat().st_size:
             write_atomic(marker, "running")
         await lab.rm()
         await lab.rmvolumes()

@@ -14,8 +14,8 @@ from pathlib import Path
 
 from pghalab.course.events import SUCCESSFUL, StepEnded, cut_expectation
 from pghalab.course.models import Lesson, Step
-from pghalab.course.progress.lesson_progress import credit_own_steps, list_lasting_steps, restore_progress
-from pghalab.course.running.preparation import Preparation, find_goal, is_passive, rejoin_after_failover
+from pghalab.course.progress.lesson_progress import credit_reopened_steps, list_surviving_steps, restore_progress
+from pghalab.course.running.preparation import Preparation, find_target_step, is_passive, rejoin_after_failover
 from pghalab.course.running.rejoin import rejoin_servers
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
@@ -41,7 +41,7 @@ async def export(settings: LabSettings, folder: Path, report: Report) -> None:
     report(f"sh {script} create, then sh {script} start\n")
 
 
-class StepLines:
+class NumberedStepRunner:
     """Runs steps, and writes a numbered line for each."""
 
     def __init__(self, runner: Runner, write: Report) -> None:
@@ -84,7 +84,7 @@ async def run_prerequisites(
 ) -> None:
     """Prepare the lab like `prepare_lab`, and save that lesson or step as the user's position in the course."""
     await prepare_lab(runner, place, report, ends_lesson=ends_lesson)
-    runner.set_last_step(find_goal(runner.course, place).id)
+    runner.set_last_step(find_target_step(runner.course, place).id)
     runner.progress.save()
 
 
@@ -111,7 +111,7 @@ async def prepare_lab(
         problems.append(problem)
         write(problem)
 
-    lines = StepLines(runner, report)
+    lines = NumberedStepRunner(runner, report)
     preparation = Preparation(
         runner,
         place,
@@ -150,7 +150,7 @@ async def retake_exercise(runner: Runner, exercise: Step, report: Report = repor
     try:
         await _end_lesson(runner, lesson, report)
         await prepare_lab(runner, lesson.id, report, ends_lesson=True)
-        lines = StepLines(runner, report)
+        lines = NumberedStepRunner(runner, report)
         lines.add(sum(not is_passive(step) for step in commands))
         for step in commands:
             if not await lines.run(step, True):
@@ -175,7 +175,7 @@ async def _end_lesson(runner: Runner, lesson: Lesson, report: Report) -> None:
     unfinished = runner.find_unfinished_lesson()
     if unfinished is not None and unfinished.id == lesson.id:
         await runner.start_services(lambda line: report(f"{line}\n"))
-        if not await StepLines(runner, report).run(runner.course.step(lesson.end), False):
+        if not await NumberedStepRunner(runner, report).run(runner.course.step(lesson.end), False):
             problem = "The lesson could not be ended. To go back to the newest snapshot: pghalab restore"
             report(f"{problem}\n")
             raise LabError(problem, kind="reported")
@@ -214,7 +214,7 @@ async def replace_lab(
     runner = backend.runner
     course = runner.course
     progress = runner.progress
-    lasting = list_lasting_steps(progress, course)
+    lasting = list_surviving_steps(progress, course)
     await backend.lab.down(report, volumes=not keeps_snapshots)
     if keeps_snapshots:
         await backend.lab.rmvolumes(report)
@@ -222,5 +222,5 @@ async def replace_lab(
     runner.tracker.save()
     forget_results([step.id for step in course.steps if step.id not in lasting and step.kind.acts])
     await prepare_lab(runner, lesson.id, report)
-    credit_own_steps(progress, course, lesson.id)
+    credit_reopened_steps(progress, course, lesson.id)
     runner.tracker.save()

@@ -60,12 +60,12 @@ class Layout:
             if isinstance(added := data.get("added"), list):
                 layout.added = frozenset(name for name in ON_REQUEST if name in added)
             else:
-                layout._adopt_map()
+                layout._migrate_to_map_pane()
             layout.source_text = data.get("source_text") is True
             layout.route = str(data.get("route", ""))
         return layout
 
-    def _adopt_map(self) -> None:
+    def _migrate_to_map_pane(self) -> None:
         """Migrate a layout from a release without the map pane.
 
         If all tables were hidden, the map is hidden too. A zoomed pane that is now shown only on request stays visible.

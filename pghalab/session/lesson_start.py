@@ -17,7 +17,7 @@ from pghalab.course.definition import to_local_id
 from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.node_files import list_course_files
-from pghalab.course.running.preparation import find_building_steps, find_condition
+from pghalab.course.running.preparation import find_building_steps, find_precondition
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
@@ -30,7 +30,7 @@ from pghalab.lab.snapshots import scripts
 from pghalab.lab.snapshots.restore import wait_on_nodes
 from pghalab.lab.snapshots.store import SnapshotInfo
 from pghalab.lab.speed import Deadline
-from pghalab.lab.types import CauseLine, LabError, ProgressLine, Report, ReportLine, report_nothing
+from pghalab.lab.types import LabError, ProgressLine, Report, ReportLine, StallReason, report_nothing
 from pghalab.session.lab_owner import save_users_data
 from pghalab.session.lab_tasks import run_prerequisites
 from pghalab.session.snapshots import read_position, restore_without_console
@@ -69,7 +69,7 @@ class LessonStart:
         files = list_course_files(course)
         content = (
             lesson.needs if self.shared else lesson.id,
-            find_condition(course, lesson),
+            find_precondition(course, lesson),
             [(step.id, step.kind.target.who, step.kind.target.command) for step in steps],
             [(name, sha256(path.read_bytes()).hexdigest()) for name, path in files.items()],
         )
@@ -176,7 +176,7 @@ async def _report_causes(runner: Runner, report: Report, effects: frozenset[str]
         nonlocal shown
         if cause is not None or shown:
             shown = "" if cause is None else f"{cause.problem}\n"
-            report(CauseLine(shown))
+            report(StallReason(shown))
 
     async with watch_causes(runner, lambda: last, show, effects):
         yield note

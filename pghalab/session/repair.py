@@ -129,7 +129,7 @@ def is_lab_stopped(cluster: ClusterState) -> bool:
         return False
     if containers == {"running"}:
         # Without the last view of etcd, only members that still have their data count.
-        return etcd.has_stopped(rows, None)
+        return etcd.are_all_services_stopped(rows, None)
     return "exited" in containers and containers.isdisjoint(("running", "paused"))
 
 

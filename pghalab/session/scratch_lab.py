@@ -75,7 +75,7 @@ class ScratchLab:
 
 
 PLAY = ScratchLab(
-    LabOwner("play", "`pghalab play`", REMOVE_ADVICE, subnet="192.168.92", earlier_marker="play"),
+    LabOwner("play", "`pghalab play`", REMOVE_ADVICE, subnet="192.168.92", legacy_marker="play"),
     subject="“What if?”",
     retry_advice="Start it again.",
     waits_for_replicas=False,

@@ -23,7 +23,7 @@ from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.lesson_progress import has_ended
 from pghalab.course.progress.step_status import StepStatuses
 from pghalab.course.running.failure_causes import find_causes
-from pghalab.course.running.preparation import find_goal
+from pghalab.course.running.preparation import find_target_step
 from pghalab.course.steps import CommandTarget
 from pghalab.lab.doctor import check_machine
 from pghalab.lab.host.files import disk_full_error
@@ -52,7 +52,7 @@ from pghalab.session.steps.progress_actions import ProgressActions
 from pghalab.session.steps.setup_steps import SetupStepQueue
 from pghalab.session.steps.step_command import StepCommand, find_command, find_shell_location
 from pghalab.session.steps.step_watcher import StepWatcher
-from pghalab.session.task_runner import Background, TaskRunner
+from pghalab.session.task_runner import BackgroundTasks, TaskRunner
 
 if TYPE_CHECKING:
     from pghalab.course.diagnostics import Diagnosis
@@ -76,7 +76,7 @@ class Session:
     def __init__(self, state: SessionState, *, connect: Connect | None = None, lessons: Path | None = None) -> None:
         self.state = state
         self.bus = self.state.bus
-        self._background = Background(self.bus)
+        self._background = BackgroundTasks(self.bus)
         self.cluster_watcher = ClusterWatcher(self.state, self._is_user_active)
         self.auto_snapshots = AutoSnapshots(
             self.state, self._background, running_command=lambda: self.command_tracker.describe_running_command()
@@ -140,7 +140,7 @@ class Session:
         if problems := [problem for problem in course.problems if problem not in before.problems]:
             self.bus.notice(f"The saved course has mistakes. {problems[0]}", "warning")
             return
-        course = course.keep_ids_of(before)
+        course = course.alias_removed_ids(before)
         state.course = course
         if (backend := state.backend) is not None:
             backend.runner = backend.runner.with_course(course)
@@ -210,7 +210,7 @@ class Session:
 
     def _spawn_reopening(self, coroutine: Coroutine[Any, Any, None], name: str) -> None:
         # Reopening cancels the other background tasks.
-        self._reopening = Background(self.bus).spawn(coroutine, name)
+        self._reopening = BackgroundTasks(self.bus).spawn(coroutine, name)
 
     async def _serve_ipc(self, folder: Path) -> None:
         """Accept commands from shells in other terminals, and the presenter's notes and viewers."""
@@ -307,7 +307,7 @@ class Session:
         if not place:
             self.bus.notice("No step is open. Open the step for which to prepare the lab.", "warning")
             return False
-        goal = find_goal(self.state.course, place)
+        goal = find_target_step(self.state.course, place)
         lesson = self.state.course.lesson_of(goal.id)
 
         async def prepare(backend: Backend, report: Report) -> None:
@@ -342,7 +342,7 @@ class Session:
         )
         if has_started:
             self.progress_actions.forget_results([exercise.id])
-            self.progress_actions.set_place(exercise.id)
+            self.progress_actions.set_position(exercise.id)
         return has_started
 
     def replace_lab(self, lesson: Lesson) -> bool:
@@ -355,7 +355,7 @@ class Session:
             "New lab for the lesson", lambda backend, report: replace_lab(backend, lesson, report, forget)
         )
 
-    def describe_ending(self, lesson: Lesson) -> str:
+    def describe_pending_cleanup(self, lesson: Lesson) -> str:
         """Describe the unfinished lesson's last step, which has to run before `lesson`; empty if there is none."""
         unfinished = self.state.find_blocking_lesson(lesson)
         if unfinished is None:

@@ -31,7 +31,7 @@ from pghalab.session.events import LabCommandFinished, SessionEvent
 from pghalab.session.live_run import LiveRun
 from pghalab.session.state import SessionState
 from pghalab.session.steps.progress_actions import ProgressActions
-from pghalab.session.task_runner import Background, TaskRunner
+from pghalab.session.task_runner import BackgroundTasks, TaskRunner
 
 log = logging.getLogger(__name__)
 
@@ -263,7 +263,7 @@ class SnapshotController:
 class AutoSnapshots:
     """Saves a snapshot before the first change in each lesson."""
 
-    def __init__(self, state: SessionState, background: Background, running_command: Callable[[], str]) -> None:
+    def __init__(self, state: SessionState, background: BackgroundTasks, running_command: Callable[[], str]) -> None:
         """`running_command` describes the command that is running in a shell; empty if there is none."""
         self._state = state
         self._background = background
@@ -326,7 +326,7 @@ class AutoSnapshots:
 
         Call this when the lab is ready for the lesson. A lesson that the user is only browsing gets no snapshot.
         """
-        if self._state.is_at_place(step_id) and not self.refusal():
+        if self._state.is_in_working_lesson(step_id) and not self.refusal():
             self.save_in_background(step_id)
 
     def save_in_background(self, step_id: str) -> None:

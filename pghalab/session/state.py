@@ -15,14 +15,14 @@ from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.render.headline import build_headline
 from pghalab.cluster.tables import Line
-from pghalab.course.captured_values import describe_unknown_value, fill_without_lab, name_unknown_values
+from pghalab.course.captured_values import add_placeholder_descriptions, describe_unknown_value, fill_without_lab
 from pghalab.course.estimates import Prediction, find_repeated_estimate, list_predictions
 from pghalab.course.failures import MeasuredFailure, list_failures
 from pghalab.course.figures import Figures
 from pghalab.course.models import Course, Lesson, Step, StepState
 from pghalab.course.predictions import find_experiment
 from pghalab.course.progress.concealment import Concealment, get_concealment, get_setup_concealment, has_concealed_fault
-from pghalab.course.progress.course_progress import find_own_states, next_step
+from pghalab.course.progress.course_progress import exclude_prepared_steps, next_step
 from pghalab.course.progress.exercises import describe_effort, find_effort
 from pghalab.course.progress.lesson_progress import find_cause
 from pghalab.course.progress.progress import Record
@@ -81,7 +81,7 @@ class SessionState:
         """The number of browsers that show the audience's page of a presentation."""
         self.page_address = ""
         """The URL of the audience's page; empty if it is not served."""
-        self.own_notices: list[str] = []
+        self.settings_notices: list[str] = []
         """Problems in the user's settings."""
         self._published_notices: list[str] = []
 
@@ -106,7 +106,7 @@ class SessionState:
         """Known problems with the lessons, the lab's files and the saved progress."""
         problems = [f"A lesson was not loaded: {problem}" for problem in self.course.problems]
         lab_notices = self.backend.notices if self.backend is not None else ()
-        return [*problems, *self.own_notices, *lab_notices]
+        return [*problems, *self.settings_notices, *lab_notices]
 
     def mark_notices_published(self) -> None:
         """Treat the current notices as known, without publishing them."""
@@ -144,7 +144,7 @@ class SessionState:
         """
         if self.opening:
             return {}
-        return find_own_states(self.course, self.statuses.states, self.statuses.prepared)
+        return exclude_prepared_steps(self.course, self.statuses.states, self.statuses.prepared)
 
     def get_record(self, step_id: str) -> Record:
         """Return the saved progress of a step, for reading. It has only the status until the lab is open."""
@@ -271,15 +271,15 @@ class SessionState:
         """Return the current id of a step; empty if the course does not have it."""
         return next(iter(self.course.to_current_ids([step_id])), "")
 
-    def is_at_place(self, step_id: str) -> bool:
+    def is_in_working_lesson(self, step_id: str) -> bool:
         """Return whether a step is in the lesson that the user works on."""
         course = self.course
         place = self.place
         return bool(place) and course.lesson_of(place) is course.lesson_of(step_id)
 
-    def find_way_back(self, step_id: str) -> tuple[Lesson, Step] | None:
+    def find_return_position(self, step_id: str) -> tuple[Lesson, Step] | None:
         """Return the lesson and step to go back to, if the user is only browsing this step's lesson; else None."""
-        if not step_id or not self.place or self.is_at_place(step_id):
+        if not step_id or not self.place or self.is_in_working_lesson(step_id):
             return None
         place = self.next_step()
         if place is None:
@@ -327,7 +327,7 @@ class SessionState:
 
     def explain_unknown(self, placeholder: str) -> str:
         """Return why the value of a placeholder is unknown: `<leader> is unknown: the cluster has no leader`."""
-        if placeholder in self.course.keeping_steps:
+        if placeholder in self.course.capturing_steps:
             return self.text(describe_unknown_value(self.course, placeholder))
         reading = self.cluster.patroni
         if reading.error:
@@ -402,7 +402,7 @@ class SessionState:
         if self.backend is None:
             return fill_without_lab(self.course, text)
         runner = self.backend.runner
-        values = name_unknown_values(runner.course, runner.values) | self.members if "{{" in text else {}
+        values = add_placeholder_descriptions(runner.course, runner.values) | self.members if "{{" in text else {}
         return runner.names.adapt_prose(text, values)
 
     @property

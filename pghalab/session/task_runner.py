@@ -47,7 +47,7 @@ _log = logging.getLogger(__name__)
 LabCommand = Callable[[Backend, Report], Awaitable[None]]
 
 
-class Background:
+class BackgroundTasks:
     """A set of asyncio tasks. An error in one is shown to the user, and does not stop the others."""
 
     def __init__(self, bus: Bus) -> None:

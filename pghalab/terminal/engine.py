@@ -15,7 +15,7 @@ class NoEngineError(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Field:
+class CellBitField:
     """A bit field of a terminal cell, which the engine packs into 64 bits: `cell >> shift & mask`."""
 
     shift: int
@@ -39,10 +39,10 @@ class TerminalEngine:
     grid_ref: Any
     track: Any
     """`ghostty_terminal_grid_ref_track`. Like `grid_ref`, it is cast because its point argument contains a union."""
-    codepoint: Field
-    content: Field
-    style: Field
-    wide: Field
+    codepoint: CellBitField
+    content: CellBitField
+    style: CellBitField
+    wide: CellBitField
 
 
 @functools.cache
@@ -88,7 +88,7 @@ def _with_point(ffi: Any, lib: Any, name: str, out: str) -> Any:
     return ffi.cast(f"GhosttyResult (*)(GhosttyTerminal, GhosttyPointS, {out}*)", ffi.addressof(lib, name))
 
 
-def _field(ffi: Any, lib: Any, key: int, kind: str) -> Field:
+def _field(ffi: Any, lib: Any, key: int, kind: str) -> CellBitField:
     """Return the bit field of a cell that `ghostty_cell_get` reads for `key`; `kind` is the value's C type.
 
     The layout is not part of the library's API, so probe it with 64 cells that have one bit set each.
@@ -102,7 +102,7 @@ def _field(ffi: Any, lib: Any, key: int, kind: str) -> Field:
     bits = [bit for bit, value in enumerate(values) if value]
     if not bits or [values[bit] for bit in bits] != [1 << place for place in range(bits[-1] - bits[0] + 1)]:
         raise NoEngineError(f"this machine's terminal engine has cells of an unknown layout (value {key})")
-    return Field(bits[0], (1 << len(bits)) - 1)
+    return CellBitField(bits[0], (1 << len(bits)) - 1)
 
 
 _CRASHING_MODE = b"2027"
@@ -118,7 +118,7 @@ _MAX_UNFINISHED_BYTES = 1024
 """The length in bytes from which an unfinished sequence is dropped."""
 
 
-class InputFilter:
+class CrashingModeFilter:
     """Removes the escape sequences that set mode 2027, which can crash the engine, from a program's output."""
 
     def __init__(self) -> None:

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from pghalab.terminal.engine import load_engine
 from pghalab.terminal.screen import Screen
 
-NAMED = {
+NAMED_KEYS = {
     "enter": "ENTER", "tab": "TAB", "backspace": "BACKSPACE", "escape": "ESCAPE", "delete": "DELETE",
     "insert": "INSERT", "home": "HOME", "end": "END", "pageup": "PAGE_UP", "pagedown": "PAGE_DOWN",
     "up": "ARROW_UP", "down": "ARROW_DOWN", "left": "ARROW_LEFT", "right": "ARROW_RIGHT",
@@ -74,7 +74,7 @@ class InputEncoder:
         self._length = new("size_t*")
 
     def key(self, name: str, modifiers: Modifiers = NO_MODIFIERS) -> bytes:
-        """Return the bytes for a key, which is a name in `NAMED` or a character; empty for an unknown key."""
+        """Return the bytes for a key, which is a name in `NAMED_KEYS` or a character; empty for an unknown key."""
         if modifiers.ctrl and name in _CTRL_ALIASES:
             name = _CTRL_ALIASES[name]
             modifiers = modifiers._replace(ctrl=False)
@@ -101,10 +101,10 @@ class InputEncoder:
         lib = self._lib
         event = self._key_event[0]
         letter = name if len(name) == 1 else ""
-        if not letter and name not in NAMED:
+        if not letter and name not in NAMED_KEYS:
             return b""
-        if name in NAMED:
-            code = NAMED[name]
+        if name in NAMED_KEYS:
+            code = NAMED_KEYS[name]
         elif letter == " ":
             code = "SPACE"
         elif letter.isascii() and letter.isalpha():

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from pghalab.terminal.engine import CELL_BITS, InputFilter, TerminalEngine, load_engine
+from pghalab.terminal.engine import CELL_BITS, CrashingModeFilter, TerminalEngine, load_engine
 from pghalab.text import remove_control_characters
 
 Color = None | int | tuple[int, int, int]
@@ -265,7 +265,7 @@ class Screen:
         self.rows = max(MIN_SIZE_CELLS, rows)
         self._terminal = engine.pyghostty.Terminal(cols=self.columns, rows=self.rows, scrollback=_MAX_LINES)
         self._terminal.on_reply(reply)
-        self._filter = InputFilter()
+        self._filter = CrashingModeFilter()
         self.handle = self._terminal._t[0]
         """The engine's C handle of this terminal, which `InputEncoder` and `Selection` need."""
         self._limit_scrollback()

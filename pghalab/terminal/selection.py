@@ -16,7 +16,7 @@ MAX_NEEDLE_CHARACTERS = 1000
 """The maximum length of a searched text."""
 
 
-class Unit(Enum):
+class SelectionUnit(Enum):
     """The unit that a click selects."""
 
     CELL = 1
@@ -36,7 +36,7 @@ class Selection:
         self._anchor: Any = None
         self._anchor_screen: tuple[int, int, bool] = (0, 0, False)
         """The screen on which the selection was started: its size, and whether it is the alternate screen."""
-        self._unit = Unit.CELL
+        self._unit = SelectionUnit.CELL
         self._selected = False
         """Whether something was selected since the last `clear`."""
         self._search: Any = None
@@ -45,7 +45,7 @@ class Selection:
     def _new_struct(self, name: str) -> Any:
         return self._pyghostty.core.init_sized(name)
 
-    def start(self, x: int, y: int, unit: Unit = Unit.CELL) -> None:
+    def start(self, x: int, y: int, unit: SelectionUnit = SelectionUnit.CELL) -> None:
         """Start a selection at a visible cell; select a word or line immediately."""
         self.clear()
         anchor = self._ffi.new("GhosttyTrackedGridRef*")
@@ -54,7 +54,7 @@ class Selection:
             self._anchor = anchor
             self._unit = unit
             self._anchor_screen = self._current_screen
-        if unit is not Unit.CELL:
+        if unit is not SelectionUnit.CELL:
             self.extend(x, y)
 
     def extend(self, x: int, y: int) -> None:
@@ -71,7 +71,7 @@ class Selection:
         selection = self._new_struct("GhosttySelection")
         selection.start = start[0]
         selection.end = end[0]
-        if self._unit is not Unit.CELL:
+        if self._unit is not SelectionUnit.CELL:
             first = self._unit_at(start)
             last = self._unit_at(end)
             if first is None or last is None:
@@ -90,7 +90,7 @@ class Selection:
         lib = self._lib
         terminal = self._screen.handle
         unit = self._new_struct("GhosttySelection")
-        if self._unit is Unit.WORD:
+        if self._unit is SelectionUnit.WORD:
             options = self._new_struct("GhosttyTerminalSelectWordOptions")
             options.ref = ref[0]
             result = lib.ghostty_terminal_select_word(terminal, options, unit)

@@ -51,15 +51,15 @@ def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bo
     return (plain(f"✗ {text}. ") + key).stylize(f"bold {BAD}")
 
 
-def describe_way_back(node: DOMNode, state: SessionState) -> Content:
+def describe_return_key(node: DOMNode, state: SessionState) -> Content:
     """Return a hint with the key that returns to the user's position in the course.
 
     It is empty unless the user is only browsing the open lesson.
     """
-    if (place := state.find_way_back(state.shown)) is None:
+    if (place := state.find_return_position(state.shown)) is None:
         return Content("")
     lesson, step = place
-    where = plain(f"Your place is “{state.text(lesson.title)}”, step {lesson.number_page(step)}. ", ACCENT)
+    where = plain(f"Your place is “{state.text(lesson.title)}”, step {lesson.get_page_number(step)}. ", ACCENT)
     return where + link_keys(node, "Press {lesson.place} to return there.", ACCENT)
 
 
@@ -70,11 +70,11 @@ def offer_build(node: DOMNode, state: SessionState) -> Content:
     return link_keys(node, "The image takes a few minutes. Press {app.repair} to build it while you read.", ACCENT)
 
 
-class RecordedMark(StableStatic):
+class RecordingBanner(StableStatic):
     """A banner that identifies the recording that replaces the lab, and its playback time. Updated twice a second."""
 
     DEFAULT_CSS = """
-    RecordedMark {
+    RecordingBanner {
         dock: top; height: 1; width: 1fr; padding: 0 1; text-wrap: nowrap; text-overflow: ellipsis;
         background: $warning; color: $background; text-style: bold;
     }

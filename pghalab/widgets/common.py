@@ -30,7 +30,7 @@ class TextField(Input):
         self._signal.unsubscribe(self)
 
 
-class Remeasured(Widget):
+class RemeasureMixin(Widget):
     """A mixin that makes Textual measure the height again after each change. Use it if `on_resize` changes the content.
 
     Textual caches a height that it has measured while the widget was waiting for a layout, as happens when the terminal
@@ -43,7 +43,7 @@ class Remeasured(Widget):
         self._box_model_cache.clear()
 
 
-class StableStatic(Static, Remeasured):
+class StableStatic(Static, RemeasureMixin):
     """A Static that requests a new layout only when its number of rows changes.
 
     The layout of a lesson takes several times as long as repainting one line.
@@ -125,18 +125,18 @@ class ScrollKeys(Widget):
 class KeyScroll(VerticalScroll, ScrollKeys, can_focus=True):
     """A VerticalScroll with the keys of `ScrollKeys`, which keeps the same content at the top when it is resized."""
 
-    _place: tuple[Widget, float] | None = None
+    _scroll_anchor: tuple[Widget, float] | None = None
     """The scroll anchor: the topmost visible child, and the fraction of its height that is scrolled out of view."""
-    _sized = Size(0, 0)
-    """The size for which `_place` was noted."""
+    _anchor_size = Size(0, 0)
+    """The size for which `_scroll_anchor` was noted."""
 
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
         """Remember the scroll anchor, unless a resize has caused the scrolling."""
         super().watch_scroll_y(old_value, new_value)
-        if self.size == self._sized:
-            self._place = self._find_place()
+        if self.size == self._anchor_size:
+            self._scroll_anchor = self._find_scroll_anchor()
 
-    def _find_place(self) -> tuple[Widget, float] | None:
+    def _find_scroll_anchor(self) -> tuple[Widget, float] | None:
         for part in self.displayed_children:
             region = part.virtual_region
             if region.height and region.bottom > self.scroll_y:
@@ -145,19 +145,19 @@ class KeyScroll(VerticalScroll, ScrollKeys, can_focus=True):
 
     def on_resize(self) -> None:
         """Scroll back to the anchor after the layout."""
-        self.call_after_refresh(self._restore_place)
+        self.call_after_refresh(self._restore_scroll_anchor)
 
-    def _restore_place(self) -> None:
-        if self.size == self._sized or not self.size:
+    def _restore_scroll_anchor(self) -> None:
+        if self.size == self._anchor_size or not self.size:
             return
-        if self._place is not None and self.keeps_place:
-            part, share = self._place
+        if self._scroll_anchor is not None and self.keeps_scroll_anchor:
+            part, share = self._scroll_anchor
             region = part.virtual_region
             if part.is_attached and part.display:
                 self.scroll_to(y=region.y + round(share * region.height), animate=False, immediate=True)
-        self._sized = self.size
+        self._anchor_size = self.size
 
     @property
-    def keeps_place(self) -> bool:
+    def keeps_scroll_anchor(self) -> bool:
         """Whether to scroll back to the anchor after a resize."""
         return True

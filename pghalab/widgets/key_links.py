@@ -19,7 +19,7 @@ _HINT = re.compile(r"((?:Press )?\{[a-z-]+\.[a-z0-9-]+\}(?:[^{}·.,;?\n]*[^{}·.
 """A key with the words that say what it does: `{lesson.hint}: hint`, `Press {app.repair} to start what has stopped`."""
 _PRESS = re.compile(r"\b[Pp]ress (?=(?:\S|F\d+)[ .,])")
 _BUTTON = "bold $button-color-foreground on $primary"
-_OF_WIDGETS = ("estimate", "question", "quorum", "search", "shell")
+_WIDGET_KEY_CONTEXTS = ("estimate", "question", "quorum", "search", "shell")
 """The key contexts whose keys work only in the focused widget. A click moves the focus away, so they get no link."""
 
 
@@ -57,7 +57,7 @@ def _find_call(name: str) -> str:
         return "screen.area('lesson')"
     place = name.partition(".")[0]
     call = ACTIONS[name].action
-    if place in _OF_WIDGETS:
+    if place in _WIDGET_KEY_CONTEXTS:
         return ""
     if place == "scroll" or call.startswith("app."):
         return call

@@ -9,8 +9,8 @@ from textual.binding import Binding
 from textual.content import Content
 from textual.screen import Screen
 
-from pghalab.actions import ACTIONS, PLACES
-from pghalab.actions.help_groups import PLACES_WITH_SHELL, PURPOSES
+from pghalab.actions import ACTIONS, KEY_CONTEXTS
+from pghalab.actions.help_groups import CONTEXTS_WITH_SHELL, HELP_GROUPS
 from pghalab.keymap import format_key
 from pghalab.policy import ConsolePolicy
 from pghalab.theme import ACCENT, QUIET
@@ -40,12 +40,12 @@ class KeyTable:
         self._policy = policy
         ids = (binding.id for binding in screen.BINDINGS if isinstance(binding, Binding) and binding.id)
         place = next(ids, "app").partition(".")[0]
-        purposes = PURPOSES.get(place, {})
+        purposes = HELP_GROUPS.get(place, {})
         listed = {name for labels in purposes.values() for name in labels}
-        self.title = PLACES[place].title
+        self.title = KEY_CONTEXTS[place].title
         self._main = {purpose: self._list_rows(labels.items()) for purpose, labels in purposes.items()}
         self._others = {"Other keys": self._list_active_keys(listed)}
-        if place in PLACES_WITH_SHELL:
+        if place in CONTEXTS_WITH_SHELL:
             names = [name for name in ACTIONS if name.startswith("shell.") and name not in listed]
             self._others["In a shell"] = self._list_rows((name, ACTIONS[name].label) for name in names)
 

@@ -19,7 +19,7 @@ from textual.screen import Screen
 from textual.widget import Widget
 
 from pghalab import keymap
-from pghalab.actions import ACTIONS, PLACES
+from pghalab.actions import ACTIONS, KEY_CONTEXTS
 from pghalab.keymap import Keymap
 from pghalab.suggested_commands import add_lab_option
 from pghalab.widgets.text import plain
@@ -39,7 +39,7 @@ def bindings(place: str) -> list[BindingType]:
             id=f"{place}.{action.name}",
             priority=action.priority,
         )
-        for action in PLACES[place].actions
+        for action in KEY_CONTEXTS[place].actions
     ]
 
 
@@ -96,7 +96,7 @@ _HOVERED = "$footer-key-foreground on $block-hover-background"
 
 
 @dataclass
-class LineKey:
+class KeyLineEntry:
     """A key as the key bar shows it."""
 
     key: str
@@ -124,9 +124,9 @@ class KeyLine(Widget, can_focus=False):
     KeyLine { dock: bottom; height: 1; background: $footer-background; text-wrap: nowrap; pointer: pointer; }
     """
 
-    _keys: tuple[LineKey, ...] = ()
-    _palette: LineKey | None = None
-    _hovered: LineKey | None = None
+    _keys: tuple[KeyLineEntry, ...] = ()
+    _palette: KeyLineEntry | None = None
+    _hovered: KeyLineEntry | None = None
     """The key under the mouse."""
 
     def on_mount(self) -> None:
@@ -138,23 +138,23 @@ class KeyLine(Widget, can_focus=False):
         if screen is not self.screen or not self.app.app_focus:
             return
         active = screen.active_bindings
-        by_action: dict[str, LineKey] = {}
+        by_action: dict[str, KeyLineEntry] = {}
         for _, binding, enabled, _ in active.values():
             if binding.show:
                 name = self.app.get_key_display(binding)
-                by_action.setdefault(binding.action, LineKey(binding.key, name, binding.description, enabled))
+                by_action.setdefault(binding.action, KeyLineEntry(binding.key, name, binding.description, enabled))
         keys = tuple(by_action.values())
         palette = None
         if self.app.ENABLE_COMMAND_PALETTE and self.app.COMMAND_PALETTE_BINDING in active:
             _, binding, enabled, _ = active[self.app.COMMAND_PALETTE_BINDING]
-            palette = LineKey(binding.key, self.app.get_key_display(binding), binding.description, enabled)
+            palette = KeyLineEntry(binding.key, self.app.get_key_display(binding), binding.description, enabled)
         if (keys, palette) != (self._keys, self._palette):
             self._keys = keys
             self._palette = palette
             self.refresh()
 
     @property
-    def visible_keys(self) -> list[tuple[int, LineKey]]:
+    def visible_keys(self) -> list[tuple[int, KeyLineEntry]]:
         """The keys that fit, each with its first column."""
         room = self.size.width - (self._palette.width + 2 if self._palette else 0)
         keys = list(self._keys)
@@ -182,7 +182,7 @@ class KeyLine(Widget, can_focus=False):
             column = begins + key.width
         return Content("").join(parts)
 
-    def _key_at(self, column: int) -> LineKey | None:
+    def _key_at(self, column: int) -> KeyLineEntry | None:
         return next((key for begins, key in self.visible_keys if begins <= column < begins + key.width), None)
 
     def on_mouse_move(self, event: events.MouseMove) -> None:

@@ -10,13 +10,13 @@ from textual.widgets import Static
 
 from pghalab import theme
 from pghalab.cluster.tables import Column, TableView
-from pghalab.widgets.common import Remeasured
+from pghalab.widgets.common import RemeasureMixin
 
 MIN_FREE_CELLS = 10
 """A table shows only its first column unless more than this many character cells are free beside it."""
 
 
-class Table(Static, Remeasured):
+class Table(Static, RemeasureMixin):
     """A table of cells with a header row; its text can be selected and copied."""
 
     DEFAULT_CSS = """

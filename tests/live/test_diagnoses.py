@@ -19,7 +19,7 @@ from pghalab.course.node_files import NodeFiles
 from pghalab.course.running.failure_causes import diagnose_lab_once
 from pghalab.course.templating import LabNames
 from pghalab.lab.local_lab import LocalLab
-from pghalab.lab.polling import rest_after
+from pghalab.lab.polling import sleep_after_attempt
 from pghalab.lab.types import LabError, User
 from tests.support.course.shipped import shipped_course
 from tests.support.live.cluster import START_ETCD, START_PATRONI, start_cluster, wait_on_node
@@ -110,7 +110,7 @@ class MistakeTester:
                 last = None
             except LabError as error:
                 last = error
-            await rest_after(began, 0.3)
+            await sleep_after_attempt(began, 0.3)
         raise AssertionError(f"{what}: {last or await self.diagnose()}")
 
     async def wait_for(self, name, words="", *, of=None, again=""):

@@ -10,7 +10,7 @@ import pytest
 
 from pghalab.drill.models import ConnectionTarget, Probe, Socket
 from pghalab.drill.output_file import OutputFile
-from pghalab.drill.packet_filter import admit
+from pghalab.drill.packet_filter import allow_address
 from pghalab.drill.program import check_program, find_obstacle, open_program, remove_leftovers
 from pghalab.drill.program_spec import ProgramSpec
 from pghalab.lab.types import LabError
@@ -81,7 +81,7 @@ async def test_container_is_admitted_observed_and_removed(client_image, lab, eng
     before = await objects(engine, lab.name)
     await check_program(in_container(client_image), engine)
     async with open_program(in_container(client_image), lab, file) as program:
-        await admit(lab, program.address, dict.fromkeys(lab.nodes, (ADMITTED, 6432)))
+        await allow_address(lab, program.address, dict.fromkeys(lab.nodes, (ADMITTED, 6432)))
         assert await run_client(program, target) == f"[{ADMITTED}] (removed)"
         (socket,) = await program.list_sockets()
         assert socket.keepalive
@@ -151,9 +151,9 @@ async def test_host_program_reaches_only_admitted_ports(lab, engine, file, backe
         if (await node.run("node-filter")).stdout.strip() != "closed":
             pytest.skip("the kernel has no legacy packet filter")
     async with open_program(ON_HOST, lab, file) as program:
-        await admit(lab, f"{lab.subnet}.9", {node.name: [ADMITTED]})
+        await allow_address(lab, f"{lab.subnet}.9", {node.name: [ADMITTED]})
         assert await run_client(program, target) == "[] (removed)"
-        await admit(lab, program.address, {node.name: [6432, ADMITTED]})
+        await allow_address(lab, program.address, {node.name: [6432, ADMITTED]})
         assert await run_client(program, target) == f"[{ADMITTED}] (removed)"
         assert len(await program.list_sockets()) == 1
         await remove_leftovers(lab)

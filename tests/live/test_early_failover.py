@@ -8,7 +8,7 @@ import pytest
 
 from pghalab.course.diagnostics.server_state import PATRONI_LOG
 from pghalab.course.diagnostics.setting_sources import HBA_FILE
-from pghalab.lab.polling import rest_after
+from pghalab.lab.polling import sleep_after_attempt
 from pghalab.lab.settings import save_settings
 from pghalab.session.lab_tasks import rewind_old_leader
 from tests.support.live.cluster import wait_on_node
@@ -58,7 +58,7 @@ async def wait_for_lockout(lab, old_leader):
             assert "replica-diverged" not in problems
             if problems == dict.fromkeys(AFTER_EARLY_FAILOVER, (old_leader,)):
                 return
-            await rest_after(began, 1.0)
+            await sleep_after_attempt(began, 1.0)
 
 
 async def test_tutorial_is_finished_after_unplanned_failovers(make_settings, engine):

@@ -13,7 +13,7 @@ from pghalab.commands.status import examine_lab, exit_status
 from pghalab.course.checks.server_log import SERVER_LOGS
 from pghalab.course.diagnostics.lab_diagnosis import to_findings
 from pghalab.course.templating import replace_node_names
-from pghalab.lab.polling import rest_after
+from pghalab.lab.polling import sleep_after_attempt
 from tests.support.live.misconfigurations import HEALTHY, RELOAD_SERVER, TROUBLES, sql, wait_for_sql
 
 pytestmark = pytest.mark.soak
@@ -41,7 +41,7 @@ async def wait_for_report(lab, status, words=()):
             print(exit_status(cluster), printed)
             if exit_status(cluster) == status and re.search(pattern, printed, re.DOTALL):
                 return
-            await rest_after(began, 1)
+            await sleep_after_attempt(began, 1)
 
 
 @pytest.mark.parametrize("name", TROUBLES)

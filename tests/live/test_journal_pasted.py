@@ -11,7 +11,7 @@ import pytest
 
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.steps import AS_POSTGRES
-from pghalab.course.templating import names_member
+from pghalab.course.templating import has_member_placeholder
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import save_settings
 from pghalab.session.session import Session
@@ -128,7 +128,7 @@ async def test_pasted_journal_builds_the_same_cluster(make_settings, engine, pla
         unstarted = set(STARTS_ETCD)
         for (user, node, command), act in zip(blocks, acts, strict=True):
             step = load_course().step(act["step"])
-            if names_member(step.kind.target.node, step.kind.target.command):
+            if has_member_placeholder(step.kind.target.node, step.kind.target.command):
                 # Another member may have won this election. The runbook tells the reader to replace the name.
                 now = await tester.backend.runner.fetch_target(step)
                 node = now.node

@@ -91,7 +91,7 @@ async def check_still_true(playground, result):
         pytest.fail(f"The result was withdrawn: {result.observation} became {playground.experiment.observation}")
     assert await list_writable(lab) == list_claimed_writable(result)
     assert await list_promotions(lab) == promotions
-    assert observe(playground.cluster).is_selling != result.is_down
+    assert observe(playground.cluster).is_taking_orders != result.is_down
     assert observe(playground.cluster).protection == result.observation.protection
     if result.measurement.lost is not None and not result.is_split:
         assert len(await list_missing(lab, result.survivor)) == result.measurement.lost
@@ -147,7 +147,7 @@ async def test_failed_repair_restores_the_snapshot(lab, monkeypatch):
         await until(lambda: not playground.is_busy, MAX_SETTLING_SECONDS)
         assert "The cluster is healthy" in playground.actions[-1].text
         assert playground.settings == Settings()
-        assert observe(playground.cluster).is_selling
+        assert observe(playground.cluster).is_taking_orders
         status, output = await run_status(lab)
         assert status == 0, output
         session.leave()

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from pghalab.lab.settings import save_settings
-from pghalab.session.events import ShellLost, ShellMarked, ShellOpened
+from pghalab.session.events import ShellLost, ShellOpened, ShellTrackingChanged
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.support.fake_lab.course import write_course
@@ -165,5 +165,7 @@ async def _return_with_their_nodes(tester):
     again = [event for event in tester.events if isinstance(event, ShellOpened) and event.again]
     assert {event.number for event in again} == {frozen.number, stopped.number}
     assert not [
-        event for event in tester.events if isinstance(event, ShellMarked) and "does not report" in event.reason
+        event
+        for event in tester.events
+        if isinstance(event, ShellTrackingChanged) and "does not report" in event.reason
     ]

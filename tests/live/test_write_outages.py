@@ -10,7 +10,7 @@ from pghalab.cluster.health import judge_health
 from pghalab.cluster.monitor import Monitor
 from pghalab.course.running.failure_causes import diagnose_lab_once
 from pghalab.image.node_programs.paths import PGDATA
-from pghalab.lab.polling import rest_after
+from pghalab.lab.polling import sleep_after_attempt
 from tests.support.live.cluster import start_cluster
 from tests.support.live.mistakes import CTL, HBA, ON_LEADER, WAL
 
@@ -58,7 +58,7 @@ async def wait_for_status(lab, health, cause=None):
             )
             if (judge_health(cluster), next((one.name for one in diagnoses), None)) == (health, cause):
                 return
-            await rest_after(began, 0.5)
+            await sleep_after_attempt(began, 0.5)
 
 
 async def test_cluster_without_writes_is_broken(lab):

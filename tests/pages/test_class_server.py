@@ -68,7 +68,7 @@ def test_start_waits_for_the_labs_and_others_are_added(monkeypatch, capsys):
 
     monkeypatch.setattr(verb, "choose_group", group)
     monkeypatch.setattr(verb, "_fetch_engine_info", engine_info)
-    monkeypatch.setattr(verb, "_create_own_lab", no_lab)
+    monkeypatch.setattr(verb, "_set_up_instructor_lab", no_lab)
     try:
         assert cli.main(["class", "start", "2", "--lesson", "8", "--listen", "127.0.0.1"]) == 0
         printed = capsys.readouterr().out

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from pghalab.classroom.board import Board, LabState, build_rows, count_lessons
 from pghalab.classroom.models import Classroom, Participant
-from pghalab.classroom.status.messages import ParticipantStatus, UndoneStep
+from pghalab.classroom.status.messages import IncompleteStep, ParticipantStatus
 from pghalab.cluster.health import judge_health
 from pghalab.cluster.render.headline import build_headline
 from pghalab.cluster.tables import format_cell
@@ -65,7 +65,7 @@ def build_board():
         team.lab: build_status(course, recorded, *place) for team, (_, *place) in zip(teams, TEAMS, strict=True)
     }
     undone = tuple(
-        UndoneStep(name, f"{course.lesson_of(name).number} {course.step(name).title}")
+        IncompleteStep(name, f"{course.lesson_of(name).number} {course.step(name).title}")
         for name in ("etcd-start-rest", "etcd-member-list")
     )
     teams[0] = replace(teams[0], help_since=NOW - 180)

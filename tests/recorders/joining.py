@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 
 from pghalab.cluster.models import SOURCES
 from pghalab.course.journal.cluster_history import COMPLETE_EVERY, apply_diff, diff_values
-from pghalab.course.recording import RecordingHeader, read_recording, to_played, write_recording
+from pghalab.course.recording import RecordingHeader, read_recording, serialize_run, write_recording
 from pghalab.course.run import Run
 from pghalab.lab.settings import DEFAULT_IMAGE
 from pghalab.replay.runner import SETTLE_SECONDS
@@ -62,7 +62,7 @@ def join_lessons(head, lessons):
         runs += [replace(run, at=round(run.at + by, 3), ended=round(run.ended + by, 3)) for run in lesson.runs]
         history += [_move(entry, by) for entry in lesson.history]
         begin = lesson.end + by
-    lines = [*(json.dumps(to_played(run)).encode() for run in runs), *_write_history(history)]
+    lines = [*(json.dumps(serialize_run(run)).encode() for run in runs), *_write_history(history)]
     return write_recording(
         head, (without_hosts(line).replace(IMAGE.encode(), DEFAULT_IMAGE.encode()) for line in lines)
     )

@@ -3,7 +3,7 @@
 import sys
 from pathlib import Path
 
-from pghalab.cluster.primaries import find_writers
+from pghalab.cluster.primaries import find_writable_servers
 from pghalab.cluster.write_status import is_down
 from pghalab.course.recording import SHIPPED, read_recording
 from tests.support.cluster.map_states import save_state
@@ -49,7 +49,7 @@ STATES = {
     "copying": ("replicas-pgha2-start", lambda c: count(c, lambda row: any(to.is_copy for to in row.receivers))),
     "healthy": ("switchover-shop", lambda c: shop(c) == "writes" and is_streaming(c)),
     "crash": ("first-kill", lambda c: shop(c) == "down" and is_streaming(c, 0) and is_expiring(c)),
-    "split-brain": ("two-list", lambda c: len(find_writers(c.nodes.value)) == 2 and is_streaming(c, 1)),
+    "split-brain": ("two-list", lambda c: len(find_writable_servers(c.nodes.value)) == 2 and is_streaming(c, 1)),
     "cut-off": ("lost-crash", lambda c: count(c, lambda row: row.firewall and row.writes) and is_streaming(c, 0)),
     "frozen": ("hang-freeze", lambda c: shop(c) == "down" and count(c, lambda row: is_frozen_leader(c, row))),
     "synchronous": ("lost-shop-sync", lambda c: is_writing_without_loss(c) and has_sync_standby(c)),

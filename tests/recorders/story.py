@@ -17,7 +17,7 @@ from typing import Any
 from pghalab.cluster.health import judge_health
 from pghalab.cluster.models import Change, ClusterEvent, ClusterState
 from pghalab.cluster.monitor import Monitor
-from pghalab.cluster.primaries import find_writers
+from pghalab.cluster.primaries import find_writable_servers
 from pghalab.cluster.story.log_lines import LogLine
 from pghalab.cluster.story.log_watch import LogWatch
 from pghalab.codec import to_json
@@ -69,7 +69,7 @@ class Recorder:
         await self.wait(lambda: sum(part in str(entry.get("line")) for entry in self.entries[start:]) >= times)
 
     async def wait_for_successor(self) -> None:
-        await self.wait(lambda: set(find_writers(self.cluster.nodes.value)) - {self.leader})
+        await self.wait(lambda: set(find_writable_servers(self.cluster.nodes.value)) - {self.leader})
         await self.wait_for_message("no action", 2)
 
     async def wait_for_health(self) -> None:

@@ -19,9 +19,9 @@ from pghalab.lab.ssh.remote_process import (
     MAX_BUFFERED_BYTES,
     WINDOW_BYTES,
     CommandSession,
+    build_list_orphans_command,
     command_line,
     controller_run_prefix,
-    orphans_line,
 )
 from pghalab.lab.types import CommandResult, LabError, Output
 from tests.support.host.processes import is_alive
@@ -364,7 +364,7 @@ def test_process_that_ends_during_the_search_is_ignored(tmp_path):
     )
     try:
         path = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
-        line = ["/bin/bash", "-c", orphans_line(controller_run_prefix(lab, "0b"))]
+        line = ["/bin/bash", "-c", build_list_orphans_command(controller_run_prefix(lab, "0b"))]
         assert parent.stdout is not None
         # It may not have begun yet.
         while not select.select([parent.stdout.fileno()], [], [], 0.1)[0]:

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from pghalab.course.by_heart import list_practised
+from pghalab.course.by_heart import list_practised_forms
 from pghalab.course.events import CheckResult
 from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.course.progress.step_status import StepStatus
@@ -104,6 +104,6 @@ def finish(console, step):
     progress.set_output(step, step.expect)
     if not step.kind.is_setup:
         by_heart = shipped_course().definition.by_heart
-        progress.record(step.id).by_heart = sorted(list_practised(by_heart, step.kind.target.command))
+        progress.record(step.id).by_heart = sorted(list_practised_forms(by_heart, step.kind.target.command))
     progress.mark_done(step.id)
     console.app.state.statuses.update({step.id: StepStatus("done")})

@@ -8,7 +8,7 @@ from pghalab.course.diagrams import MAX_COLUMNS, MAX_ROWS, find_diagrams
 from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.course.templating import LabNames
 from pghalab.presenter.history import PresentationHistory
-from pghalab.presenter.page_capture import capture_moment
+from pghalab.presenter.page_capture import capture_page
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from pghalab.session.steps.step_watcher import StepWatcher
 from pghalab.widgets.lesson.compact_text import CompactText
@@ -76,7 +76,7 @@ async def turn_to_diagram(tester, step, phase, rows):
     # As an earlier page, the step is shown without being run.
     history = tester.show.history = PresentationHistory()
     history.at(step, phase)
-    history.keep_moment(capture_moment(tester.show, step))
+    history.store_capture(capture_page(tester.show, step))
     history.back = 0
     screen.draw()
 

@@ -23,7 +23,7 @@ from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.screens.next_app import OpenRecording
 from pghalab.screens.text_viewer import LogScreen
 from pghalab.suggested_commands import REPLAY_LAB
-from pghalab.widgets.banner import RecordedMark
+from pghalab.widgets.banner import RecordingBanner
 from pghalab.widgets.live_pane import EtcdPane
 from tests.support.cluster import views
 from tests.support.course.journal_entries import ran
@@ -101,7 +101,7 @@ async def test_every_screen_of_the_recorded_course_is_marked():
             await pilot.pause()
             await is_marked()
             screens = [screen for screen in app.screen_stack if not isinstance(screen, ModalScreen)]
-            assert all(len(screen.query(RecordedMark)) == 1 for screen in screens)
+            assert all(len(screen.query(RecordingBanner)) == 1 for screen in screens)
             if action != "app.time":
                 await pilot.press("escape")
         # Control characters and markup of a recording are shown as text.

@@ -314,7 +314,7 @@ async def test_chosen_route_does_not_lead_back_to_an_unfinished_lesson(folder):
     console = Console(folder, lessons=LESSONS_FOLDER)
     async with console.app.run_test(size=(120, 40)) as pilot:
         await at_step(console, pilot, list_step_ids("switchover")[0])
-        console.app.session.progress_actions.set_place(console.app.screen.step.id)
+        console.app.session.progress_actions.set_position(console.app.screen.step.id)
         console.app.go_home()
         for title in ("Routes", "Build it yourself"):
             await select(console, pilot, title)

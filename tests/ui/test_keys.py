@@ -10,8 +10,8 @@ from textual.binding import Binding
 from textual.command import CommandList
 from textual.events import AppBlur, AppFocus
 
-from pghalab.actions import ACTIONS, PLACES
-from pghalab.actions.help_groups import PURPOSES
+from pghalab.actions import ACTIONS, KEY_CONTEXTS
+from pghalab.actions.help_groups import HELP_GROUPS
 from pghalab.app import PghalabApp
 from pghalab.keymap import format_key
 from pghalab.lab.host.paths import user_settings_file
@@ -157,9 +157,9 @@ async def test_line_of_keys_is_complete_and_can_be_clicked(folder):
 
 
 def test_help_names_real_actions_and_few_of_them():
-    for place, purposes in PURPOSES.items():
+    for place, purposes in HELP_GROUPS.items():
         names = [name for purpose, labels in purposes.items() if purpose != "Symbols" for name in labels]
-        assert place in PLACES and len(names) <= 11
+        assert place in KEY_CONTEXTS and len(names) <= 11
         for name in set(names) - {"Enter"}:
             assert name in ACTIONS and name.partition(".")[0] in (place, "app", "panes", "shell", "typing"), name
 
@@ -238,6 +238,6 @@ def test_bindings_have_unique_ids_and_important_ones_two_keys():
 def test_every_key_of_a_lesson_has_a_handler():
     """Textual ignores a key whose action has no method."""
     screen = LessonScreen("second-start")
-    calls = [action.action for place in ("lesson", "panes") for action in PLACES[place].actions]
+    calls = [action.action for place in ("lesson", "panes") for action in KEY_CONTEXTS[place].actions]
     names = {call.partition("(")[0] for call in calls if not call.startswith("app.")}
     assert [name for name in names if not hasattr(screen, f"action_{name}")] == []

@@ -16,7 +16,7 @@ from pghalab.screens.dialogs import Choose, Confirm, SettingsDialog
 from pghalab.screens.doctor import DoctorScreen
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.lab_menu import LabMenuScreen
-from pghalab.screens.snapshots import SnapshotName, Snapshots
+from pghalab.screens.snapshots import SnapshotListDialog, SnapshotNameDialog
 from pghalab.session.snapshots import SnapshotController
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.step_card import TaskProgressBar
@@ -123,7 +123,7 @@ async def test_snapshots_are_saved_restored_and_removed(folder, monkeypatch):
         await pilot.press("n")
         for name, acted in (("first", "snapshot first"), ("", "snapshot kept-2")):
             await choose(console, pilot, "Save snapshot…")
-            await asks(console, pilot, SnapshotName)
+            await asks(console, pilot, SnapshotNameDialog)
             if name:
                 await pilot.press("A", "b", "enter")
                 await until(pilot, lambda: "'Ab' is not a valid snapshot name" in shown(console))
@@ -136,7 +136,7 @@ async def test_snapshots_are_saved_restored_and_removed(folder, monkeypatch):
             (["d"], "Remove the snapshot kept-2", "remove snapshot kept-2"),
         ):
             await choose(console, pilot, "Manage snapshots…")
-            await asks(console, pilot, Snapshots)
+            await asks(console, pilot, SnapshotListDialog)
             await pilot.press(*keys)
             assert question in await asks(console, pilot)
             await pilot.press("y")

@@ -15,7 +15,7 @@ from pghalab.course.steps.types import EDIT
 from pghalab.lab.host.paths import layout_file
 from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.screens.course_end import CourseEndScreen
-from pghalab.screens.dialogs import Confirm, ConfirmChange, EditCommand
+from pghalab.screens.dialogs import Confirm, ConfirmChange, EditCommandDialog
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.lab_menu import LabMenuScreen
 from pghalab.screens.lesson.screen import LessonScreen
@@ -173,7 +173,7 @@ async def test_keys_of_a_step(folder):
         await pilot.press("S", "n", "n")
         await until(pilot, lambda: "No check: it only shows a file" in shown(console))
         await pilot.press("e")
-        await until(pilot, lambda: isinstance(console.app.screen, EditCommand))
+        await until(pilot, lambda: isinstance(console.app.screen, EditCommandDialog))
         await pilot.press("space", "minus", "n", "f5")
         await until(pilot, lambda: console.runner.ran == [Ran("second-optional", "cat /etc/hosts -n")])
         console.feed(views.event("pgha1 no longer accepts writes", kind="writes", good=False, at=10.0))

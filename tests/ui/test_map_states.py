@@ -3,7 +3,7 @@
 import pytest
 
 from pghalab.cluster.map.drawing import draw_map
-from pghalab.cluster.map.summary import draw_changes, draw_summary
+from pghalab.cluster.map.summary import draw_activity, draw_summary
 from pghalab.cluster.tables import format_cell
 from tests.support.cluster.map_states import NAMES, load_state
 from tests.support.ui.console import Console, at_step, until
@@ -24,7 +24,7 @@ async def show_states(console, pilot, draw):
 @pytest.mark.parametrize(
     ("size", "draw"),
     [
-        ((80, 24), lambda cluster: [draw_summary(cluster, 39), *draw_changes(cluster, 78)]),
+        ((80, 24), lambda cluster: [draw_summary(cluster, 39), *draw_activity(cluster, 78)]),
         ((120, 40), lambda cluster: draw_map(cluster, 45)),
     ],
     ids=["summary", "column"],

@@ -13,7 +13,7 @@ from pghalab.app import PghalabApp
 from pghalab.classroom.screens.participant import ParticipantApp
 from pghalab.cluster.models import WriterStatus
 from pghalab.course.parsing.discovery import LESSONS_FOLDER
-from pghalab.lab.types import CauseLine, LabError
+from pghalab.lab.types import LabError, StallReason
 from pghalab.oncall import session
 from pghalab.oncall.results import NightResult, read_results, save_results
 from pghalab.screens.home import HomeScreen
@@ -81,7 +81,7 @@ async def test_player_wins_with_hints_and_tries_the_solution(player):
     async with app.run_test(size=(80, 24)) as pilot:
         await see(app, "starting the nodes", f"{MINUTES} minutes", "first start")
         assert "behind" not in read_screen(app), "the preparation shows no cause"
-        app.session._note_progress(CauseLine("The lock file is empty.\n"))
+        app.session._note_progress(StallReason("The lock file is empty.\n"))
         await see(app, "The lab is not ready. The lock file is empty.")
         await player.wake()
         await see(

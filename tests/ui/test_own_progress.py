@@ -55,7 +55,7 @@ async def test_home_shows_only_the_lessons_of_the_route(folder):
 async def test_search_does_not_move_the_place(folder):
     console = console_after(folder, "welcome", last="first-kill")
     course = shipped_course()
-    number = course.lesson_of("first-kill").number_page(course.step("first-kill"))
+    number = course.lesson_of("first-kill").get_page_number(course.step("first-kill"))
     async with console.app.run_test(size=(80, 24)) as pilot:
         screen = await at_step(console, pilot, "first-kill")
         assert "Your place" not in shown(console)

@@ -72,7 +72,7 @@ async def test_presentation_stays_at_its_page(console, monkeypatch):
         await pilot.press("i")
         await tester.until(lambda: AWAY in tester.show.warnings)
         assert tester.show.is_suspended
-        console.app.notes_server._run_order({"do": "skip"})
+        console.app.notes_server._run_command({"do": "skip"})
         await console.app.play_process.stop()
         await tester.until(lambda: not tester.show.is_suspended)
         assert tester.show.step is step

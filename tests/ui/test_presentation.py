@@ -17,7 +17,7 @@ from textual.widgets import OptionList, Static
 
 from pghalab.app import PghalabApp
 from pghalab.course.journal.journal import Versions
-from pghalab.course.recording import RecordingHeader, to_played, write_recording
+from pghalab.course.recording import RecordingHeader, serialize_run, write_recording
 from pghalab.course.run import Run
 from pghalab.lab.types import CommandResult, Output
 from pghalab.presenter import lab_preparation, recorded_playback, step_player
@@ -129,7 +129,7 @@ async def test_refused_command_is_not_shown(console, monkeypatch):
 
 
 async def test_shell_is_awaited_while_its_node_is_connected(console, monkeypatch):
-    monkeypatch.setattr(ShellPane, "PROMPT_LIMIT", 0.01)
+    monkeypatch.setattr(ShellPane, "PROMPT_TIMEOUT_SECONDS", 0.01)
     node = console.lab.nodes["pgha1"]
     node.opens = FakeTerminal
     async with presentation(console) as tester:
@@ -369,7 +369,7 @@ async def test_recorded_run_is_marked(console, tmp_path, monkeypatch):
         outcome="done",
     )
     file = tmp_path / "some.gz"
-    file.write_bytes(write_recording(head, [json.dumps(to_played(run)).encode()]))
+    file.write_bytes(write_recording(head, [json.dumps(serialize_run(run)).encode()]))
     monkeypatch.setattr(recorded_playback, "SHIPPED", file)
     monkeypatch.setattr(BashTerminal, "slow", True)
     async with presentation(console) as tester:

@@ -12,7 +12,7 @@ from pghalab.lab.host import json_lines
 from pghalab.lab.host.paths import user_settings_file
 from pghalab.presenter.confirmation import Confirmation
 from pghalab.presenter.findings import FindingStatus
-from pghalab.presenter.notes_server import ORDERS, NotesUpdate
+from pghalab.presenter.notes_server import REMOTE_COMMANDS, NotesUpdate
 from pghalab.presenter.screens import notes
 from pghalab.presenter.screens.notes import NO_PRESENTATION, NotesApp
 from pghalab.presenter.status import CheckStatus, CommandStatus, QuestionStatus, SlotStatus
@@ -75,10 +75,10 @@ async def test_notes_show_the_step_and_control_the_presentation(folder):
             "recorded": ("r",),
             "restart": ("R",),
         }
-        assert set(keys) == set(ORDERS)
+        assert set(keys) == set(REMOTE_COMMANDS)
         for pressed in keys.values():
             await pilot.press(*pressed)
-        orders = [ORDERS[order] for order, pressed in keys.items() for _ in pressed]
+        orders = [REMOTE_COMMANDS[order] for order, pressed in keys.items() for _ in pressed]
         await until(pilot, lambda: len(host.presentation.done) == len(orders))
         assert host.presentation.done == orders
         long = replace(STATUS, notes="\n\n".join(f"Say: {number}" for number in range(40)))
@@ -199,9 +199,9 @@ async def test_small_terminal_shows_the_wait_its_key_and_the_lesson_to_leave_out
 
 def test_unusual_states_are_beside_the_clock():
     odd = replace(STATUS, phase="stopped", looking="x", paused=True, black=True, own_shell=True, auto=True, speed=1.25)
-    said = "  ".join(one.plain for one in notes.render_signs(odd))
+    said = "  ".join(one.plain for one in notes.render_indicators(odd))
     assert said == ("STOPPED  ◂ showing an earlier step  ‖ paused  ■ black screen  your own shell  ▸ automatic  1.2×")
-    assert [one.plain for one in notes.render_signs(STATUS)] == ["the command has not run yet"]
+    assert [one.plain for one in notes.render_indicators(STATUS)] == ["the command has not run yet"]
 
 
 def test_failed_checks_come_first():

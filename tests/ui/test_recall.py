@@ -4,7 +4,7 @@ import pytest
 
 from pghalab.course.progress.progress import Progress
 from pghalab.course.run import Run
-from pghalab.screens.dialogs import EditCommand
+from pghalab.screens.dialogs import EditCommandDialog
 from pghalab.session.events import CommandTyped
 from pghalab.widgets.lesson.command import CommandView
 from tests.support.fake_lab.setup_step_lesson import play_on
@@ -141,9 +141,9 @@ async def test_other_keys_need_no_second_press(known, monkeypatch):
         await until(pilot, lambda: copied == ["start haproxy"])
         assert "start haproxy" in command(known)
         await press_at("pgha3", "e")
-        await until(pilot, lambda: isinstance(known.app.screen, EditCommand))
+        await until(pilot, lambda: isinstance(known.app.screen, EditCommandDialog))
         await pilot.press("escape")
-        await until(pilot, lambda: not isinstance(known.app.screen, EditCommand))
+        await until(pilot, lambda: not isinstance(known.app.screen, EditCommandDialog))
         assert "start haproxy -v" in command(known)
         await press_at("pgha2", "r")
         await until(pilot, lambda: ran(known) == ["own/pgha2"])

@@ -7,12 +7,12 @@ from textual.widgets import Button, Static
 
 from pghalab.lab.types import LabError
 from pghalab.widgets.lesson import recorded_failover
-from pghalab.widgets.lesson.recorded_failover import STEP, RecordedFailover, draw, find_moments
+from pghalab.widgets.lesson.recorded_failover import STEP, RecordedFailover, build_frames, draw
 from tests.support.course.shipped import shipped_recording
 
 
 def draw_frames(recorded):
-    moments = list(find_moments(recorded))
+    moments = list(build_frames(recorded))
     return [draw(moments[: count + 1]).plain for count in range(len(moments))]
 
 

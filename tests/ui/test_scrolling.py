@@ -7,7 +7,7 @@ from textual.widgets import OptionList
 
 from pghalab.screens import text_viewer
 from pghalab.screens.dialogs import Choose, HelpScreen
-from pghalab.screens.text_viewer import LogScreen, TextPage, WideScreen
+from pghalab.screens.text_viewer import FullScreenTextViewer, LogScreen, TextPage
 from pghalab.widgets.home_list import HomeList
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.step import StepView
@@ -84,7 +84,9 @@ async def test_other_screens(folder, tmp_path, monkeypatch):
         await until(pilot, lambda: isinstance(app.screen, HelpScreen) and app.screen.query(VerticalScroll))
         await scrolls(pilot, app.screen.query_one(VerticalScroll))
         await moves(pilot, await push(Choose("Which?", [(line, line) for line in LINES[:5]]), OptionList))
-        await scrolls(pilot, await push(WideScreen("an output", [TextPage("Printed", lambda _: LINES)]), OutputView))
+        await scrolls(
+            pilot, await push(FullScreenTextViewer("an output", [TextPage("Printed", lambda _: LINES)]), OutputView)
+        )
         # A long log is read in pieces, and its ends are those of the file.
         view = await push(LogScreen(log), OutputView)
         await until(pilot, lambda: view.text.endswith("line 199") and view.is_vertical_scroll_end)

@@ -6,7 +6,7 @@ from textual import events
 from textual.selection import Selection
 
 from pghalab.lab.types import CommandResult, Output
-from pghalab.screens.text_viewer import WideScreen
+from pghalab.screens.text_viewer import FullScreenTextViewer
 from pghalab.widgets.lesson.output import OutputView
 from tests.support.fake_lab.course import write_course
 from tests.support.ui.console import Console, at_step, shown, until
@@ -40,7 +40,7 @@ async def test_wide_output_is_compared_scrolled_and_copied_whole(folder):
         # Keys that are typed before their screen is open belong to it.
         for key in ("w", "tab"):
             console.app.post_message(events.Key(key, key if len(key) == 1 else None))
-        await until(pilot, lambda: isinstance(console.app.screen, WideScreen))
+        await until(pilot, lambda: isinstance(console.app.screen, FullScreenTextViewer))
         view = console.app.screen.query_one(OutputView)
         await until(pilot, lambda: view.text == printed.rstrip("\n"))
         await pilot.press("right", "right", "right")

@@ -36,7 +36,7 @@ def there_and_back(value):
 
 @pytest.mark.parametrize("event", RUN, ids=lambda event: type(event).__name__)
 def test_run_event_survives_json(event):
-    assert codec.from_json(type(event), there_and_back(codec.tagged(event))) == event
+    assert codec.from_json(type(event), there_and_back(codec.to_tagged_json(event))) == event
 
 
 def test_every_event_has_a_test():

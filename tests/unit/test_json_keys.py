@@ -30,7 +30,7 @@ from pghalab.play.shop import WriterMeasurement
 from pghalab.presenter.audience.address import Address
 from pghalab.presenter.audience.entries import PageEntry
 from pghalab.presenter.audience.feed import Estimates, PageStatus, Votes
-from pghalab.presenter.saved_places import SavedPlace
+from pghalab.presenter.saved_positions import SavedPosition
 from pghalab.presenter.status import PresentationStatus
 from tests.support.paths import ROOT
 
@@ -79,7 +79,7 @@ FORMATS = {
     "lab-settings": LabSettings,
     "lock-holder": ProcessIdentity,
     "night-result": NightResult,
-    "presentation-position": SavedPlace,
+    "presentation-position": SavedPosition,
     "presentation-status": PresentationStatus,
     "progress": Record,
     "recording-header": RecordingHeader,

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import pghalab
-from pghalab.actions import ACTIONS, PLACES, overlap
+from pghalab.actions import ACTIONS, KEY_CONTEXTS, contexts_overlap
 from pghalab.cli import main
 from pghalab.keymap import NO_KEY, format_key, keys_of, load, normalize_key, parse
 from pghalab.lab.host import user_settings
@@ -43,18 +43,18 @@ def read(text: str) -> tuple[dict[str, tuple[str, ...]], list[str]]:
 
 def test_important_actions_have_two_keys() -> None:
     assert [name for name in VITAL if len(keys_of(name, {})) < 2] == []
-    leave = {action.action for action in PLACES["app"].actions if action.name.startswith("quit")}
+    leave = {action.action for action in KEY_CONTEXTS["app"].actions if action.name.startswith("quit")}
     assert leave == {"quit"}
 
 
 def test_action_ids_are_unique_and_keys_have_textual_names() -> None:
-    assert len(ACTIONS) == sum(len(place.actions) for place in PLACES.values())
+    assert len(ACTIONS) == sum(len(place.actions) for place in KEY_CONTEXTS.values())
     for name in ACTIONS:
         assert [normalize_key(key) for key in keys_of(name, {})] == list(keys_of(name, {})), name
 
 
 def test_keys_of_a_screen_are_unique() -> None:
-    for place in PLACES.values():
+    for place in KEY_CONTEXTS.values():
         keys = [key for action in place.actions for key in action.keys.split(",")]
         assert len(set(keys)) == len(keys), place.title
 
@@ -81,7 +81,9 @@ def test_keys_added_after_the_first_release_are_marked() -> None:
 def test_texts_name_only_known_actions() -> None:
     for path in Path(pghalab.__file__).parent.rglob("*.py"):
         source = path.read_text()
-        unknown = {name for name in re.findall(r"\{([a-z-]+\.[a-z-]+)\}", source) if name.partition(".")[0] in PLACES}
+        unknown = {
+            name for name in re.findall(r"\{([a-z-]+\.[a-z-]+)\}", source) if name.partition(".")[0] in KEY_CONTEXTS
+        }
         if unknown := unknown - set(ACTIONS):
             # In an f-string, the same form is an expression.
             texts = [node.value for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Constant)]
@@ -189,8 +191,12 @@ def test_reserved_keys_are_refused(line: str, message: str) -> None:
 
 
 def test_screens_without_overlap_share_keys() -> None:
-    assert not overlap("home", "lesson") and overlap("quorum", "lesson") and overlap("question", "app")
-    assert not overlap("confirm", "app")
+    assert (
+        not contexts_overlap("home", "lesson")
+        and contexts_overlap("quorum", "lesson")
+        and contexts_overlap("question", "app")
+    )
+    assert not contexts_overlap("confirm", "app")
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from pghalab.course.recording import SHIPPED, read_recording, to_played, write_recording
+from pghalab.course.recording import SHIPPED, read_recording, serialize_run, write_recording
 from tests.recorders import lessons as lessons_module
 from tests.recorders.course import list_recordable, replace_lessons
 from tests.recorders.faults import find_faults
@@ -112,7 +112,7 @@ def test_unchanged_lesson_is_replaced_whole_and_the_others_stay(shipped, parts, 
 def test_lesson_does_not_inherit_a_source_that_it_has_not_read(parts, tmp_path):
     bare = tmp_path / "bare.gz"
     joined = tmp_path / "joined.gz"
-    bare.write_bytes(write_recording(parts["lag"].head, [json.dumps(to_played(parts["lag"].runs[0])).encode()]))
+    bare.write_bytes(write_recording(parts["lag"].head, [json.dumps(serialize_run(parts["lag"].runs[0])).encode()]))
     joined.write_bytes(join_lessons(parts["lag"].head, [parts["backup"], read_lessons(bare, COURSE)["lag"]]))
     recorded = read_recording(joined)
     *_, before, first = recorded.steps.values()

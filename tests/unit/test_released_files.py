@@ -8,7 +8,7 @@ from collections import Counter
 import pytest
 
 from pghalab import keymap
-from pghalab.codec import from_json, tagged
+from pghalab.codec import from_json, to_tagged_json
 from pghalab.course import events
 from pghalab.course.journal import Journal
 from pghalab.course.journal.cluster_history import ClusterTimeline
@@ -131,7 +131,7 @@ def test_events_of_a_run():
         "StepEnded": events.StepEnded,
     }
     for line in lines:
-        written = tagged(from_json(classes_by_wire_name[line["event"]], line))
+        written = to_tagged_json(from_json(classes_by_wire_name[line["event"]], line))
         del line["at"]
         assert keep_released_fields(written, line) == line
 

@@ -238,7 +238,7 @@ class ConsoleProcess:
     async def _read(self, process: asyncio.subprocess.Process) -> None:
         """Read all output until the process ends, also without a browser: a full pipe would block the console."""
         assert process.stdout is not None and process.stderr is not None
-        errors = asyncio.create_task(_read_end(process.stderr))
+        errors = asyncio.create_task(_read_tail(process.stderr))
         service = _Service(process, self)
         try:
             await service.run()
@@ -309,7 +309,7 @@ class _Service(AppService):
                 await handle(await output.readexactly(size))
 
 
-async def _read_end(stream: asyncio.StreamReader, max_bytes: int = 4000) -> str:
+async def _read_tail(stream: asyncio.StreamReader, max_bytes: int = 4000) -> str:
     """Read everything, and return the end of it."""
     tail = b""
     while data := await stream.read(65536):

@@ -21,9 +21,9 @@ from pghalab.course.parsing.discovery import read_chosen_definition
 from pghalab.course.parsing.lab_settings import fit_settings
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.lesson_progress import (
-    credit_own_steps,
+    credit_reopened_steps,
     forget_cluster,
-    list_lasting_steps,
+    list_surviving_steps,
     restore_progress,
 )
 from pghalab.course.progress.progress import Progress
@@ -36,8 +36,8 @@ from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, NodeLimits, default_settings, load_settings, save_settings
-from pghalab.lab.snapshots.clone import fits
-from pghalab.lab.snapshots.store import SnapshotInfo, find, restoring
+from pghalab.lab.snapshots.clone import is_restorable
+from pghalab.lab.snapshots.store import SnapshotInfo, find, find_unfinished_restore
 from pghalab.lab.types import LabError, Report, ReportLine
 from pghalab.session.lesson_start import wait_for_replicas
 from pghalab.session.snapshots import restore, restore_without_console
@@ -136,7 +136,7 @@ async def _create(lab: LocalLab, snapshot: SnapshotInfo | None) -> None:
         log.info("%s: %s", lab.name, str(line).strip())
 
     volumes = await (await lab.engine()).volumes()
-    if interrupted := restoring(volumes, lab.name):
+    if interrupted := find_unfinished_restore(volumes, lab.name):
         # It may be the participant's own snapshot.
         await restore_lab(lab, find(volumes, lab.name, interrupted), report)
     elif snapshot is None or all(container.state != "absent" for container in await lab.containers()):
@@ -148,7 +148,7 @@ async def _create(lab: LocalLab, snapshot: SnapshotInfo | None) -> None:
 async def restore_lab(lab: LocalLab, snapshot: SnapshotInfo, report: Report) -> str:
     """Restore a snapshot, and return its name in this lab."""
     source = snapshot
-    if not fits(lab.settings, source):
+    if not is_restorable(lab.settings, source):
         snapshot = await lab.clone(source, report)
     if source.lab == lab.name:
         await restore_without_console(lab, report, name=snapshot.name)
@@ -173,7 +173,7 @@ def _adopt_progress(lab: LocalLab, course: Course, source: SnapshotInfo) -> list
     done_before = set(progress.done())
     beginning = [step for lesson in course.lessons if lesson.id == place.before for step in lesson.steps]
     progress.forget_runs(step.id for step in beginning if step.kind.acts)
-    lasting = list_lasting_steps(progress, course, place.before)
+    lasting = list_surviving_steps(progress, course, place.before)
 
     names = LabNames.from_lab(lab)
     source_names = replace(names, subnet=source.settings.get(SUBNET, names.subnet), network=source.network)
@@ -184,7 +184,7 @@ def _adopt_progress(lab: LocalLab, course: Course, source: SnapshotInfo) -> list
 
     values = {**progress.values(), **place.values}
     restore_progress(progress, course, done, place.last, values, place.prepared, lasting=lasting)
-    credit_own_steps(progress, course, place.before)
+    credit_reopened_steps(progress, course, place.before)
     progress.save()
     reopened = done_before.difference(progress.done())
     return [page.id for lesson in course.lessons for page in lesson.pages if page.id in reopened]

@@ -23,7 +23,7 @@ from pghalab.lab.deploy import lifecycle
 from pghalab.lab.deploy.planning import survey_engine
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host.paths import lab_folder, state_dir, state_root
-from pghalab.lab.snapshots.store import SnapshotInfo, list_finished, restoring, unused_name
+from pghalab.lab.snapshots.store import SnapshotInfo, find_unfinished_restore, list_finished, unused_name
 from pghalab.lab.types import LabError, Report
 from pghalab.session.snapshots import read_position
 
@@ -62,7 +62,7 @@ class EngineLabs:
             volumes = await (await opened.engine()).volumes()
             states = {container.state for container in await opened.containers()}
             # An interrupted restore left nothing to save: its lab was saved before.
-            if not restoring(volumes, lab) and states != {"absent"}:
+            if not find_unfinished_restore(volumes, lab) and states != {"absent"}:
                 if "paused" in states:
                     await opened.start(report)
                 name = unused_name(save_as, list_finished(volumes, lab))

@@ -47,7 +47,7 @@ async def prepare_lesson(lesson: str, report: Report, group: str = FIRST_GROUP) 
     continues.
     """
     course = load_course()
-    shared = find_shared(course, lesson)
+    shared = find_snapshot_lesson(course, lesson)
     prepared = await _read_prepared(course, group)
     if shared not in prepared:
         number = next(candidate.number for candidate in course.lessons if candidate.id == lesson)
@@ -75,7 +75,7 @@ async def _prepare(
             (state_dir(name) / "progress.json").unlink(missing_ok=True)
             await lab.down(volumes=True)
     # `create_labs` reports that a lab is ready, but this one only has its nodes then.
-    await create_labs([name], find_start(course, lesson.id, prepared), report_nothing)
+    await create_labs([name], find_earlier_snapshot(course, lesson.id, prepared), report_nothing)
     async with open_lab(name, course.definition, doing=COURSE, link=True) as lab:
         runner = Runner.open(lab, state_dir(name), course=course)
         for attempt in range(1, MAX_ATTEMPTS + 1):
@@ -104,7 +104,7 @@ async def _lock_preparation() -> AsyncGenerator[None, None]:
         yield
 
 
-def find_shared(course: Course, lesson_id: str) -> str:
+def find_snapshot_lesson(course: Course, lesson_id: str) -> str:
     """Return the id of the lesson whose snapshot is used for `lesson_id`.
 
     Lessons that begin with the complete cluster use that of the first such lesson. Any other lesson has its own
@@ -129,7 +129,7 @@ def name_lab(lesson: str, group: str = FIRST_GROUP) -> str:
     return prefix + sha256(lesson.encode()).hexdigest()[:16]
 
 
-def find_start(course: Course, lesson_id: str, prepared: Mapping[str, SnapshotInfo]) -> SnapshotInfo | None:
+def find_earlier_snapshot(course: Course, lesson_id: str, prepared: Mapping[str, SnapshotInfo]) -> SnapshotInfo | None:
     """Return the snapshot of the nearest earlier lesson that was prepared; None if there is none."""
     ids = [lesson.id for lesson in course.lessons]
     for earlier in reversed(ids[: ids.index(lesson_id)]):

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from rich.cells import cell_len, set_cell_size
 from textual.content import Content
 
-from pghalab.classroom.board import Board, BoardRow, LessonCount, Poll, describe_undone
+from pghalab.classroom.board import Board, BoardRow, LessonCount, Poll, describe_incomplete_steps
 from pghalab.cluster.health import Health
 from pghalab.text import format_count, one_line
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
@@ -188,7 +188,7 @@ def render_details(row: BoardRow) -> Content:
     )
     lines = [first, cluster, Content(" · ").join(facts)]
     if row.undone:
-        lines.append(plain(one_line(describe_undone(row)), WARN))
+        lines.append(plain(one_line(describe_incomplete_steps(row)), WARN))
     return Content("\n").join(lines)
 
 

@@ -26,7 +26,7 @@ class ParticipantHelpScreen(HelpScreen):
     ParticipantHelpScreen .ask Button { margin: 0 2 0 0; }
     """
 
-    def compose_first(self) -> ComposeResult:
+    def compose_introduction(self) -> ComposeResult:
         """Create the button."""
         waits = bool(self._reporter.help_since)
         with Horizontal(classes="ask"):

@@ -74,7 +74,7 @@ PARTICIPANT = ConsolePolicy(
         )
     ),
     commands=frozenset(("Theme", "Keys", "Maximize", "Minimize", "Screenshot")),
-    own_machine=False,
+    is_users_machine=False,
     has_instructor=True,
 )
 """The allowlist of the actions, menu entries and palette commands that a participant may use."""

@@ -12,7 +12,7 @@ from pghalab.codec import from_json, to_json
 from pghalab.lab.host.json_lines import JsonLines, keep_connected
 from pghalab.lab.types import LabError
 
-LATE_SECONDS = 900.0
+QUEUED_NOTICE_SECONDS = 900.0
 """Seconds for which the instructor's message is queued for a console that is closed."""
 DIAGNOSIS_SECONDS = 30.0
 """The timeout for a console to diagnose its lab, long enough for a busy machine."""
@@ -35,7 +35,7 @@ class StatusClient:
         self._on_status = on_status
         self._read_last = read_last
         self._console: JsonLines | None = None
-        self._late_notice: tuple[float, str] | None = None
+        self._queued_notice: tuple[float, str] | None = None
         """The last message that could not be sent yet, and when that was."""
         self._diagnosis: asyncio.Future[tuple[LabProblem, ...]] | None = None
         self._question = ""
@@ -57,9 +57,9 @@ class StatusClient:
         self._console = console
         if self._question:
             console.send({"question": self._question})
-        if self._late_notice is not None and time.monotonic() - self._late_notice[0] < LATE_SECONDS:
-            console.send({"notice": self._late_notice[1]})
-        self._late_notice = None
+        if self._queued_notice is not None and time.monotonic() - self._queued_notice[0] < QUEUED_NOTICE_SECONDS:
+            console.send({"notice": self._queued_notice[1]})
+        self._queued_notice = None
         try:
             async for message in console:
                 match message:
@@ -78,7 +78,7 @@ class StatusClient:
     def send_notice(self, text: str) -> None:
         """Show the participant a message, now or once the console is running again."""
         if self._console is None or not self._console.send({"notice": text}):
-            self._late_notice = time.monotonic(), text
+            self._queued_notice = time.monotonic(), text
 
     def set_question(self, step: str) -> None:
         """Let the console hide the right answer to this step's question; an empty id shows it again."""

@@ -42,7 +42,7 @@ class ParticipantAnswer:
 
 
 @dataclass(frozen=True, slots=True)
-class UndoneStep:
+class IncompleteStep:
     """A step with a command that a participant has left without completing it."""
 
     step: str
@@ -84,5 +84,5 @@ class ParticipantStatus:
     """When the participant asked for help, as `time.time`; 0 if they need none."""
     answers: tuple[ParticipantAnswer, ...] = ()
     """The participant's answers to all questions so far, in the order of the course."""
-    undone: tuple[UndoneStep, ...] = ()
+    undone: tuple[IncompleteStep, ...] = ()
     """The steps that failed or were skipped during the class, in the order of the course, without the open step."""

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Any
 
 from pghalab.classroom.status.messages import (
     MAX_TEXT_CHARACTERS,
+    IncompleteStep,
     LabProblem,
     ParticipantAnswer,
     ParticipantStatus,
-    UndoneStep,
 )
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.health import Health, judge_health
@@ -75,7 +75,7 @@ class StatusReporter:
         """The step and the deadline of each typed command whose step's checks may still pass."""
         self._skipped_before: set[str] = set()
         """The steps that were skipped in the consoles that this one replaces."""
-        self._undone: tuple[UndoneStep, ...] = ()
+        self._undone: tuple[IncompleteStep, ...] = ()
         """The failed and skipped steps as last reported, by this console or by the one that it replaces."""
         self._has_served = False
         """A server has connected before, so this console's state is newer than the status that a server sends."""
@@ -242,14 +242,14 @@ class StatusReporter:
         step = course.step(step_id)
         lesson = course.lesson_of(step_id)
         visit = self._visit(step.id)
-        self._undone = self._list_undone(course, step)
+        self._undone = self._list_incomplete_steps(course, step)
         return ParticipantStatus(
             lesson=lesson.id,
             number=lesson.number,
             lesson_title=state.text(lesson.title),
             step=step.id,
             title=state.text(step.title),
-            at=lesson.number_page(step),
+            at=lesson.get_page_number(step),
             of=len(lesson.pages),
             since=visit.since,
             planned=self._plan(lesson)[step.id],
@@ -264,7 +264,7 @@ class StatusReporter:
             undone=self._undone,
         )
 
-    def _list_undone(self, course: Course, open_step: Step) -> tuple[UndoneStep, ...]:
+    def _list_incomplete_steps(self, course: Course, open_step: Step) -> tuple[IncompleteStep, ...]:
         """Return the steps that are not done, although they have failed or the participant is past them."""
         state = self._session.state
         undone = []
@@ -286,7 +286,7 @@ class StatusReporter:
                 # A step that ran in an earlier console may have been interrupted.
                 failed = step.id in self._failed or bool(state.get_record(step.id).ran)
                 if failed or skipped:
-                    undone.append(UndoneStep(step.id, f"{lesson.number} {state.text(step.title)}", failed))
+                    undone.append(IncompleteStep(step.id, f"{lesson.number} {state.text(step.title)}", failed))
         return tuple(undone)
 
     def _plan(self, lesson: Lesson) -> Mapping[str, float]:

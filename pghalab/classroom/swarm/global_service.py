@@ -13,7 +13,7 @@ from pghalab.classroom.models import Classroom, Participant, SwarmMachine, find_
 from pghalab.classroom.swarm.image import IMAGE, STATE_FOLDER
 from pghalab.codec import from_json, to_json
 from pghalab.lab.docker.client import Engine
-from pghalab.lab.lab_lock import RIGHT_LABEL
+from pghalab.lab.lab_lock import LOCK_LABEL
 from pghalab.lab.types import LabError
 
 SERVICE = "pghalab-class"
@@ -100,7 +100,7 @@ async def find_other_nodes(engine: Engine) -> list[SwarmNode]:
     return others
 
 
-def share_places(places: Sequence[Participant], capacities: Sequence[int]) -> list[tuple[Participant, ...]]:
+def distribute_places(places: Sequence[Participant], capacities: Sequence[int]) -> list[tuple[Participant, ...]]:
     """Distribute the participants' seats over machines that have room for `capacities` labs, and return each share.
 
     Each seat goes to the machine with the most remaining capacity.
@@ -161,15 +161,15 @@ async def remove_service(engine: Engine) -> None:
     api = engine.api
     for service in await engine.query("Listing the services", api.services, {"name": SERVICE}):
         if service["Spec"]["Name"] == SERVICE:
-            _require_own("service", service)
+            _require_pghalab_labels("service", service)
             await engine.remove(f"the service {SERVICE}", api.remove_service, service["ID"])
     for secret in await engine.query("Listing the secrets", api.secrets, {"name": SERVICE}):
         if secret["Spec"]["Name"] == SERVICE:
-            _require_own("secret", secret)
+            _require_pghalab_labels("secret", secret)
             await engine.remove(f"the secret {SERVICE}", api.remove_secret, secret["ID"])
 
 
-def _require_own(kind: str, item: Mapping[str, Any]) -> None:
+def _require_pghalab_labels(kind: str, item: Mapping[str, Any]) -> None:
     if not LABELS.items() <= (item["Spec"].get("Labels") or {}).items():
         raise LabError(
             f"The swarm has a {kind} {SERVICE} that pghalab did not create. It was not changed.",
@@ -233,15 +233,15 @@ def explain_task(machine: SwarmMachine, task: ServerTask | None, port: int) -> L
     )
 
 
-async def release_labs(engine: Engine) -> None:
+async def remove_stale_locks(engine: Engine) -> None:
     """Remove the locks that a killed server and its consoles left on the labs of this machine; raises LabError.
 
     The holders ended with their container. A new container has another PID namespace and cannot check their processes,
     so the locks would seem to be held.
     """
-    answer = await engine.query("Listing the locks", engine.api.volumes, {"label": RIGHT_LABEL})
+    answer = await engine.query("Listing the locks", engine.api.volumes, {"label": LOCK_LABEL})
     for volume in answer["Volumes"] or ():
-        if find_group(volume["Labels"][RIGHT_LABEL].partition("/")[0]):
+        if find_group(volume["Labels"][LOCK_LABEL].partition("/")[0]):
             await engine.remove("a lock", engine.api.remove_volume, volume["Name"])
 
 

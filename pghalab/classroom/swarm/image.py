@@ -14,7 +14,7 @@ from typing import Any
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.tasks import Cancellation, open_client, run_in_thread
 from pghalab.lab.host.junk_files import is_junk_file
-from pghalab.lab.image.base_image import find_image, labels_of, require_own
+from pghalab.lab.image.base_image import find_image, labels_of, require_built_by_pghalab
 from pghalab.lab.image.build import remove_replaced_image
 from pghalab.lab.image.builder import build_with_network, pack
 from pghalab.lab.types import Report
@@ -63,11 +63,11 @@ def _build(api: Any, nodes: str, course: Path | None, report: Report) -> str:
     files = _list_files(course)
     files["Dockerfile"] = _DOCKERFILE.encode()
     base = find_image(api, nodes)
-    require_own(nodes, base)
+    require_built_by_pghalab(nodes, base)
     content = hashlib.sha256(str(base.get("Id", "")).encode() + pack(files).getvalue()).hexdigest()
     image = find_image(api, IMAGE)
     if image:
-        require_own(IMAGE, image)
+        require_built_by_pghalab(IMAGE, image)
         if labels_of(image).get(CONTENT_LABEL) == content:
             return str(image["Id"])
     files["Dockerfile"] = _DOCKERFILE.format(nodes=nodes).encode()

@@ -50,7 +50,7 @@ async def share_places(classroom: Classroom, *, force: bool) -> Classroom:
         _require_capacity(
             ["this machine", *(node.name for node in nodes)], capacities, len(classroom.participants), force
         )
-        first, *others = global_service.share_places(classroom.participants, capacities)
+        first, *others = global_service.distribute_places(classroom.participants, capacities)
         machines = tuple(
             SwarmMachine(node.id, node.name, node.address, places)
             for node, places in zip(nodes, others, strict=True)
@@ -116,7 +116,7 @@ async def serve_machine() -> int:
     with lock_server():
         with closing(await asyncio.to_thread(Engine.connect)) as engine:
             assigned = await global_service.load_assignment(engine)
-            await global_service.release_labs(engine)
+            await global_service.remove_stale_locks(engine)
         if assigned is None:
             say("The class has no places on this machine.")
             return 0

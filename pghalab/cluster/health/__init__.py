@@ -14,7 +14,7 @@ from typing import Literal
 
 from pghalab.cluster.health.etcd import assess_etcd
 from pghalab.cluster.health.failover import assess_failover
-from pghalab.cluster.health.nodes import are_all_silent, assess_nodes
+from pghalab.cluster.health.nodes import are_all_unreachable, assess_nodes
 from pghalab.cluster.health.replicas import assess_replicas
 from pghalab.cluster.health.verdict import Verdict
 from pghalab.cluster.health.writes import assess_writes
@@ -64,7 +64,7 @@ def assess_cluster(cluster: ClusterState) -> Assessment:
 def judge_health(cluster: ClusterState) -> Health:
     """Return the overall health of the cluster, which sums up the five answers."""
     running = [row for row in cluster.nodes.value or () if row.container == "running"]
-    if cluster.nodes.error or are_all_silent(running):
+    if cluster.nodes.error or are_all_unreachable(running):
         return "unknown"
     if not running:
         return "empty"

@@ -15,7 +15,7 @@ def assess_etcd(cluster: ClusterState) -> Verdict:
     """Return whether etcd is working on all its members."""
     rows = cluster.nodes.value or ()
     view = cluster.etcd.value
-    if has_stopped(rows, view):
+    if are_all_services_stopped(rows, view):
         services = "etcd and Patroni are" if _knows_patroni(cluster) else "etcd is"
         return Verdict([ClusterAlert(AlertKind.NO_QUORUM, "critical", f"{services} not running")])
     if view is None or cluster.etcd.error is not None:
@@ -78,7 +78,7 @@ def _missing_member_alerts(view: EtcdView, rows: Sequence[NodeHealth]) -> list[C
     return [ClusterAlert(AlertKind.ETCD_MEMBER_DOWN, "warning", f"{problem}: {count}", tuple(missing))]
 
 
-def has_stopped(rows: Sequence[NodeHealth], view: EtcdView | None) -> bool:
+def are_all_services_stopped(rows: Sequence[NodeHealth], view: EtcdView | None) -> bool:
     """Whether etcd and Patroni have run before but do not run on any node, as after a restart of the machine."""
     running = [row for row in rows if row.container == "running"]
     stopped = all(row.etcd == "stopped" and row.patroni in ("stopped", "none") for row in running)

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.health.replicas import assess_replica, list_replicas
-from pghalab.cluster.health.verdict import Verdict, assess_connections, combine, get_current_view, warn
+from pghalab.cluster.health.verdict import Verdict, assess_connections, combine, get_current_patroni_view, warn
 from pghalab.cluster.models import ClusterAlert, ClusterState, Connectivity, NodeHealth, PatroniMember
 from pghalab.text import join_words
 
@@ -15,7 +15,7 @@ _UNKNOWN = Verdict(unknown=("whether a replica could take over",))
 
 def assess_failover(cluster: ClusterState) -> Verdict:
     """Return whether a replica would become the leader, and serve clients and replicas, if the leader failed now."""
-    view = get_current_view(cluster)
+    view = get_current_patroni_view(cluster)
     if view is None:
         return _UNKNOWN
     replicas = list_replicas(view)

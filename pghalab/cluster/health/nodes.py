@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 from typing import Final
 
 from pghalab.cluster.alert_kind import AlertKind
-from pghalab.cluster.health.verdict import Verdict, get_current_view
+from pghalab.cluster.health.verdict import Verdict, get_current_patroni_view
 from pghalab.cluster.models import ClusterAlert, ClusterState, NodeHealth, PatroniMember, PatroniView
 from pghalab.cluster.primaries import find_primaries
 from pghalab.suggested_commands import complete_commands
@@ -18,14 +18,14 @@ _DOWN: Final = ("paused", "exited", "created", "absent", "foreign")
 def assess_nodes(cluster: ClusterState) -> Verdict:
     """Return whether all machines are up, and their database servers are Patroni members that can archive their WAL."""
     rows = cluster.nodes.value or ()
-    view = get_current_view(cluster)
+    view = get_current_patroni_view(cluster)
     machines = find_machine_alerts(rows)
-    members = [] if view is None else _member_alerts(cluster, view, _list_named(machines))
-    strays = _stray_alerts(cluster, _list_named(members))
+    members = [] if view is None else _member_alerts(cluster, view, _list_affected_nodes(machines))
+    strays = _separate_cluster_alerts(cluster, _list_affected_nodes(members))
     return Verdict([*members, *strays, *machines, *_archive_alerts(rows)], _list_unknown(cluster, view))
 
 
-def are_all_silent(rows: Sequence[NodeHealth]) -> bool:
+def are_all_unreachable(rows: Sequence[NodeHealth]) -> bool:
     """Return whether containers are running, but pghalab has no SSH connection to any of them."""
     running = [row for row in rows if row.container == "running"]
     return bool(running) and all(row.ssh != "up" for row in running)
@@ -33,7 +33,7 @@ def are_all_silent(rows: Sequence[NodeHealth]) -> bool:
 
 def find_machine_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
     """Return the problems of containers and of their network, which affect all services there."""
-    return [*_node_alerts(rows), *_silence_alerts(rows), *_firewall_alerts(rows)]
+    return [*_node_alerts(rows), *_ssh_alerts(rows), *_firewall_alerts(rows)]
 
 
 def _list_unknown(cluster: ClusterState, view: PatroniView | None) -> list[str]:
@@ -52,7 +52,7 @@ def _list_unknown(cluster: ClusterState, view: PatroniView | None) -> list[str]:
     return unknown
 
 
-def _list_named(alerts: Sequence[ClusterAlert]) -> set[str]:
+def _list_affected_nodes(alerts: Sequence[ClusterAlert]) -> set[str]:
     return {name for alert in alerts for name in alert.nodes}
 
 
@@ -81,13 +81,13 @@ def _count_nodes(names: Sequence[str], rows: Sequence[NodeHealth]) -> str:
     return f"{'all nodes' if len(names) == len(rows) else join_words(names)} are"
 
 
-def _silence_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
+def _ssh_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
     """Return an alert for running nodes without an SSH connection. Their services may still be working."""
     silent = [row for row in rows if row.container not in _DOWN and not row.moved and row.ssh in ("down", "refused")]
     names = tuple(row.name for row in silent)
     if not names:
         return []
-    if are_all_silent(rows) and all(row.ssh == "down" for row in silent):
+    if are_all_unreachable(rows) and all(row.ssh == "down" for row in silent):
         return [
             ClusterAlert(AlertKind.NODE_DOWN, "warning", "the state is unknown: the nodes do not answer in time", names)
         ]
@@ -151,7 +151,7 @@ def _describe_missing_patroni(row: NodeHealth, member: PatroniMember | None) -> 
     return "Patroni on ", " does not answer"
 
 
-def _stray_alerts(cluster: ClusterState, named: Collection[str]) -> list[ClusterAlert]:
+def _separate_cluster_alerts(cluster: ClusterState, named: Collection[str]) -> list[ClusterAlert]:
     """Return an alert for each of the cluster's database nodes that accepts writes in a separate cluster.
 
     The nodes in `named` have an alert already, and are skipped. So are the lab's spare nodes, on which lessons build

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pghalab.cluster.alert_kind import AlertKind
-from pghalab.cluster.health.verdict import Verdict, combine, get_current_view, warn
+from pghalab.cluster.health.verdict import Verdict, combine, get_current_patroni_view, warn
 from pghalab.cluster.models import Answer, ClusterAlert, ClusterState, NodeHealth, PatroniMember, PatroniView
 from pghalab.text import join_words
 
 
 def assess_replicas(cluster: ClusterState) -> Verdict:
     """Return whether all replicas are receiving the leader's WAL."""
-    view = get_current_view(cluster)
+    view = get_current_patroni_view(cluster)
     if view is None or view.leader is None:
         return Verdict(unknown=["whether the replicas are following a leader"])
     replicas = list_replicas(view)
@@ -35,7 +35,7 @@ def assess_replica(cluster: ClusterState, member: PatroniMember, leader: str) ->
         return warn(
             AlertKind.REPLICA_NOT_STREAMING, f"{member.name} is not streaming (state: {member.state})", member.name
         )
-    answer, reason = follow_chain(cluster, member.name, leader)
+    answer, reason = trace_replication_chain(cluster, member.name, leader)
     if answer == "unknown":
         return Verdict(unknown=[f"whether {member.name} is receiving WAL: {reason}"])
     if answer == "no":
@@ -45,7 +45,7 @@ def assess_replica(cluster: ClusterState, member: PatroniMember, leader: str) ->
     return Verdict()
 
 
-def follow_chain(cluster: ClusterState, replica: str, leader: str) -> tuple[Answer, str]:
+def trace_replication_chain(cluster: ClusterState, replica: str, leader: str) -> tuple[Answer, str]:
     """Return whether a replica's chain of upstream servers delivers WAL from the leader, and the reason if not."""
     chain: list[str] = []
     name = replica

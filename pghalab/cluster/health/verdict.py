@@ -67,7 +67,7 @@ def assess_connections(
     return Verdict(alerts, unknown)
 
 
-def get_current_view(cluster: ClusterState) -> PatroniView | None:
+def get_current_patroni_view(cluster: ClusterState) -> PatroniView | None:
     """Return the state of the Patroni cluster; None before its bootstrap, or if its keys from etcd may be stale."""
     view = cluster.patroni.value
     if view is None or not view.system_id or cluster.patroni.error:

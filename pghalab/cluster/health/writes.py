@@ -5,9 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pghalab.cluster.alert_kind import AlertKind
-from pghalab.cluster.health.verdict import Verdict, combine, get_current_view, warn
+from pghalab.cluster.health.verdict import Verdict, combine, get_current_patroni_view, warn
 from pghalab.cluster.models import ClusterAlert, ClusterState, NodeHealth, PatroniView, Severity
-from pghalab.cluster.primaries import describe_read_only_defaults, describe_writers, find_primaries, find_writers
+from pghalab.cluster.primaries import (
+    describe_read_only_defaults,
+    describe_split_brain,
+    find_primaries,
+    find_writable_servers,
+)
 from pghalab.cluster.write_status import judge_writes
 from pghalab.text import join_words
 
@@ -18,7 +23,7 @@ def assess_writes(cluster: ClusterState) -> Verdict:
     In a standby cluster, return whether the standby leader is receiving WAL from its upstream instead.
     """
     rows = cluster.nodes.value or ()
-    view = get_current_view(cluster)
+    view = get_current_patroni_view(cluster)
     alerts = _outage_alerts(cluster)
     if view is not None:
         alerts += _leader_alerts(view, rows, "critical" if alerts else "warning")
@@ -68,7 +73,7 @@ def _leader_alerts(view: PatroniView, rows: Sequence[NodeHealth], severity: Seve
     holder = view.holder
     if holder is None or not holder.answers:
         runs_alone = any(row.name == view.leader and row.patroni == "stopped" and row.accepts_writes for row in rows)
-        text = _describe_lone_leader(view) if runs_alone else describe_silent_leader(view)
+        text = _describe_leader_without_patroni(view) if runs_alone else describe_silent_leader(view)
         return [ClusterAlert(AlertKind.LEADER_SILENT, severity, text, (view.leader,))]
     if holder.writes is False and not view.is_standby:
         text = f"{view.leader} holds the leader key but is read-only"
@@ -81,7 +86,7 @@ def describe_silent_leader(view: PatroniView) -> str:
     return f"{view.leader} holds the leader key but does not answer{_describe_expiry(view)}"
 
 
-def _describe_lone_leader(view: PatroniView) -> str:
+def _describe_leader_without_patroni(view: PatroniView) -> str:
     return f"the leader {view.leader} accepts writes, but its Patroni is not running{_describe_expiry(view)}"
 
 
@@ -95,10 +100,10 @@ def _writer_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
     A primary with `default_transaction_read_only` counts too, because a client can override that setting.
     """
     primaries = find_primaries(rows)
-    writing = find_writers(rows)
+    writing = find_writable_servers(rows)
     if len(primaries) < 2:
         return []
-    text = describe_writers(writing) if len(writing) > 1 else f"{join_words(primaries)} are primaries"
+    text = describe_split_brain(writing) if len(writing) > 1 else f"{join_words(primaries)} are primaries"
     if read_only := describe_read_only_defaults(rows):
         text += f"; {read_only}"
     unmanaged = [row.name for row in rows if row.name in primaries and row.patroni == "stopped"]

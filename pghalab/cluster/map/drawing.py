@@ -18,10 +18,10 @@ from pghalab.cluster.map.machines import (
     NO_MACHINE,
     POWER_OFF,
     SHORT_TEXTS,
-    Link,
     MapNode,
+    ReplicationLink,
     list_links,
-    list_rows,
+    list_machine_rows,
 )
 from pghalab.cluster.map.overlay import Area, Overlay
 from pghalab.cluster.models import ClusterState, WriterStatus
@@ -90,7 +90,7 @@ def lay_out_map(cluster: ClusterState, width: int, height: int, overlay: Overlay
         if size.is_large and (size.width < _MIN_LARGE_BOX_COLUMNS or not height):
             continue
         if overlay is None:
-            drawing = _Drawing(cluster, list_rows(cluster), size, width)
+            drawing = _Drawing(cluster, list_machine_rows(cluster), size, width)
         else:
             drawing = _OverlaidDrawing(cluster, overlay, size, width)
         lines = drawing.draw()
@@ -99,7 +99,7 @@ def lay_out_map(cluster: ClusterState, width: int, height: int, overlay: Overlay
     return MapLayout(lines, size.total, drawing.areas)
 
 
-def describe_missing(cluster: ClusterState) -> Cell | None:
+def get_placeholder(cluster: ClusterState) -> Cell | None:
     """Return the placeholder (an error, or "reading…") to show instead of the map; None once the nodes were polled."""
     if cluster.nodes.value is not None:
         return None
@@ -133,7 +133,7 @@ class _Drawing:
         self._links = [link for link in list_links(cluster) if {link.source, link.target} <= self._left.keys()]
 
     def draw(self) -> tuple[Line, ...]:
-        if (missing := describe_missing(self._cluster)) is not None:
+        if (missing := get_placeholder(self._cluster)) is not None:
             return ((missing,),)
         writers = legend.list_writers(self._cluster)
         below = [writer for writer in writers if writer.server in self._lower]
@@ -156,7 +156,7 @@ class _Drawing:
         if below:
             self._draw_writes(below, y, y - 1, "▲")
             y = self._write_lines(y + 1, legend.draw_shop(self._cluster, below, self._size.total))
-        keys = legend.draw_keys(self._cluster, self._size.total)
+        keys = legend.draw_leader_keys(self._cluster, self._size.total)
         lines = [legend.draw_etcd(self._cluster), *keys, *legend.list_notes(self._cluster)]
         self._write_lines(y + 1 if self._size.is_large else y, lines)
         return self._canvas.lines
@@ -219,18 +219,18 @@ class _Drawing:
         running = {row.name for row in self._cluster.nodes.value or () if row.postgres == "running"}
         for writer in sorted(writers, key=is_down, reverse=True):
             if writer.runs and writer.server in self._left:
-                x = self._find_write_port(writer.server)
+                x = self._find_write_arrow_column(writer.server)
                 if is_down(writer) or writer.server not in running:
                     self._canvas.write(x, y, Cell("✗", "bad", bold=True))
                 else:
                     self._canvas.write(x, y, Cell("│", "ok"))
                     self._canvas.write(x, frame, Cell(head, "ok"))
 
-    def _find_write_port(self, name: str) -> int:
+    def _find_write_arrow_column(self, name: str) -> int:
         """Return the column in which a writer's arrow meets a box."""
         return self._left[name] + self._size.width // 2
 
-    def _find_port(self, name: str, *, sends: bool) -> int:
+    def _find_link_column(self, name: str, *, sends: bool) -> int:
         """Return the column in which a server's outgoing (`sends`) or incoming replication link meets its box.
 
         A cascading replica has one column for each direction. Its shortest link within its row of boxes gets the nearer
@@ -253,8 +253,8 @@ class _Drawing:
         return (source in self._lower) != (target in self._lower)
 
     def _find_span(self, source: str) -> range:
-        ports = [self._find_port(link.target, sends=False) for link in self._links if link.source == source]
-        ports.append(self._find_port(source, sends=True))
+        ports = [self._find_link_column(link.target, sends=False) for link in self._links if link.source == source]
+        ports.append(self._find_link_column(source, sends=True))
         return range(min(ports), max(ports) + 1)
 
     def _assign_lanes(self) -> dict[str, int]:
@@ -272,11 +272,11 @@ class _Drawing:
         links = [link for link in self._links if link.source == source]
         best = min(links, key=lambda link: list(_ARROWS).index(link.state))
         _, _, tone = _ARROWS[best.state]
-        start = self._find_port(source, sends=True)
+        start = self._find_link_column(source, sends=True)
         ends = {start: lower if source in self._lower else upper}
         self._canvas.write(start, ends[start], Cell("┴" if source in self._lower else "┬", tone))
         for link in links:
-            x = self._find_port(link.target, sends=False)
+            x = self._find_link_column(link.target, sends=False)
             ends[x] = lower if link.target in self._lower else upper
             self._canvas.write(x, ends[x], _draw_head(link, downwards=link.target in self._lower))
         self._canvas.connect(lane, ends, tone, dashed=best.state in ("doubtful", "stalled"))
@@ -286,13 +286,13 @@ class _OverlaidDrawing(_Drawing):
     """Draws a map with an overlay. Only the database servers have boxes; the other nodes are named in the etcd line."""
 
     def __init__(self, cluster: ClusterState, overlay: Overlay, size: _Size, width: int) -> None:
-        super().__init__(cluster, list_rows(cluster)[:1], size, width)
+        super().__init__(cluster, list_machine_rows(cluster)[:1], size, width)
         self._overlay = overlay
 
     def draw(self) -> tuple[Line, ...]:
         # Above etcd are the shop, its arrow, the boxes and a lane. Large boxes have a spare lane.
         etcd_row = self._size.height + (4 if self._size.is_large else 3)
-        if (missing := describe_missing(self._cluster)) is not None:
+        if (missing := get_placeholder(self._cluster)) is not None:
             self._canvas.write(0, 0, missing)
         else:
             self._draw_servers(etcd_row)
@@ -333,8 +333,8 @@ class _OverlaidDrawing(_Drawing):
         label = self._overlay.labels.get(name)
         return f" {truncate(label, self._size.width - 5)} " if label else ""
 
-    def _find_write_port(self, name: str) -> int:
-        return max(super()._find_write_port(name), self._left[name] + 1 + len(self._fit_label(name)))
+    def _find_write_arrow_column(self, name: str) -> int:
+        return max(super()._find_write_arrow_column(name), self._left[name] + 1 + len(self._fit_label(name)))
 
     def _draw_members(self, y: int) -> None:
         names = [row.name for row in self._cluster.nodes.value or ()]
@@ -354,7 +354,7 @@ class _OverlaidDrawing(_Drawing):
         self._canvas.write(x, y, *state)
 
     def _describe_member(self, name: str, *, has_label: bool) -> Line:
-        mark = legend.mark_node(self._cluster, name)
+        mark = legend.get_etcd_member_mark(self._cluster, name)
         if name in self._left:
             return (mark, Cell(" "))
         is_selected = name == self._overlay.selected
@@ -367,9 +367,9 @@ class _OverlaidDrawing(_Drawing):
     def _draw_key(self, y: int) -> None:
         view = self._cluster.patroni.value
         note = Cell("  maintenance mode" if view is not None and view.paused else "", "warn")
-        self._canvas.write(0, y, *legend.draw_key(self._cluster, self._size.total - len(note.text)), note)
+        self._canvas.write(0, y, *legend.draw_leader_key(self._cluster, self._size.total - len(note.text)), note)
 
 
-def _draw_head(link: Link, *, downwards: bool) -> Cell:
+def _draw_head(link: ReplicationLink, *, downwards: bool) -> Cell:
     up, down, tone = _ARROWS[link.state]
     return Cell(down if downwards else up, tone)

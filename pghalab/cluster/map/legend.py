@@ -11,9 +11,9 @@ from typing import Final
 
 from pghalab.cluster.models import ClusterState, EtcdEndpoint, EtcdView, WriterStatus
 from pghalab.cluster.render.patroni import list_other_clusters
-from pghalab.cluster.render.writes import draw_seconds
+from pghalab.cluster.render.writes import draw_sparkline
 from pghalab.cluster.tables import Cell, Line, measure_line
-from pghalab.cluster.write_status import describe_writes, is_down, name_writer
+from pghalab.cluster.write_status import describe_writes, get_writer_label, is_down
 from pghalab.cluster.writers import HISTORY_SECONDS
 from pghalab.text import format_count, one_line, truncate
 
@@ -46,7 +46,7 @@ def draw_shop(
             return []
         cell = Cell(status.text, "quiet") if status.tone == "ok" else replace(status, bold=False)
         return [(cell,)]
-    names = [truncate(name_writer(writer), MAX_NAME_CHARACTERS) for writer in writers]
+    names = [truncate(get_writer_label(writer), MAX_NAME_CHARACTERS) for writer in writers]
     label = max(LABEL_COLUMNS - 1, *map(len, names)) + 1
     # With several writers, only the server's name shows which arrow belongs to which writer.
     facts = [_describe_writer(writer, names_server=names_server or len(writers) > 1) for writer in writers]
@@ -54,7 +54,7 @@ def draw_shop(
     facts_width = max(len(" down 100 s"), *map(measure_line, facts))
     length = max(1, min(width - label - facts_width, HISTORY_SECONDS))
     return [
-        (Cell(name.ljust(label), bold=True), *draw_seconds(writer, length, "·"), *fact)
+        (Cell(name.ljust(label), bold=True), *draw_sparkline(writer, length, "·"), *fact)
         for name, writer, fact in zip(names, writers, facts, strict=True)
     ]
 
@@ -91,7 +91,7 @@ def describe_etcd(cluster: ClusterState, *, brief: bool) -> Cell:
     return _describe_quorum(view, brief=brief)
 
 
-def mark_node(cluster: ClusterState, node: str) -> Cell:
+def get_etcd_member_mark(cluster: ClusterState, node: str) -> Cell:
     """Return the status symbol of a node's etcd member."""
     view = cluster.etcd.value
     if view is None or cluster.etcd.error:
@@ -124,7 +124,7 @@ def _describe_quorum(view: EtcdView, *, brief: bool) -> Cell:
     return Cell("quorum" if brief else f"quorum, can lose {view.can_lose}", "quiet" if view.can_lose else "warn")
 
 
-def draw_key(cluster: ClusterState, width: int) -> Line:
+def draw_leader_key(cluster: ClusterState, width: int) -> Line:
     """Return the holder of the leader key, and its countdown if it is not renewed; empty without a cluster."""
     view = cluster.patroni.value
     label = Cell("key".ljust(LABEL_COLUMNS), bold=True)
@@ -144,9 +144,9 @@ def draw_key(cluster: ClusterState, width: int) -> Line:
     return (*holder, *bar, Cell(f" expires in {view.lease_left} s", "warn", bold=True))
 
 
-def draw_keys(cluster: ClusterState, width: int) -> list[Line]:
+def draw_leader_keys(cluster: ClusterState, width: int) -> list[Line]:
     """Return the line of the leader key. With several clusters, each has a line that names it."""
-    own = draw_key(cluster, width)
+    own = draw_leader_key(cluster, width)
     view = cluster.patroni.value
     others = list_other_clusters(cluster)
     if view is None or not own or not others:

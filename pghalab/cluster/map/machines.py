@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Final, Literal
 
 from pghalab.cluster.models import ClusterState, NodeHealth, PatroniMember
-from pghalab.cluster.primaries import find_writers
+from pghalab.cluster.primaries import find_writable_servers
 from pghalab.cluster.tables import Cell, Tone, format_size
 
 MAX_FIRST_ROW_MACHINES: Final = 3
@@ -67,7 +67,7 @@ class MapNode:
 
 
 @dataclass(frozen=True, slots=True)
-class Link:
+class ReplicationLink:
     """A replication connection from the server `source` to the server `target`."""
 
     source: str
@@ -76,7 +76,7 @@ class Link:
     """`copying`: a base backup; `stalled`: no WAL arrives; `doubtful`: one end reports it, the other is silent."""
 
 
-def list_rows(cluster: ClusterState) -> list[list[MapNode]]:
+def list_machine_rows(cluster: ClusterState) -> list[list[MapNode]]:
     """Return the machines to draw, in up to two rows.
 
     The first row has the cluster's database servers. The second has the other nodes, but only while one of them runs a
@@ -94,10 +94,10 @@ def list_rows(cluster: ClusterState) -> list[list[MapNode]]:
     return [[_describe_machine(row, cluster) for row in group] for group in (servers, others) if group]
 
 
-def list_links(cluster: ClusterState) -> list[Link]:
+def list_links(cluster: ClusterState) -> list[ReplicationLink]:
     """Return the replication links that PostgreSQL reports, at most one to each server."""
     rows = {row.name: row for row in cluster.nodes.value or ()}
-    links = {link.target: link for link in _list_sent(rows)}
+    links = {link.target: link for link in _list_sender_only_links(rows)}
     for row in rows.values():
         # Patroni can report a promotion before the server itself was asked again.
         if row.source and not row.writes:
@@ -105,22 +105,22 @@ def list_links(cluster: ClusterState) -> list[Link]:
     return [link for link in links.values() if link.source in rows and link.source != link.target]
 
 
-def _build_link(row: NodeHealth, source: str, cluster: ClusterState) -> Link:
+def _build_link(row: NodeHealth, source: str, cluster: ClusterState) -> ReplicationLink:
     """Return the link that a replica reports to its upstream server `source`."""
     if row.stalled:
-        return Link(source, row.name, "stalled")
+        return ReplicationLink(source, row.name, "stalled")
     answers = any(other.name == source and other.source is not None for other in cluster.nodes.value or ())
-    return Link(source, row.name, "streaming" if answers else "doubtful")
+    return ReplicationLink(source, row.name, "streaming" if answers else "doubtful")
 
 
-def _list_sent(rows: dict[str, NodeHealth]) -> Iterator[Link]:
+def _list_sender_only_links(rows: dict[str, NodeHealth]) -> Iterator[ReplicationLink]:
     """Yield the links that only the sending server reports, because the receiving server cannot answer."""
     for row in rows.values():
         for receiver in row.receivers:
             target = rows.get(receiver.node)
             # A backup program on a node takes a base backup, too, but it makes no server there.
             if target is not None and target.source is None and target.postgres != "none":
-                yield Link(row.name, target.name, "copying" if receiver.is_copy else "doubtful")
+                yield ReplicationLink(row.name, target.name, "copying" if receiver.is_copy else "doubtful")
 
 
 def _find_member(name: str, cluster: ClusterState) -> tuple[str, PatroniMember | None]:
@@ -229,7 +229,7 @@ def _describe_database(row: NodeHealth, member: PatroniMember | None, cluster: C
     if row.full:
         return Cell("full", "bad", "bad", bold=True)
     if row.writes:
-        return _describe_primary(row, find_writers(cluster.nodes.value or ()))
+        return _describe_primary(row, find_writable_servers(cluster.nodes.value or ()))
     if row.writes is False:
         return _describe_standby(row, member, cluster)
     if state.endswith("failed") or state == "crashed":

@@ -7,8 +7,15 @@ from dataclasses import replace
 
 from pghalab.cluster.map import legend
 from pghalab.cluster.map.canvas import Canvas
-from pghalab.cluster.map.drawing import describe_missing, shorten_name
-from pghalab.cluster.map.machines import MAX_FIRST_ROW_MACHINES, SHORT_TEXTS, Link, MapNode, list_links, list_rows
+from pghalab.cluster.map.drawing import get_placeholder, shorten_name
+from pghalab.cluster.map.machines import (
+    MAX_FIRST_ROW_MACHINES,
+    SHORT_TEXTS,
+    MapNode,
+    ReplicationLink,
+    list_links,
+    list_machine_rows,
+)
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.tables import Cell, Line, measure_line
 
@@ -20,7 +27,7 @@ def draw_strip(cluster: ClusterState, width: int, *, has_line_per_writer: bool =
 
     Writers are the sample workload programs. Several of them share the first line, unless `has_line_per_writer` is set.
     """
-    if (missing := describe_missing(cluster)) is not None:
+    if (missing := get_placeholder(cluster)) is not None:
         return ((missing,),)
     canvas = Canvas(width)
     column = width // MAX_FIRST_ROW_MACHINES
@@ -35,7 +42,7 @@ def draw_strip(cluster: ClusterState, width: int, *, has_line_per_writer: bool =
         shops = legend.draw_shop(cluster, (), width)
     for index, line in enumerate(shops):
         canvas.write(index % per_line * share, index // per_line, *line)
-    rows = list_rows(cluster)
+    rows = list_machine_rows(cluster)
     links = {link.target: link for link in list_links(cluster)}
     first = math.ceil(len(shops) / per_line)
     for y, row in enumerate(rows, first):
@@ -50,11 +57,11 @@ def draw_strip(cluster: ClusterState, width: int, *, has_line_per_writer: bool =
         if notes and not counts_down:
             canvas.write(column, first + 1, *notes[0])
         else:
-            canvas.write(column, first + 1, *legend.draw_key(cluster, width - column))
+            canvas.write(column, first + 1, *legend.draw_leader_key(cluster, width - column))
     return canvas.lines
 
 
-def _describe_machine(machine: MapNode, link: Link | None, width: int) -> Line:
+def _describe_machine(machine: MapNode, link: ReplicationLink | None, width: int) -> Line:
     """Return `pgha1 ★ leader` or `pgha2 ← pgha1 replica`. If space is short, a database problem replaces the role."""
     words = [Cell(shorten_name(machine.name, MAX_NAME_CHARACTERS), bold=True), machine.star]
     if link is not None:

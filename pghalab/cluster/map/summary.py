@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from pghalab.cluster.map import legend
 from pghalab.cluster.map.drawing import shorten_name
-from pghalab.cluster.map.machines import NO_DATABASE, NO_MACHINE, MapNode, list_rows
+from pghalab.cluster.map.machines import NO_DATABASE, NO_MACHINE, MapNode, list_machine_rows
 from pghalab.cluster.models import ClusterState, NodeHealth
 from pghalab.cluster.tables import Cell, Line, fit_line, join_cells, measure_line
 from pghalab.cluster.write_status import describe_writes
@@ -28,7 +28,7 @@ def draw_summary(cluster: ClusterState, width: int) -> Line:
     return (*(cell for cells in numbers for cell in cells), *etcd)
 
 
-def draw_changes(cluster: ClusterState, width: int) -> list[Line]:
+def draw_activity(cluster: ClusterState, width: int) -> list[Line]:
     """Return lines for the sample workload's writes, an expiring or missing leader key, and current problems.
 
     A healthy cluster without a workload has none of these lines.
@@ -38,7 +38,7 @@ def draw_changes(cluster: ClusterState, width: int) -> list[Line]:
     lines: list[Line] = []
     if writers := legend.list_writers(cluster):
         lines += legend.draw_shop(cluster, writers, width, names_server=True)
-    key = legend.draw_key(cluster, width)
+    key = legend.draw_leader_key(cluster, width)
     if any(cell.tone in _TROUBLE for cell in key):
         lines.append(key)
     troubles = _list_troubles(cluster)
@@ -54,7 +54,7 @@ def _list_servers(cluster: ClusterState) -> list[MapNode]:
     """Return the machines that have a database, or are meant to get one."""
     rows = cluster.nodes.value or ()
     names = {row.name for row in rows[: cluster.data_nodes]} | {row.name for row in rows if row.postgres != "none"}
-    return [machine for row in list_rows(cluster) for machine in row if machine.name in names]
+    return [machine for row in list_machine_rows(cluster) for machine in row if machine.name in names]
 
 
 def _mark(machine: MapNode) -> Cell:
@@ -77,7 +77,7 @@ def _mark_etcd(cluster: ClusterState, row: NodeHealth) -> Cell:
     if row.etcd == "stopped" and (cluster.etcd.value is None or cluster.etcd.error):
         # Without any member, only the node itself can answer.
         return Cell("✗", "bad") if row.member else Cell("○", "quiet")
-    return legend.mark_node(cluster, row.name)
+    return legend.get_etcd_member_mark(cluster, row.name)
 
 
 def _list_troubles(cluster: ClusterState) -> list[Cell]:

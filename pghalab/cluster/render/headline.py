@@ -9,8 +9,8 @@ from typing import Final
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.alerts import OF_LEADER
 from pghalab.cluster.health import assess_cluster
-from pghalab.cluster.health.etcd import describe_wait, has_stopped
-from pghalab.cluster.health.nodes import are_all_silent
+from pghalab.cluster.health.etcd import are_all_services_stopped, describe_wait
+from pghalab.cluster.health.nodes import are_all_unreachable
 from pghalab.cluster.health.writes import describe_silent_leader
 from pghalab.cluster.models import (
     ClusterAlert,
@@ -20,7 +20,7 @@ from pghalab.cluster.models import (
     OtherCluster,
     PatroniView,
 )
-from pghalab.cluster.primaries import find_writers
+from pghalab.cluster.primaries import find_writable_servers
 from pghalab.cluster.render.nodes import describe_primaries
 from pghalab.cluster.render.patroni import list_other_clusters
 from pghalab.cluster.tables import (
@@ -80,7 +80,7 @@ def build_headline(
     primaries = describe_primaries(rows)
     writes = describe_writes(cluster)
     # In a split brain, do not present the accepted writes as good news.
-    is_split = len(find_writers(rows)) > 1
+    is_split = len(find_writable_servers(rows)) > 1
     if writes is not None and not (is_split and writes.tone == "ok"):
         parts.append(writes)
     parts += primaries
@@ -91,7 +91,7 @@ def build_headline(
     patroni = cluster.patroni.value
     # A second cluster runs only while a lesson is about it, so a narrow line leaves it out later than the others.
     parts += map(_other_cell, list_other_clusters(cluster))
-    if has_stopped(rows, etcd):
+    if are_all_services_stopped(rows, etcd):
         parts.append(Cell("etcd is not running", "bad", "bad"))
     elif etcd is not None and cluster.etcd.error:
         parts.append(Cell("etcd unknown", "warn", "ask"))
@@ -137,7 +137,7 @@ def _alert_cells(alerts: Sequence[ClusterAlert], rows: Sequence[NodeHealth]) -> 
 def _nodes_cell(rows: tuple[NodeHealth, ...], view: PatroniView | None) -> Cell:
     if all(node.container == "running" and node.ssh == "connecting" for node in rows):
         return Cell("connecting to the nodes", "warn", "half")
-    if are_all_silent(rows):
+    if are_all_unreachable(rows):
         return Cell("the nodes do not answer", "warn", "ask")
     up = sum(node.container == "running" and node.ssh == "up" for node in rows)
     text = f"{up} of {len(rows)} nodes up"

@@ -12,7 +12,7 @@ from pghalab.cluster.models import (
     Patroni,
     Service,
 )
-from pghalab.cluster.primaries import describe_read_only_defaults, find_primaries, find_writers
+from pghalab.cluster.primaries import describe_read_only_defaults, find_primaries, find_writable_servers
 from pghalab.cluster.render.etcd import waiting_cell
 from pghalab.cluster.render.notes import DOWN_STATES, add_reading_error
 from pghalab.cluster.render.patroni import LEADER_ROLES, role_cell
@@ -49,7 +49,7 @@ def build_node_table(cluster: ClusterState, width: int = 0) -> TableView:
     rows = cluster.nodes.value or ()
     if all(node.container == "absent" for node in rows):
         return TableView(add_reading_error(reading, (Cell(NO_NODES, "quiet"),)), NODE_COLUMNS, ())
-    writing = find_writers(rows)
+    writing = find_writable_servers(rows)
     above = add_reading_error(reading, *((cell,) for cell in describe_primaries(rows)))
     if 0 < width < MIN_DETAIL_COLUMNS:
         services = tuple(_narrow_node_row(row, cluster, len(writing)) for row in rows)
@@ -149,7 +149,7 @@ def _postgres_cell(node: NodeHealth, writing: int) -> Cell:
 
 def describe_primaries(rows: tuple[NodeHealth, ...]) -> Line:
     """Return the warning of a split brain, or of a primary that is read-only by default."""
-    writing = find_writers(rows)
+    writing = find_writable_servers(rows)
     primaries = find_primaries(rows)
     if len(writing) > 1:
         return (Cell(f"{len(writing)} SERVERS ACCEPT WRITES: {', '.join(writing)}", "bad", "bad", bold=True),)

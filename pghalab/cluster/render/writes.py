@@ -41,7 +41,7 @@ def build_writes(reading: Writes, width: int = 0) -> TableView:
     width = width or 1000
     if len(writers) == 1:
         (writer,) = writers
-        lines = [draw_seconds(writer, min(width, HISTORY_SECONDS)), describe_writer(writer)]
+        lines = [draw_sparkline(writer, min(width, HISTORY_SECONDS)), describe_writer(writer)]
     else:
         lines = _writer_lines(writers, width)
     return TableView(add_reading_error(reading, *lines), (), ())
@@ -58,12 +58,12 @@ def _writer_lines(writers: Sequence[WriterStatus], width: int) -> list[Line]:
             break
     length = max(1, min(space, HISTORY_SECONDS))
     return [
-        (Cell(writer.name.ljust(names + 2), bold=True), *draw_seconds(writer, length), Cell("  "), *line)
+        (Cell(writer.name.ljust(names + 2), bold=True), *draw_sparkline(writer, length), Cell("  "), *line)
         for writer, line in zip(writers, facts, strict=True)
     ]
 
 
-def draw_seconds(writer: WriterStatus, length: int, before: str = " ") -> Line:
+def draw_sparkline(writer: WriterStatus, length: int, before: str = " ") -> Line:
     """Return a sparkline of the last `length` seconds, aligned to the right and padded with the character `before`."""
     seconds = [_mark_second(rows, writer.rate) for rows in writer.per_second[-length:]]
     cells = [Cell(mark * len(list(group)), tone) for (mark, tone), group in groupby(seconds)]

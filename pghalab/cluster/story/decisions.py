@@ -145,7 +145,7 @@ _DECISIONS_BY_PATTERN: Final = {
     ),
 }
 
-_DETAILS: Final = (
+_ROUTINE_PATTERNS: Final = (
     r"no action\.",
     r"Lock owner: ",
     r".* in progress$",
@@ -185,7 +185,7 @@ _DETAILS: Final = (
     r"std(?:out|err)=",
 )
 """Patterns of routine messages. They are hidden, because they would bury the decisions."""
-_ECHOES: Final = (
+_CONNECTION_ERROR_PATTERNS: Final = (
     r"failed to update leader lock$",
     r"Error communicating with DCS$",
     r"get_cluster$",
@@ -207,7 +207,7 @@ def find_decision(message: str) -> Decision | None:
     return None
 
 
-def is_detail(message: str, *, is_error: bool) -> bool:
+def is_routine_message(message: str, *, is_error: bool) -> bool:
     """Return whether a log message is known noise, which the story omits. Errors have separate patterns."""
-    patterns = _ECHOES if is_error else _DETAILS
+    patterns = _CONNECTION_ERROR_PATTERNS if is_error else _ROUTINE_PATTERNS
     return any(re.match(pattern, message) for pattern in patterns)

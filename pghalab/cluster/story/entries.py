@@ -9,9 +9,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from pghalab.cluster.health.verdict import get_current_view
+from pghalab.cluster.health.verdict import get_current_patroni_view
 from pghalab.cluster.models import ClusterEvent, ClusterState
-from pghalab.cluster.primaries import find_writers
+from pghalab.cluster.primaries import find_writable_servers
 from pghalab.cluster.story.situation import is_failing
 
 MAX_MERGE_SECONDS: Final = 12.0
@@ -73,8 +73,8 @@ def has_recent_entry(cluster: ClusterState, seconds: float = MAX_PAUSE_SECONDS) 
 
 
 def _has_single_leader(cluster: ClusterState) -> bool:
-    view = get_current_view(cluster)
-    return view is not None and view.leader is not None and len(find_writers(cluster.nodes.value or ())) < 2
+    view = get_current_patroni_view(cluster)
+    return view is not None and view.leader is not None and len(find_writable_servers(cluster.nodes.value or ())) < 2
 
 
 def _is_in_story(event: ClusterEvent) -> bool:

@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import Final
 
 from pghalab.cluster.models import ClusterEvent, ClusterState
-from pghalab.cluster.story.decisions import Decision, find_decision, is_detail
+from pghalab.cluster.story.decisions import Decision, find_decision, is_routine_message
 from pghalab.cluster.story.log_lines import LogLine
 from pghalab.cluster.story.reasons import add_reason, explain_waiting
 from pghalab.redact import Secrets
@@ -103,7 +103,7 @@ class Narrator:
             self._read_following(line, match[1], cluster)
         elif decision := find_decision(message):
             self._read_decision(line, add_reason(decision, line.node, cluster))
-        elif message and line.level != "DEBUG" and not is_detail(message, is_error=line.is_error):
+        elif message and line.level != "DEBUG" and not is_routine_message(message, is_error=line.is_error):
             self._report_noise(line, _ERROR if line.is_error else _UNKNOWN, _NUMBER.sub("", message))
 
     def confirm_promotion(self, at: float) -> None:

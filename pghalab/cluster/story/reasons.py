@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from pghalab.cluster.health.verdict import get_current_view
+from pghalab.cluster.health.verdict import get_current_patroni_view
 from pghalab.cluster.models import ClusterEvent, ClusterState, FailoverObstacle, PatroniView
-from pghalab.cluster.primaries import find_writers
+from pghalab.cluster.primaries import find_writable_servers
 from pghalab.cluster.story.decisions import Decision
 
 
@@ -33,7 +33,7 @@ def _has_made_failsafe_call(name: str, cluster: ClusterState) -> bool:
 
 def explain_waiting(leader: str, cluster: ClusterState) -> Decision | None:
     """Return why a replica takes no action although its `leader` has failed; None if that leader has not failed."""
-    view = get_current_view(cluster)
+    view = get_current_patroni_view(cluster)
     if view is None or view.paused:
         return None
     if view.leader is None and _has_made_failsafe_call(leader, cluster):
@@ -45,7 +45,7 @@ def explain_waiting(leader: str, cluster: ClusterState) -> Decision | None:
 
 def add_reason(decision: Decision, node: str, cluster: ClusterState) -> Decision:
     """Return the decision with its reason, if the cluster's state shows one."""
-    view = get_current_view(cluster)
+    view = get_current_patroni_view(cluster)
     if view is None:
         return decision
     if decision.id == "outrun" and (winner := _find_winner(node, view, cluster)):
@@ -74,4 +74,4 @@ def _find_writing_source(node: str, cluster: ClusterState) -> str:
     row = cluster.get_node(node)
     if row is None or row.stalled or not row.source:
         return ""
-    return row.source if row.source in find_writers(cluster.nodes.value or ()) else ""
+    return row.source if row.source in find_writable_servers(cluster.nodes.value or ()) else ""

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from pghalab.cluster.health.verdict import get_current_view
+from pghalab.cluster.health.verdict import get_current_patroni_view
 from pghalab.cluster.models import (
     ClusterState,
     FailoverObstacle,
@@ -17,7 +17,7 @@ from pghalab.cluster.models import (
     PatroniMember,
     PatroniView,
 )
-from pghalab.cluster.primaries import find_writers
+from pghalab.cluster.primaries import find_writable_servers
 from pghalab.cluster.story.reasons import is_patroni_down, list_decisions
 from pghalab.cluster.write_status import judge_writes
 from pghalab.text import join_words
@@ -55,13 +55,13 @@ def explain_situation(cluster: ClusterState) -> Situation | None:
     is_running = any(row.container == "running" for row in rows)
     if cluster.nodes.error or not is_running or last_view is None or not last_view.system_id:
         return None
-    writers = find_writers(rows)
+    writers = find_writable_servers(rows)
     if len(writers) > 1:
         return _explain_writers(cluster, writers)
     etcd = cluster.etcd.value
     if etcd is not None and etcd.members and not etcd.has_quorum and not etcd.unsure:
         return _explain_lost_quorum(cluster, writers)
-    view = get_current_view(cluster)
+    view = get_current_patroni_view(cluster)
     if view is None:
         return Situation("pghalab cannot read the leader key from etcd.")
     if view.leader is None:
@@ -75,9 +75,9 @@ def is_failing(cluster: ClusterState) -> bool:
     return situation is not None and situation.is_failure
 
 
-def list_candidates(cluster: ClusterState) -> list[str]:
+def list_leader_candidates(cluster: ClusterState) -> list[str]:
     """Return the members that may yet take the free leader key."""
-    view = get_current_view(cluster)
+    view = get_current_patroni_view(cluster)
     if view is None or view.leader is not None or view.paused:
         return []
     return [member.name for member in view.members if member.answers and not _find_obstacle(cluster, view, member)]

@@ -26,7 +26,7 @@ def write_expected_output(path: Path, step_id: str, output: str) -> None:
     mark = next((mark for mark in _ENCODINGS if data.startswith(mark)), b"")
     encoding = _ENCODINGS.get(mark, "utf-8")
     lines = data[len(mark) :].decode(encoding).splitlines(keepends=True)
-    first, last = _find_place(block, end)
+    first, last = _find_expect_lines(block, end)
     while last > first and not lines[last - 2].strip():
         last -= 1
     key_line = lines[block.line("id") - 1]
@@ -48,7 +48,7 @@ def _find_block(path: Path, step_id: str) -> tuple[LocatedMapping, int]:
     raise LabError(f"{path} has no step `{step_id}` any more.")
 
 
-def _find_place(block: LocatedMapping, end: int) -> tuple[int, int]:
+def _find_expect_lines(block: LocatedMapping, end: int) -> tuple[int, int]:
     """Return the first line of `expect` and the line after it. Without that key, both are the line to insert it at."""
     if "expect" in block.data:
         return block.line("expect"), block.ends["expect"]

@@ -11,7 +11,7 @@ import time
 from collections.abc import AsyncGenerator, Sequence
 from dataclasses import dataclass, replace
 
-from pghalab.course.captured_values import name_unknown_values
+from pghalab.course.captured_values import add_placeholder_descriptions
 from pghalab.course.events import SUCCESSFUL, CheckResult, CommandStarted, StepEnded, explain
 from pghalab.course.goals import list_goals
 from pghalab.course.models import Lesson, Step
@@ -187,7 +187,7 @@ def _describe_goals(
     runner: Runner, step: Step, before: tuple[CheckResult, ...], after: tuple[CheckResult, ...]
 ) -> tuple[str, ...]:
     """Return a line for each goal: `goal: open -> reached: Another server leads`."""
-    values = name_unknown_values(runner.course, runner.values)
+    values = add_placeholder_descriptions(runner.course, runner.values)
     states = {True: "reached", False: "open"}
     pairs = zip(list_goals(step, StepStatus(results=before)), list_goals(step, StepStatus(results=after)), strict=True)
     lines = []

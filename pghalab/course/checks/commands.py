@@ -10,7 +10,7 @@ from typing import Any, cast
 from pghalab.course.checks.base import FLAG, ON, TEXT, CheckContext, CheckType, Param
 from pghalab.course.checks.output import search_text
 from pghalab.course.checks.probe import TIMEOUT_SECONDS
-from pghalab.course.checks.program_logs import to_quote
+from pghalab.course.checks.program_logs import format_log_excerpt
 from pghalab.course.events import CheckResult
 from pghalab.course.patterns import PatternError
 from pghalab.course.templating import fill_placeholders
@@ -53,7 +53,7 @@ async def command(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
         result = await ctx.probe.run(node, node_command, user=user, timeout=timeout)
         status = result.exit_status
         out = result.stdout
-        errors[node.name] = to_quote(ctx.probe, _find_program_error(f"{result.stderr}\n{out}"))
+        errors[node.name] = format_log_excerpt(ctx.probe, _find_program_error(f"{result.stderr}\n{out}"))
         excerpt = truncate(one_line(out.strip()), MAX_SHOWN_CHARACTERS)
         detail = "" if excerpt in _NO_ANSWERS else excerpt
         if status and params.get("must_run"):

@@ -257,7 +257,7 @@ async def etcd_key(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
             if (await ctx.probe.endpoint(node)).waits:
                 return None
             # A value that was piped into etcdctl ends with a newline.
-            return (await ctx.probe.own_keys(node, folder)).get(key, "").rstrip("\n")
+            return (await ctx.probe.local_keys(node, folder)).get(key, "").rstrip("\n")
         except LabError as error:
             if not is_conclusive(error):
                 silent.append(describe_error(error, node.name))

@@ -20,7 +20,7 @@ from pghalab.course.checks.base import (
     or_error,
 )
 from pghalab.course.checks.nodes import describe_value_differences, format_value
-from pghalab.course.checks.patroni_start_order import read_situation
+from pghalab.course.checks.patroni_start_order import read_start_context
 from pghalab.course.checks.probe import is_conclusive
 from pghalab.course.events import CheckResult
 from pghalab.lab.types import LabError, Node
@@ -97,7 +97,7 @@ async def cluster(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     timelines = {answering[name].get("timeline") for name in (*leaders, *replicas)}
     all_checked = is_conclusive(*answers.values())
     idle = [name for name in answers if name not in (*leaders, *replicas)]
-    fault = _name_fault(len(answering), len(leaders), len(replicas), streaming, idle)
+    fault = _summarize_problem(len(answering), len(leaders), len(replicas), streaming, idle)
     if all_checked and fault:
         finding = f"{fault}; {finding}"
     if len(timelines) > 1:
@@ -124,7 +124,7 @@ def _describe_timelines(statuses: Mapping[str, Mapping[str, Any]]) -> str:
     return ", ".join(f"{timeline} on {join_words(members)}" for timeline, members in names.items())
 
 
-def _name_fault(members: int, leaders: int, streaming: int, expected: int, idle: Sequence[str]) -> str:
+def _summarize_problem(members: int, leaders: int, streaming: int, expected: int, idle: Sequence[str]) -> str:
     """Summarise what is wrong with these counts of members; empty if nothing is.
 
     The summary starts the check's message, because a shortened message shows only its first part. `expected` is the
@@ -175,7 +175,7 @@ async def config(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Check
 
 async def failover(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
     """Check that the former leader is down and another member is the leader."""
-    situation = await read_situation(ctx.probe)
+    situation = await read_start_context(ctx.probe)
     down = [
         member.name
         for member in situation.members

@@ -181,7 +181,7 @@ class _NodeData:
     writes: bool = False
 
 
-async def read_situation(probe: ClusterProbe) -> StartContext:
+async def read_start_context(probe: ClusterProbe) -> StartContext:
     """Query the nodes and etcd for all that `decide_start_order` needs."""
     nodes = probe.data_nodes()
     nodes_data, keys = await asyncio.gather(

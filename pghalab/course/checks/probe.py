@@ -18,7 +18,7 @@ from pghalab.cluster.models import EtcdEndpoint, EtcdMember, EtcdView, build_etc
 from pghalab.cluster.patroni import PREFIX
 from pghalab.course.checks.sources import ProbeSources
 from pghalab.lab.settings import DATA_NODES
-from pghalab.lab.speed import MAX_LIMIT_FACTOR, Deadline, SpeedMeter
+from pghalab.lab.speed import MAX_TIMEOUT_FACTOR, Deadline, SpeedMeter
 from pghalab.lab.types import CommandOutput, Container, ErrorKind, Lab, LabError, Node, User
 
 INCONCLUSIVE: frozenset[ErrorKind] = frozenset(
@@ -242,7 +242,7 @@ class ClusterProbe:
             began = time.monotonic()
             deadline = self._create_deadline(self._extend_timeout(node, limit))
             try:
-                answer = await _wait_for(node.run(command, timeout=MAX_LIMIT_FACTOR * deadline.seconds), deadline)
+                answer = await _wait_for(node.run(command, timeout=MAX_TIMEOUT_FACTOR * deadline.seconds), deadline)
                 if answer.exit_status:
                     # An empty list would mean that nothing runs.
                     raise LabError("its processes cannot be listed", kind="no-answer")
@@ -253,7 +253,7 @@ class ClusterProbe:
                     raise await self._describe_unreachable(
                         node, "the console is connecting to it", "connecting"
                     ) from error
-                raise await self._describe_container(node) or _describe_late(node, deadline) from error
+                raise await self._describe_container(node) or _create_timeout_error(node, deadline) from error
             except LabError as error:
                 if error.kind in ("busy", "timeout", "no-answer"):
                     late = LabError(f"{node.name}: {error.what}", kind=error.kind)
@@ -317,7 +317,7 @@ class ClusterProbe:
             async with self._sessions[node.name]:
                 deadline = self._create_deadline(self._extend_timeout(node, timeout))
                 with self._record_failure(node, "shell"):
-                    answer = node.run(command, user=user, timeout=MAX_LIMIT_FACTOR * deadline.seconds)
+                    answer = node.run(command, user=user, timeout=MAX_TIMEOUT_FACTOR * deadline.seconds)
                     return await _ask_node(node, answer, deadline)
 
         return await self._cached(("command", node.name, command, user), ask)
@@ -451,9 +451,9 @@ class ClusterProbe:
         listed = await self.etcd_members(self.lab.nodes[first]) if first else ()
         return build_etcd_view(rows, listed, cluster)
 
-    async def own_keys(self, node: Node, prefix: str) -> Mapping[str, str]:
+    async def local_keys(self, node: Node, prefix: str) -> Mapping[str, str]:
         """Return the keys below a prefix with a serializable read from this node's member, which needs no quorum."""
-        return await self._ask_service("etcd", node, lambda: self._sources.own_keys(node, prefix), "own keys", prefix)
+        return await self._ask_service("etcd", node, lambda: self._sources.local_keys(node, prefix), "own keys", prefix)
 
     async def dcs(self) -> Mapping[str, str]:
         """Return Patroni's keys in etcd without their common prefix."""
@@ -564,10 +564,10 @@ async def _ask_node(node: Node, answer: Awaitable[T], deadline: Deadline) -> T:
     try:
         return await _wait_for(answer, deadline)
     except TimeoutError as error:
-        raise _describe_late(node, deadline) from error
+        raise _create_timeout_error(node, deadline) from error
 
 
-def _describe_late(node: Node, deadline: Deadline) -> LabError:
+def _create_timeout_error(node: Node, deadline: Deadline) -> LabError:
     return LabError(f"{node.name} did not answer {deadline.describe()}", kind="no-answer")
 
 

@@ -28,7 +28,7 @@ LOGS = {
 """The log files of each service, including nohup's output. Without a directory, that lands in postgres's home."""
 PATRONI_STARTED = "Patroni global thread_pool_size"
 """The first line that Patroni logs after each start."""
-GAVE_UP = "Failed to bootstrap cluster"
+BOOTSTRAP_FAILED = "Failed to bootstrap cluster"
 """Patroni's last log message after any error during the bootstrap."""
 MAX_LOG_BYTES = 50_000
 MAX_QUOTE_CHARACTERS = 240
@@ -118,10 +118,10 @@ async def read_exit(probe: ClusterProbe, node: Node, program: str) -> Exit | Non
     if ended is None:
         return None
     error = ended.error
-    if GAVE_UP in error:
+    if BOOTSTRAP_FAILED in error:
         server_log = await _read_server_log(probe, node, ended.age + _SAME_MOMENT_SECONDS)
         error = _find_bootstrap_error(logs, server_log) or error
-    return replace(ended, error=to_quote(probe, error))
+    return replace(ended, error=format_log_excerpt(probe, error))
 
 
 async def read_repeated_error(probe: ClusterProbe, node: Node, program: Program) -> str:
@@ -137,7 +137,7 @@ async def read_repeated_error(probe: ClusterProbe, node: Node, program: Program)
         reasons = _REFUSED_LOGIN.findall(await _read_server_log(probe, node, _RECENT_SECONDS))
     else:
         reasons = _list_tool_errors([log for log in logs if log.age <= _RECENT_SECONDS])
-    return to_quote(probe, reasons[-1] if reasons else errors[0])
+    return format_log_excerpt(probe, reasons[-1] if reasons else errors[0])
 
 
 def find_last_error(text: str) -> str:
@@ -147,7 +147,7 @@ def find_last_error(text: str) -> str:
     return (errors or entries)[-1].text if entries else ""
 
 
-def to_quote(probe: ClusterProbe, line: str) -> str:
+def format_log_excerpt(probe: ClusterProbe, line: str) -> str:
     """Return a line of a log for a message: short, and without passwords."""
     return truncate(one_line(Secrets([probe.lab.password]).redact(line)), MAX_QUOTE_CHARACTERS)
 

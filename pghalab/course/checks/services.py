@@ -15,7 +15,7 @@ from pghalab.cluster.patroni import get_role
 from pghalab.cluster.tables import format_age
 from pghalab.course.checks.base import FLAG, ON, TEXT, CheckContext, CheckType, Param
 from pghalab.course.checks.probe import LABELS, ClusterProbe, Process
-from pghalab.course.checks.program_logs import LOGS, fetch_logs, find_last_error, read_exit, to_quote
+from pghalab.course.checks.program_logs import LOGS, fetch_logs, find_last_error, format_log_excerpt, read_exit
 from pghalab.course.events import CheckResult
 from pghalab.lab.types import LabError, Node
 
@@ -175,7 +175,9 @@ async def _describe_stop(probe: ClusterProbe, node: Node, name: str, paths: Sequ
         findings.append(f"the node ran out of memory: {kills}")
     for log in logs:
         if line := find_last_error(log.text):
-            findings.append(f"{PurePosixPath(log.path).name}, {format_age(log.age)} ago: “{to_quote(probe, line)}”")
+            findings.append(
+                f"{PurePosixPath(log.path).name}, {format_age(log.age)} ago: “{format_log_excerpt(probe, line)}”"
+            )
             break
     return "; ".join(findings)
 

@@ -36,7 +36,7 @@ class ProbeSources:
         """Return the keys below a prefix with a linearizable read through this node's member, which needs a quorum."""
         return await etcd.get_prefix(node, prefix)
 
-    async def own_keys(self, node: Node, prefix: str) -> Mapping[str, str]:
+    async def local_keys(self, node: Node, prefix: str) -> Mapping[str, str]:
         """Return the keys below a prefix with a serializable read from this node's member, which needs no quorum."""
         return await etcd.get_prefix(node, prefix, serializable=True)
 

@@ -30,13 +30,13 @@ _LINE_END = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
 
 @dataclass(frozen=True, slots=True)
 class ConfigDifference:
-    """The lines of a file that differ (`own`), and those that the reference has instead (`expected`)."""
+    """The lines of a file that differ (`actual`), and those that the reference has instead (`expected`)."""
 
     key: Key
     """The key's path in the reference, or in the file if only the file has it. Empty for a line without a key."""
     line: int
     """The line number in the file, from 1. If lines are missing, they belong after this line."""
-    own: tuple[str, ...]
+    actual: tuple[str, ...]
     expected: tuple[str, ...]
     is_invalid: bool = False
     """The difference makes the file invalid YAML."""
@@ -111,9 +111,9 @@ class _Comparison:
             trial = self._find_correction(lines, distance)
             if trial is None:
                 break
-            own = tuple(line.text for line in lines[trial.start : trial.stop])
+            actual = tuple(line.text for line in lines[trial.start : trial.stop])
             key = trial.key if trial.key or distance.unread_lines else self._find_key(lines, trial.start)
-            yield ConfigDifference(key, trial.get_number(lines), own, trial.texts, distance.unread_lines > 0)
+            yield ConfigDifference(key, trial.get_number(lines), actual, trial.texts, distance.unread_lines > 0)
             lines = trial.apply(lines)
         if unread := self._measure(lines).unread_lines:
             yield ConfigDifference((), lines[-unread].number, (lines[-unread].text,), (), is_invalid=True)
@@ -202,12 +202,14 @@ class _Comparison:
                 continue
             expected = [self._texts[index] for index in self._values[key].lines] if key in self._values else []
             if key in values:
-                own = tuple(lines[index].text for index in values[key].lines)
-                yield ConfigDifference(key, lines[values[key].lines.start].number, own, _indent_like(own[0], expected))
+                actual = tuple(lines[index].text for index in values[key].lines)
+                yield ConfigDifference(
+                    key, lines[values[key].lines.start].number, actual, _indent_like(actual[0], expected)
+                )
             else:
-                yield self._place_missing(key, expected, values, lines)
+                yield self._locate_missing_value(key, expected, values, lines)
 
-    def _place_missing(
+    def _locate_missing_value(
         self, key: Key, expected: Sequence[str], values: Mapping[Key, YamlValue], lines: Sequence[_Line]
     ) -> ConfigDifference:
         """Return the difference for a missing value, positioned after the value that precedes it in the reference."""

@@ -24,7 +24,7 @@ _AROUND_VALUE = "'\" \t"
 _MIN_WORD_CHARACTERS = 4
 
 
-def is_named(difference: ConfigDifference, error: str) -> bool:
+def is_named_in_error(difference: ConfigDifference, error: str) -> bool:
     """Return whether a program's error points to a difference: it quotes the key, or contains the wrong value.
 
     A difference that makes the file invalid YAML always counts.
@@ -33,8 +33,8 @@ def is_named(difference: ConfigDifference, error: str) -> bool:
         return True
     if difference.key and re.search(rf"(?:['\"]|--){re.escape(difference.key[-1])}(?![\w-])", error):
         return True
-    own = _list_words(difference.own) - _list_words(difference.expected)
-    return bool(difference.expected) and any(re.search(rf"(?<!\w){re.escape(word)}(?!\w)", error) for word in own)
+    actual = _list_words(difference.actual) - _list_words(difference.expected)
+    return bool(difference.expected) and any(re.search(rf"(?<!\w){re.escape(word)}(?!\w)", error) for word in actual)
 
 
 def _list_words(lines: Sequence[str]) -> set[str]:
@@ -53,7 +53,12 @@ def rank(differences: Sequence[ConfigDifference], error: str, sections: Sequence
 
     def weigh(difference: ConfigDifference) -> tuple[bool, bool, bool, bool]:
         is_minor = difference.key[:1] in (("bootstrap",), ("log",), ("tags",))
-        return not is_named(difference, error), not difference.concerns(sections), is_minor, not difference.expected
+        return (
+            not is_named_in_error(difference, error),
+            not difference.concerns(sections),
+            is_minor,
+            not difference.expected,
+        )
 
     return sorted(differences, key=weigh)
 
@@ -69,21 +74,21 @@ def format_differences(file: ConfigFile, differences: Sequence[ConfigDifference]
     lines = []
     for difference in differences[:MAX_DIFFERENCES]:
         is_secret = _may_have_password(difference, differences)
-        own = [_hide(line, secrets, written, is_secret=is_secret) for line in difference.own]
+        actual = [_hide(line, secrets, written, is_secret=is_secret) for line in difference.actual]
         expected = [_hide(line, secrets, written, is_secret=False) for line in difference.expected]
-        if len(own) == len(expected) == 1:
-            own[0], expected[0] = _shorten(own[0], expected[0])
-        width = max(min(len(version[0]), _LONG_LINE_CHARACTERS) for version in (own, expected) if version)
-        lines.append(f"{file.path}, {_describe_place(difference)}")
-        lines += _format_version("-", own, width, "yours")
+        if len(actual) == len(expected) == 1:
+            actual[0], expected[0] = _shorten(actual[0], expected[0])
+        width = max(min(len(version[0]), _LONG_LINE_CHARACTERS) for version in (actual, expected) if version)
+        lines.append(f"{file.path}, {_describe_position(difference)}")
+        lines += _format_version("-", actual, width, "yours")
         lines += _format_version("+", expected, width, label)
     if len(differences) > MAX_DIFFERENCES:
         lines.append(f"… and {format_count(len(differences) - MAX_DIFFERENCES, 'more difference')}")
     return lines
 
 
-def _describe_place(difference: ConfigDifference) -> str:
-    if difference.own:
+def _describe_position(difference: ConfigDifference) -> str:
+    if difference.actual:
         return f"line {difference.line}"
     *section, name = difference.key
     missing = f"an entry of {'.'.join(section)}" if name.startswith("- ") else ".".join(difference.key)
@@ -149,11 +154,11 @@ def _hide(line: str, secrets: Secrets, written: Sequence[str], *, is_secret: boo
     return clean(secrets.redact(line).replace("\t", "<tab>").replace("\u00a0", "<no-break space>"))
 
 
-def _shorten(own: str, expected: str) -> tuple[str, str]:
+def _shorten(actual: str, expected: str) -> tuple[str, str]:
     """Shorten two long lines by removing the comma-separated entries that they share at the start or the end."""
-    if max(len(own), len(expected)) <= _LONG_LINE_CHARACTERS:
-        return own, expected
-    versions = (own.split(","), expected.split(","))
+    if max(len(actual), len(expected)) <= _LONG_LINE_CHARACTERS:
+        return actual, expected
+    versions = (actual.split(","), expected.split(","))
     start = ""
     end = ""
     while min(map(len, versions)) > 1:
@@ -162,7 +167,7 @@ def _shorten(own: str, expected: str) -> tuple[str, str]:
             end = ",…"
         elif versions[0][0] == versions[1][0]:
             versions = (versions[0][1:], versions[1][1:])
-            start = f"{_split(own)['head']}…,"
+            start = f"{_split(actual)['head']}…,"
         else:
             break
     return start + ",".join(versions[0]) + end, start + ",".join(versions[1]) + end

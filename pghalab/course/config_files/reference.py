@@ -81,7 +81,7 @@ async def _read_node(probe: ClusterProbe, node: Node) -> list[ConfigFile]:
     ]
 
 
-async def read_load(probe: ClusterProbe, node: Node, program: Program) -> ConfigLoad | None:
+async def read_config_load(probe: ClusterProbe, node: Node, program: Program) -> ConfigLoad | None:
     """Return when a program has loaded its file; None if it is not running. Raises LabError."""
     _, output = await probe.command(node, build_load_command(program, PATHS[program]))
     return parse_load(node, output)
@@ -89,5 +89,5 @@ async def read_load(probe: ClusterProbe, node: Node, program: Program) -> Config
 
 async def is_running_with(probe: ClusterProbe, file: ConfigFile) -> bool:
     """Return whether the program is running, and has loaded the present file; raises LabError."""
-    load = await read_load(probe, file.node, file.program)
+    load = await read_config_load(probe, file.node, file.program)
     return load is not None and load.is_current

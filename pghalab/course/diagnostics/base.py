@@ -47,7 +47,7 @@ class Unknown(Enum):
 UNKNOWN: Final = Unknown.UNKNOWN
 
 
-async def ask(question: Awaitable[T]) -> T | Unknown:
+async def result_or_unknown(question: Awaitable[T]) -> T | Unknown:
     """Await a query and return its result, or `UNKNOWN` if it raises LabError.
 
     This is for detectors that can continue without the result. Other detectors let the LabError propagate, and so
@@ -59,12 +59,12 @@ async def ask(question: Awaitable[T]) -> T | Unknown:
         return UNKNOWN
 
 
-async def ask_nodes(nodes: Sequence[Node], question: Callable[[Node], Awaitable[T]]) -> dict[Node, T | Unknown]:
+async def query_nodes(nodes: Sequence[Node], question: Callable[[Node], Awaitable[T]]) -> dict[Node, T | Unknown]:
     """Run a query on several nodes in parallel, and return each node's result, or `UNKNOWN` after a LabError."""
 
     # A task that is cancelled before it begins would never await a coroutine that was created here.
     async def ask_node(node: Node) -> T | Unknown:
-        return await ask(question(node))
+        return await result_or_unknown(question(node))
 
     answers = await asyncio.gather(*map(ask_node, nodes))
     return dict(zip(nodes, answers, strict=True))
@@ -213,7 +213,7 @@ def on_nodes(
     """Return a detector that checks several nodes in parallel and ignores those that cannot be checked."""
 
     async def detect_all(context: DiagnosisContext) -> Sequence[Symptom]:
-        details = await ask_nodes(select_nodes(context), partial(detect, context.probe))
+        details = await query_nodes(select_nodes(context), partial(detect, context.probe))
         return group_symptoms(
             (node, Symptom((), detail) if isinstance(detail, str) else detail)
             for node, detail in details.items()
@@ -285,7 +285,7 @@ def list_hosts(probe: ClusterProbe, node: Node) -> tuple[str, ...]:
     return node.name, f"etcd{list(probe.lab.nodes).index(node.name) + 1}", node.address
 
 
-def is_own_server(process: Process) -> bool:
+def is_patroni_server(process: Process) -> bool:
     """Return whether a process is the PostgreSQL server that Patroni manages, not one of another data directory."""
     arguments = process.line.split()
     if process.name != "postgres" or arguments[:1] == ["postgres:"]:
@@ -386,7 +386,7 @@ def _fill(text: str, symptom: Symptom, step_nodes: str, names: LabNames) -> str:
     )
 
 
-TRACES = (ETCD_YAML, ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, *LOGS["etcd"], *LOGS["patroni"])
+TRACE_PATHS = (ETCD_YAML, ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, *LOGS["etcd"], *LOGS["patroni"])
 """Files that the services and their setup scripts leave behind."""
 
 
@@ -418,6 +418,6 @@ async def nodes_with_patroni(probe: ClusterProbe) -> Sequence[Node]:
 
 
 async def _nodes_with_any(probe: ClusterProbe, *paths: str) -> list[Node]:
-    """Return the nodes that are known to have one of `paths`, all of which must be in `TRACES`."""
-    traces = await ask_nodes(list(probe.lab.nodes.values()), lambda node: probe.find_existing(node, TRACES))
+    """Return the nodes that are known to have one of `paths`, all of which must be in `TRACE_PATHS`."""
+    traces = await query_nodes(list(probe.lab.nodes.values()), lambda node: probe.find_existing(node, TRACE_PATHS))
     return [node for node, existing in traces.items() if existing is not UNKNOWN and existing & set(paths)]

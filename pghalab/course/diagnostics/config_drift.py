@@ -15,11 +15,11 @@ from pathlib import PurePosixPath
 from pghalab.course.checks.node_files import UNDECODED
 from pghalab.course.checks.probe import LABELS, ClusterProbe
 from pghalab.course.config_files.comparison import ConfigDifference, compare
-from pghalab.course.config_files.listing import format_differences, is_named, rank
+from pghalab.course.config_files.listing import format_differences, is_named_in_error, rank
 from pghalab.course.config_files.reference import SAVED_PATHS, ConfigFile, read_config_files
 from pghalab.course.config_files.values import Key
 from pghalab.course.diagnostics import service_errors
-from pghalab.course.diagnostics.base import UNKNOWN, Detection, Diagnosis, ask
+from pghalab.course.diagnostics.base import UNKNOWN, Detection, Diagnosis, result_or_unknown
 from pghalab.course.diagnostics.causes import find_effects
 from pghalab.course.diagnostics.file_repair import describe_repair
 from pghalab.redact import MARK
@@ -67,7 +67,7 @@ async def find_config_drift(probe: ClusterProbe, shows: DifferenceFilter = show_
         differences = tuple(difference for difference in all_differences if shows(file, difference))
         if not differences:
             return None
-        repair = await ask(describe_repair(probe, file, differences))
+        repair = await result_or_unknown(describe_repair(probe, file, differences))
         if repair is UNKNOWN:
             repair = f"{LABELS[file.program]} reads the file at its next start."
         return ConfigDrift(file, differences, repair, probe.lab.password)
@@ -148,7 +148,7 @@ def _add_drift(diagnosis: Diagnosis, drift: ConfigDrift, error: str, sections: S
     file = drift.file
     differences = rank(drift.differences, error, sections)
     evidence = format_differences(file, differences, drift.password)
-    is_cause = is_named(differences[0], error)
+    is_cause = is_named_in_error(differences[0], error)
     if UNDECODED in (file.text or ""):
         advice = ["The file has another encoding. Save it as UTF-8."]
     elif len(differences) == 1:

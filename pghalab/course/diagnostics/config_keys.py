@@ -66,7 +66,7 @@ def _walk(section: Mapping[str, Any], path: Key, parameters: Collection[str]) ->
             if is_mapping:
                 yield from _walk(value, key, parameters)
         elif value is not None and not _is_known(key, value, parameters):
-            home = _find_home(key, parameters)
+            home = _find_correct_key(key, parameters)
             if home is None and is_mapping:
                 yield from _walk(value, key, parameters)
             else:
@@ -83,7 +83,7 @@ def _is_known(key: Key, value: Any, parameters: Collection[str]) -> bool:
     return is_replica_method or name in KEYS_BY_SECTION.get(key[:-1], ())
 
 
-def _find_home(key: Key, parameters: Collection[str]) -> Key | None:
+def _find_correct_key(key: Key, parameters: Collection[str]) -> Key | None:
     name = key[-1].rpartition(".")[2]
     # These names mean something else in other sections, such as a misspelt `slots` or `standby_cluster`.
     if name in ("database", "port", "primary_slot_name"):

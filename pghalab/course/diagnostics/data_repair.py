@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from pghalab.course.checks.patroni_start_order import read_situation
+from pghalab.course.checks.patroni_start_order import read_start_context
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.diagnostics.base import UNKNOWN, ask, find_process_user
+from pghalab.course.diagnostics.base import UNKNOWN, find_process_user, result_or_unknown
 from pghalab.course.diagnostics.file_repair import list_new_cluster_commands
 from pghalab.course.diagnostics.fixes import MOVE_DATABASE, format_commands
 from pghalab.course.diagnostics.server_state import is_server_running
@@ -23,7 +23,7 @@ async def describe_fresh_start(probe: ClusterProbe, node: Node, *, may_recreate:
     `may_recreate` means that the cluster in etcd is known to be unusable. The advice may then replace that cluster,
     provided that no other server has data.
     """
-    situation = await ask(read_situation(probe))
+    situation = await result_or_unknown(read_start_context(probe))
     if situation is UNKNOWN or not situation.etcd_answers:
         return _COMPARE
     moves = [MOVE_DATABASE] if await probe.file(node, f"{PGDATA}/PG_VERSION") is not None else []

@@ -17,9 +17,9 @@ from pghalab.course.diagnostics.base import (
     DiagnosisContext,
     MistakeType,
     Symptom,
-    ask,
     cluster_config,
     nodes_with_patroni,
+    result_or_unknown,
 )
 from pghalab.course.diagnostics.config_keys import KEYS_BY_SECTION, PARAMETERS, StrayKey, find_stray_keys
 from pghalab.course.diagnostics.fixes import EDIT_CONFIG
@@ -39,7 +39,7 @@ async def _read_parameter_names(probe: ClusterProbe) -> set[str]:
 async def _find_misplaced(probe: ClusterProbe) -> list[tuple[StrayKey, Key]]:
     """Return each misplaced key with its correct path. Patroni's settings are found even if PostgreSQL is down."""
     config = await cluster_config(probe)
-    names = await ask(_read_parameter_names(probe))
+    names = await result_or_unknown(_read_parameter_names(probe))
     strays = find_stray_keys(config, () if names is UNKNOWN else names)
     return [(stray, stray.home) for stray in strays if stray.home is not None]
 
@@ -53,7 +53,9 @@ async def setting_misplaced(context: DiagnosisContext, *, of_postgres: bool) -> 
             changes = {stray.key: None}
             if get_value(config, *home) != stray.value:
                 changes[home] = stray.value
-            detail = f"{stray.key[-1]} has no effect {_describe_place(stray.key)}. It belongs {_describe_place(home)}"
+            detail = (
+                f"{stray.key[-1]} has no effect {_describe_section(stray.key)}. It belongs {_describe_section(home)}"
+            )
             symptoms.append(Symptom((), detail, _format_change(context.probe, changes)))
     return symptoms
 
@@ -61,7 +63,7 @@ async def setting_misplaced(context: DiagnosisContext, *, of_postgres: bool) -> 
 async def rules_misplaced(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect a pg_hba list in the wrong section. No command is offered, because moving it would replace all rules."""
     misplaced = await _find_misplaced(context.probe)
-    return [Symptom((), _describe_place(stray.key)) for stray, home in misplaced if home == _RULES]
+    return [Symptom((), _describe_section(stray.key)) for stray, home in misplaced if home == _RULES]
 
 
 async def key_unknown(context: DiagnosisContext) -> Sequence[Symptom]:
@@ -80,7 +82,7 @@ async def key_unknown(context: DiagnosisContext) -> Sequence[Symptom]:
     return symptoms
 
 
-def _describe_place(key: Key) -> str:
+def _describe_section(key: Key) -> str:
     return f"under {'.'.join(key[:-1])}" if key[:-1] else "at the top level"
 
 

@@ -27,12 +27,12 @@ from pghalab.course.diagnostics.base import (
     MistakeType,
     Symptom,
     all_nodes,
-    ask_nodes,
     find_process_user,
     has_stopped,
     no_nodes,
     on_nodes,
     once_quorum_existed,
+    query_nodes,
     read_config,
     read_logs,
 )
@@ -148,7 +148,7 @@ async def data_damaged(probe: ClusterProbe, node: Node) -> Symptom | None:
 
 async def describe_quorum_fix(context: DiagnosisContext) -> str:
     """Return the advice for a lost quorum: where to start etcd, or else how to find a network partition."""
-    users = await ask_nodes(context.all_nodes, lambda node: find_process_user(context.probe, node, "etcd"))
+    users = await query_nodes(context.all_nodes, lambda node: find_process_user(context.probe, node, "etcd"))
     if stopped := [node.name for node, user in users.items() if user == ""]:
         return f"Start etcd on {join_words(stopped)}."
     return "`journalctl -u etcd` shows which members do not reach each other."
@@ -179,13 +179,13 @@ async def separate_cluster(context: DiagnosisContext) -> Sequence[Symptom]:
     # The repair replaces data, so the member must be outnumbered even if all silent nodes are on its side.
     silent = sum(not is_conclusive(answer) for answer in answers)
     return [
-        Symptom((endpoint.node,), endpoint.cluster_id, await _describe_return(context.probe, endpoint.node))
+        Symptom((endpoint.node,), endpoint.cluster_id, await _describe_rejoin(context.probe, endpoint.node))
         for endpoint in endpoints
         if largest_cluster and endpoint.cluster_id and sizes[endpoint.cluster_id] + silent < sizes[largest_cluster]
     ]
 
 
-async def _describe_return(probe: ClusterProbe, name: str) -> str:
+async def _describe_rejoin(probe: ClusterProbe, name: str) -> str:
     """Return the advice for bringing a member back from a separate etcd cluster.
 
     A member that was started without etcd.yaml uses another data directory, so it only needs a restart.
@@ -208,7 +208,7 @@ async def other_network(context: DiagnosisContext) -> Sequence[Symptom]:
 
     addresses = {node.address for node in context.all_nodes}
     networks: dict[str, Node] = {}
-    for node, listed in (await ask_nodes(context.all_nodes, context.probe.etcd_members)).items():
+    for node, listed in (await query_nodes(context.all_nodes, context.probe.etcd_members)).items():
         if listed is UNKNOWN:
             continue
         hosts = {urlsplit(url).hostname or "" for member in listed for url in member.peer_urls}

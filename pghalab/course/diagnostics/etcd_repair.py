@@ -9,7 +9,7 @@ from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
 from pghalab.cluster.models import EtcdMember, EtcdView
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.config_files.reference import ETCD_YAML
-from pghalab.course.diagnostics.base import UNKNOWN, ask, find_process_user, list_hosts, read_config
+from pghalab.course.diagnostics.base import UNKNOWN, find_process_user, list_hosts, read_config, result_or_unknown
 from pghalab.course.diagnostics.fixes import MOVE_ETCD_DATA, format_commands
 from pghalab.lab.types import Node
 
@@ -33,7 +33,7 @@ def find_member(probe: ClusterProbe, view: EtcdView, node: Node) -> EtcdMember |
 
 async def describe_replacement(probe: ClusterProbe, node: Node) -> str:
     """Return the advice, with the remaining commands, for re-adding a node to etcd with an empty data directory."""
-    view = await ask(probe.etcd_view())
+    view = await result_or_unknown(probe.etcd_view())
     if view is UNKNOWN or not view.has_quorum:
         return _NO_QUORUM
     peer = next(row.node for row in view.endpoints if row.runs and not view.is_foreign(row))

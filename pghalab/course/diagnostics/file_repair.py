@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
 from pghalab.cluster.patroni import PREFIX
 from pghalab.course.checks.node_files import get_value
-from pghalab.course.checks.patroni_start_order import MemberData, StartContext, decide_start_order, read_situation
+from pghalab.course.checks.patroni_start_order import MemberData, StartContext, decide_start_order, read_start_context
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.config_files.comparison import ConfigDifference
 from pghalab.course.config_files.reference import ConfigFile, is_running_with
@@ -52,7 +52,7 @@ async def _repair_etcd(probe: ClusterProbe, file: ConfigFile, differences: Seque
     if await probe.file(file.node, ETCD_MEMBER_DIR) is None and (folder := await _find_etcd_data(probe, file)):
         move = f"mv {shlex.quote(folder)} {ETCD_MEMBER_DIR}"
         return _describe_while_stopped(file, "etcd has put its data in another folder. To move it,", move)
-    if _concern(differences, _IN_ETCD_DATA) and await _has_created(probe, file, ETCD_MEMBER_DIR):
+    if _affects_sections(differences, _IN_ETCD_DATA) and await _is_newer_than_config(probe, file, ETCD_MEMBER_DIR):
         view = await probe.etcd_view()
         ids = {row.node: row.cluster_id for row in view.endpoints}
         own_id = ids.pop(file.node.name)
@@ -74,7 +74,7 @@ async def _repair_patroni(probe: ClusterProbe, file: ConfigFile, differences: Se
     start = "sudo systemctl restart patroni" if runs else "sudo systemctl start patroni"
     if file.node not in probe.data_nodes():
         return _describe(file, "Then", start)
-    situation = await read_situation(probe)
+    situation = await read_start_context(probe)
     others = [member for member in situation.members if member.name != name]
     move = MOVE_DATABASE
     has_data = await probe.file(file.node, f"{PGDATA}/PG_VERSION") is not None
@@ -84,7 +84,7 @@ async def _repair_patroni(probe: ClusterProbe, file: ConfigFile, differences: Se
     only_bootstrap = all(difference.key[:1] == ("bootstrap",) for difference in differences)
     if only_bootstrap and await is_working(probe, file.node, "patroni"):
         return await _repair_created_cluster(probe, file, differences, situation)
-    if _concern(differences, [("scope",), ("namespace",)]) and await is_running_with(probe, file):
+    if _affects_sections(differences, [("scope",), ("namespace",)]) and await is_running_with(probe, file):
         if situation.leader not in ("", name):
             reason = "This server has left the cluster. To move its data aside and copy the leader's,"
             return _describe_while_stopped(file, reason, move)
@@ -95,7 +95,7 @@ async def _repair_patroni(probe: ClusterProbe, file: ConfigFile, differences: Se
         probe, file.node, "patroni"
     ):
         return _describe(file, "Then", RELOAD_PATRONI)
-    if runs and _concern(differences, [("restapi", "connect_address")]):
+    if runs and _affects_sections(differences, [("restapi", "connect_address")]):
         reason = "Patroni refuses to start while its old address in etcd answers. To remove that address,"
         return _describe_while_stopped(file, reason, f"etcdctl del {PREFIX}members/{name}")
     if not runs and decide_start_order(situation, name).verdict in ("first", "refuse"):
@@ -121,8 +121,10 @@ async def _has_created_cluster(
     if not (is_alone and situation.etcd_answers and "initialize" in await probe.dcs()):
         return False
     if has_data:
-        return _concern(differences, _IN_DATABASE) and await _has_created(probe, file, f"{PGDATA}/PG_VERSION")
-    return _concern(differences, [("postgresql", "data_dir")])
+        return _affects_sections(differences, _IN_DATABASE) and await _is_newer_than_config(
+            probe, file, f"{PGDATA}/PG_VERSION"
+        )
+    return _affects_sections(differences, [("postgresql", "data_dir")])
 
 
 async def _repair_created_cluster(
@@ -160,11 +162,11 @@ def list_new_cluster_commands(others: Sequence[MemberData], moves: Sequence[str]
     return commands
 
 
-def _concern(differences: Sequence[ConfigDifference], sections: Sequence[Key]) -> bool:
+def _affects_sections(differences: Sequence[ConfigDifference], sections: Sequence[Key]) -> bool:
     return any(difference.key[: len(section)] == section for difference in differences for section in sections)
 
 
-async def _has_created(probe: ClusterProbe, file: ConfigFile, path: str) -> bool:
+async def _is_newer_than_config(probe: ClusterProbe, file: ConfigFile, path: str) -> bool:
     """Return whether `path` on the node is newer than the configuration file."""
     _, output = await probe.command(file.node, f"find {path} -maxdepth 0 -newer {file.path}")
     return output.strip() == path

@@ -15,13 +15,13 @@ from pghalab.course.diagnostics.base import (
     DiagnosisContext,
     MistakeType,
     Symptom,
-    ask,
     cluster_config,
     data_nodes,
     find_process_user,
     no_nodes,
     on_nodes,
     read_config,
+    result_or_unknown,
 )
 from pghalab.course.diagnostics.fixes import EDIT_CONFIG, RELOAD_PATRONI, format_commands
 from pghalab.course.diagnostics.server_state import find_activity, is_server_running
@@ -94,7 +94,7 @@ async def rules_outdated(probe: ClusterProbe, node: Node) -> Symptom | None:
         return Symptom((), detail, format_commands(cause, node.name, RELOAD_PATRONI))
     if not await find_process_user(probe, node, "patroni"):
         return Symptom((), detail, "Patroni writes that file, and is not running there.")
-    if await ask(probe.patroni(node)) is UNKNOWN:
+    if await result_or_unknown(probe.patroni(node)) is UNKNOWN:
         return Symptom((), detail, "Patroni does not answer there. `journalctl -u patroni` shows its last lines.")
     if not is_applied:
         return None  # Patroni writes the file in its next loop.

@@ -23,7 +23,7 @@ from pghalab.cluster.models import ClusterAlert
 from pghalab.course.checks.probe import LABELS, ClusterProbe, is_conclusive
 from pghalab.course.config_files import reference
 from pghalab.course.diagnostics import MISTAKES
-from pghalab.course.diagnostics.base import TRACES, Detection, Diagnosis, detect_mistake, nodes_with_patroni
+from pghalab.course.diagnostics.base import TRACE_PATHS, Detection, Diagnosis, detect_mistake, nodes_with_patroni
 from pghalab.course.diagnostics.causes import find_unexplained, select_causes
 from pghalab.course.diagnostics.config_drift import (
     DifferenceFilter,
@@ -65,7 +65,7 @@ _FILES = (
 )
 """The files that most detectors need, read with the first command on each node."""
 
-_OF_CLUSTER = (AlertKind.SPLIT_BRAIN,)
+_CLUSTER_WIDE_ALERTS = (AlertKind.SPLIT_BRAIN,)
 """The kinds of alerts that count as cluster-wide, although they name nodes."""
 
 
@@ -86,7 +86,7 @@ class LabDiagnosis:
 
     def select_alerts(self, alerts: Sequence[ClusterAlert]) -> list[ClusterAlert]:
         """Return the alerts that no diagnosis explains."""
-        nodes = {alert: () if alert.kind in _OF_CLUSTER else alert.nodes for alert in alerts}
+        nodes = {alert: () if alert.kind in _CLUSTER_WIDE_ALERTS else alert.nodes for alert in alerts}
         return [alert for alert in alerts if find_unexplained(alert.kind, nodes[alert], self.all_diagnoses) is not None]
 
     def rank_by(self, alerts: Sequence[ClusterAlert]) -> LabDiagnosis:
@@ -133,7 +133,9 @@ async def diagnose_lab(
     `conceals` omits the mistakes that would reveal the cause of an exercise's fault.
     """
     nodes = list(probe.lab.nodes.values())
-    answers = await asyncio.gather(*(probe.inspect(node, _FILES, TRACES) for node in nodes), return_exceptions=True)
+    answers = await asyncio.gather(
+        *(probe.inspect(node, _FILES, TRACE_PATHS) for node in nodes), return_exceptions=True
+    )
     checked: list[Node] = []
     errors_by_node: dict[str, str] = {}
     broken: list[str] = []

@@ -16,11 +16,11 @@ from pghalab.course.diagnostics.base import (
     DiagnosisContext,
     MistakeType,
     Symptom,
-    ask,
-    ask_nodes,
     cluster_config,
     nodes_with_patroni,
+    query_nodes,
     read_config,
+    result_or_unknown,
 )
 from pghalab.course.diagnostics.fixes import AS_POSTGRES, EDIT_CONFIG, PATRONICTL
 from pghalab.course.diagnostics.setting_sources import get_parameters
@@ -40,7 +40,7 @@ async def is_set(context: DiagnosisContext, name: str) -> Sequence[Symptom]:
     return [Symptom((), f"{name} is {text}")]
 
 
-async def other_connections(context: DiagnosisContext) -> Sequence[Symptom]:
+async def max_connections_changed(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect that `max_connections` differs from its default."""
     value = str(get_parameters(await cluster_config(context.probe)).get("max_connections", _DEFAULT_CONNECTIONS))
     return [Symptom((), f"max_connections is {value}")] if value != _DEFAULT_CONNECTIONS else []
@@ -48,7 +48,7 @@ async def other_connections(context: DiagnosisContext) -> Sequence[Symptom]:
 
 async def uses_tls(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect that etcd, Patroni or PostgreSQL use TLS."""
-    config = await ask(cluster_config(context.probe))
+    config = await result_or_unknown(cluster_config(context.probe))
     users = {
         "etcd": await _has_setting(context.probe, context.all_nodes, ETCD_YAML, "client-transport-security"),
         "Patroni": await _has_setting(context.probe, context.probe.data_nodes(), PATRONI_YAML, "restapi", "certfile"),
@@ -60,7 +60,7 @@ async def uses_tls(context: DiagnosisContext) -> Sequence[Symptom]:
 
 async def _has_setting(probe: ClusterProbe, nodes: Sequence[Node], path: str, *keys: str) -> bool:
     """Return whether a YAML file has a setting on any node that answers."""
-    configs = await ask_nodes(nodes, lambda node: read_config(probe, node, path))
+    configs = await query_nodes(nodes, lambda node: read_config(probe, node, path))
     return any(config is not UNKNOWN and get_value(config, *keys) for config in configs.values())
 
 
@@ -82,7 +82,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         lessons=("etcd-loss",),
     ),
     "max-connections": MistakeType(
-        other_connections,
+        max_connections_changed,
         _DIFFERS,
         f"{AS_POSTGRES}, then restart the leader, and after it the replicas: {PATRONICTL} edit-config "
         "--pg max_connections=null --force",

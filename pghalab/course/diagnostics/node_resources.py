@@ -22,7 +22,7 @@ from pghalab.course.diagnostics.base import (
     MistakeType,
     Symptom,
     all_nodes,
-    is_own_server,
+    is_patroni_server,
     nodes_with_patroni,
     on_nodes,
     once_etcd_started,
@@ -80,7 +80,7 @@ async def port_taken(probe: ClusterProbe, node: Node, service: str) -> str | Non
             continue
         process = next((process for process in await probe.processes(node) if process.pid == int(pid)), None)
         # A process that has started since is checked the next time.
-        if process is not None and not is_own_server(process):
+        if process is not None and not is_patroni_server(process):
             other = f"another {program}" if program == service else program
             return f"port {port} of {service} is used by {other} (process {pid})"
     return None

@@ -21,13 +21,12 @@ from pghalab.course.diagnostics.base import (
     NO_ETCD,
     NO_PATRONI,
     START_AGAIN,
-    TRACES,
+    TRACE_PATHS,
     Detector,
     DiagnosisContext,
     MistakeType,
     Symptom,
     all_nodes,
-    ask_nodes,
     config_unreadable,
     data_nodes,
     find_process_user,
@@ -37,6 +36,7 @@ from pghalab.course.diagnostics.base import (
     on_nodes,
     once_etcd_started,
     once_quorum_existed,
+    query_nodes,
     read_config,
 )
 from pghalab.course.diagnostics.data_repair import describe_fresh_start
@@ -89,7 +89,7 @@ async def aliases_only_on_some(context: DiagnosisContext) -> Sequence[Symptom]:
     async def has_aliases(node: Node) -> bool:
         return any(name.startswith("etcd") for name, _ in await _read_hosts(context.probe, node))
 
-    aliases = await ask_nodes(context.all_nodes, has_aliases)
+    aliases = await query_nodes(context.all_nodes, has_aliases)
     with_aliases = [node.name for node, exists in aliases.items() if exists is True]
     without_aliases = [node.name for node, exists in aliases.items() if exists is False]
     return [Symptom(tuple(with_aliases), join_words(without_aliases))] if with_aliases and without_aliases else []
@@ -306,7 +306,7 @@ def started_elsewhere(
 
     async def detect(context: DiagnosisContext) -> Sequence[Symptom]:
         nodes = list(context.all_nodes)
-        started = [node for node in nodes if await context.probe.find_existing(node, TRACES) & _TRACES[service]]
+        started = [node for node in nodes if await context.probe.find_existing(node, TRACE_PATHS) & _TRACES[service]]
         missing = [node for node in intended(context) if node not in started]
         if not missing:
             return []

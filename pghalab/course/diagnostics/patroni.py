@@ -12,11 +12,11 @@ from pghalab.cluster.config_load import parse_log_time
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
 from pghalab.cluster.patroni import get_state
 from pghalab.course.checks.node_files import get_value
-from pghalab.course.checks.patroni_start_order import decide_start_order, read_situation
+from pghalab.course.checks.patroni_start_order import decide_start_order, read_start_context
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
-from pghalab.course.checks.program_logs import GAVE_UP, PATRONI_STARTED
+from pghalab.course.checks.program_logs import BOOTSTRAP_FAILED, PATRONI_STARTED
 from pghalab.course.checks.server_log import SERVER_LOGS, find_fatal_error
-from pghalab.course.config_files.reference import PATRONI_YAML, read_load
+from pghalab.course.config_files.reference import PATRONI_YAML, read_config_load
 from pghalab.course.diagnostics.base import (
     NO_PATRONI,
     NO_SERVER,
@@ -26,7 +26,6 @@ from pghalab.course.diagnostics.base import (
     DiagnosisContext,
     MistakeType,
     Symptom,
-    ask,
     cluster_config,
     data_nodes,
     find_process_user,
@@ -34,6 +33,7 @@ from pghalab.course.diagnostics.base import (
     nodes_with_patroni,
     on_nodes,
     read_logs,
+    result_or_unknown,
 )
 from pghalab.course.diagnostics.data_repair import describe_fresh_start
 from pghalab.course.diagnostics.etcd import describe_quorum_fix
@@ -98,7 +98,7 @@ async def no_password(probe: ClusterProbe, node: Node) -> Symptom | None:
     if await _is_replicating(probe, node) or await probe.file(node, f"{PGDATA}/PG_VERSION") is None:
         return None
     if '"postgres" has no password assigned' in await read_server_log(probe, node):
-        keys = await ask(probe.dcs())
+        keys = await result_or_unknown(probe.dcs())
         if keys is not UNKNOWN and _is_unfinished(keys):
             fix = await describe_fresh_start(probe, node, may_recreate=True)
             return Symptom((), "it did not create that data directory, in which postgres has no password", fix)
@@ -143,7 +143,7 @@ def _find_times(log: str, pattern: str) -> list[float]:
     return [at for line in log.splitlines() if re.search(pattern, line) and (at := parse_log_time(line))]
 
 
-async def other_system(probe: ClusterProbe, node: Node) -> Symptom | None:
+async def system_id_mismatch(probe: ClusterProbe, node: Node) -> Symptom | None:
     """Detect that Patroni has exited with a system ID mismatch, because the data belongs to another cluster."""
     if await exited_with("patroni", "system ID mismatch")(probe, node) is None:
         return None
@@ -196,7 +196,7 @@ async def cluster_unfinished(context: DiagnosisContext) -> Sequence[Symptom]:
         if await find_process_user(probe, node, "patroni"):
             return []
     # Patroni usually deletes the key before it exits.
-    ended = [node for node in context.data_nodes if GAVE_UP in await read_patroni_log(probe, node)]
+    ended = [node for node in context.data_nodes if BOOTSTRAP_FAILED in await read_patroni_log(probe, node)]
     if _is_unfinished(keys):
         first = (ended or await nodes_with_patroni(probe) or context.data_nodes)[0]
         fix = await describe_fresh_start(probe, first, may_recreate=True)
@@ -214,7 +214,7 @@ def _is_unfinished(keys: Mapping[str, str]) -> bool:
 
 async def last_leader_stopped(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect that the cluster has no leader and that Patroni is stopped on the member with the newest data."""
-    situation = await read_situation(context.probe)
+    situation = await read_start_context(context.probe)
     # A cluster that was never created completely has no data to lose.
     if situation.leader or not situation.etcd_answers or _is_unfinished(await context.probe.dcs()):
         return []
@@ -289,7 +289,7 @@ async def replicator_rejected(context: DiagnosisContext) -> Sequence[Symptom]:
     if not symptoms:
         return []
     names = symptoms[0].nodes
-    rows = await ask(_read_replicator(context.probe))
+    rows = await result_or_unknown(_read_replicator(context.probe))
     if rows is UNKNOWN:
         return [Symptom(names, "", "The DETAIL line after that error in the leader's log has the reason.")]
     if not rows:
@@ -298,7 +298,7 @@ async def replicator_rejected(context: DiagnosisContext) -> Sequence[Symptom]:
     if rows[0][0]:
         repair = "Run this in psql on the leader: alter role replicator valid until 'infinity'"
         return [Symptom(names, " That password has expired.", repair)]
-    loads = [await read_load(context.probe, context.probe.lab.nodes[name], "patroni") for name in names]
+    loads = [await read_config_load(context.probe, context.probe.lab.nodes[name], "patroni") for name in names]
     if any(load is not None and not load.is_current for load in loads):
         repair = format_commands(
             "Patroni has not loaded the present patroni.yaml, so", join_words(names), RELOAD_PATRONI
@@ -404,7 +404,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         program="patroni",
     ),
     "patroni-other-system": MistakeType(
-        on_nodes(other_system, data_nodes),
+        on_nodes(system_id_mismatch, data_nodes),
         "Patroni stopped on {nodes}, because the data directory belongs to another cluster.",
         "{command}",
         explains=NO_PATRONI,

@@ -90,11 +90,11 @@ async def replicas_in_ring(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect replicas whose `replicatefrom` tags form a cycle."""
     tags_by_node = await _read_replica_tags(context.probe)
     sources = {name: str(tags.get("replicatefrom")) for name, tags in tags_by_node.items()}
-    ring = tuple(name for name in sources if _leads_back(name, sources))
+    ring = tuple(name for name in sources if _is_in_cycle(name, sources))
     return [Symptom(ring, join_words([f"{sources[name]} on {name}" for name in ring]))] if ring else []
 
 
-def _leads_back(replica: str, sources: Mapping[str, str]) -> bool:
+def _is_in_cycle(replica: str, sources: Mapping[str, str]) -> bool:
     name = sources[replica]
     # Patroni ignores a tag that names the member itself.
     if name == replica:

@@ -21,13 +21,13 @@ from pghalab.course.diagnostics.base import (
     Symptom,
     cluster_config,
     data_nodes,
-    is_own_server,
+    is_patroni_server,
     no_nodes,
     on_nodes,
 )
 from pghalab.course.diagnostics.fixes import RESTART_PATRONI, RESUME, SAVE_ROWS, format_commands
 from pghalab.course.diagnostics.patroni_yaml import describe_other_cluster
-from pghalab.course.diagnostics.server_state import find_data_work, is_new, read_server_log
+from pghalab.course.diagnostics.server_state import find_data_operation, is_recently_started, read_server_log
 from pghalab.course.diagnostics.service_errors import is_working
 from pghalab.course.diagnostics.setting_sources import describe_setting_origin
 from pghalab.lab.types import LabError, Node
@@ -78,7 +78,9 @@ async def two_writers(context: DiagnosisContext) -> Sequence[Symptom]:
             fix = format_commands(f"Its patroni.yaml has {other}. Correct that. Then", node.name, RESTART_PATRONI)
         elif paused:
             fix = f"Then end maintenance mode, and start Patroni there if it is stopped. {RESUME}"
-        elif any(process.name == "patroni" and is_new(probe, process) for process in await probe.processes(node)):
+        elif any(
+            process.name == "patroni" and is_recently_started(probe, process) for process in await probe.processes(node)
+        ):
             return None  # Its first loop demotes the server. Until then, the alert reports both writers.
         else:
             fix = format_commands("Then", node.name, RESTART_PATRONI)
@@ -120,8 +122,8 @@ _FIND_WAIT = "Check the load and the disk of {}, then ask again. Lesson 38 shows
 
 
 async def _hangs(probe: ClusterProbe, node: Node) -> str | None:
-    server = next(filter(is_own_server, await probe.processes(node)), None)
-    if server is None or await find_data_work(probe, node):
+    server = next(filter(is_patroni_server, await probe.processes(node)), None)
+    if server is None or await find_data_operation(probe, node):
         return None
     # Asked first: other commands soon wait for the server, and use up the node's sessions.
     _, state = await probe.command(node, f"ps -o stat= -p {server.pid}")
@@ -197,12 +199,12 @@ async def slot_unused(context: DiagnosisContext) -> Sequence[Symptom]:
 _WRITER = "/opt/patroni/bin/python3 /usr/local/bin/writer run"
 
 
-def _find_writer_home(probe: ClusterProbe) -> Node | None:
+def _find_workload_node(probe: ClusterProbe) -> Node | None:
     return find_writer_node(probe.lab.nodes, len(probe.data_nodes()))
 
 
 def _writer_nodes(context: DiagnosisContext) -> Sequence[Node]:
-    home = _find_writer_home(context.probe)
+    home = _find_workload_node(context.probe)
     return [] if home is None else [home]
 
 
@@ -217,7 +219,7 @@ async def writer_missing(probe: ClusterProbe, node: Node) -> str | None:
 
 async def writer_elsewhere(probe: ClusterProbe, node: Node) -> str | None:
     """Detect that the writer is running on the wrong node; the detail is the node on which it belongs."""
-    home = _find_writer_home(probe)
+    home = _find_workload_node(probe)
     return home.name if home is not None and await _runs_writer(probe, node) else None
 
 

@@ -26,7 +26,7 @@ from pghalab.course.diagnostics.base import (
     read_logs,
 )
 from pghalab.course.diagnostics.hba import describe_rule_change
-from pghalab.course.diagnostics.server_state import PATRONI_LOG, find_data_work
+from pghalab.course.diagnostics.server_state import PATRONI_LOG, find_data_operation
 from pghalab.course.diagnostics.service_errors import is_working
 from pghalab.course.diagnostics.setting_sources import get_rules, read_applied_config
 from pghalab.lab.types import Node
@@ -68,7 +68,7 @@ async def find_refusing_host(probe: ClusterProbe, node: Node) -> str:
     """
     attempts = await read_rewind_attempts(probe, node)
     refusal = _SERVER.match(attempts[-1]) if attempts else None
-    if refusal is None or REWIND_FAILED in attempts or await find_data_work(probe, node):
+    if refusal is None or REWIND_FAILED in attempts or await find_data_operation(probe, node):
         return ""
     # After a restart, such a server exits at each start. The latest start may not have reached its error yet.
     log = _HAS_WORKED.split(await read_logs(probe, node, SERVER_LOGS, lines=200))[-1]
@@ -96,7 +96,7 @@ async def lacks_rule(probe: ClusterProbe, node: Node) -> bool:
     return _NO_RULE in refusal
 
 
-async def _has_first_rules(probe: ClusterProbe) -> bool:
+async def _has_bootstrap_rules(probe: ClusterProbe) -> bool:
     """Return whether the leader still uses the pg_hba rules from bootstrap, and not a list that the user has set."""
     if get_rules(await cluster_config(probe)):
         return False
@@ -112,7 +112,7 @@ async def rewind_refused(probe: ClusterProbe, node: Node) -> Symptom | None:
     is_applied = get_rules(await read_applied_config(probe, leader)) == get_rules(await cluster_config(probe))
     if not is_applied or not await lacks_rule(probe, node):
         fix = "The rules may allow it now. Wait a moment, because Patroni tries again in each loop."
-    elif await _has_first_rules(probe):
+    elif await _has_bootstrap_rules(probe):
         fix = _REJOIN
     else:
         fix = f"Add a rule for postgres, as in lesson 12. {await describe_rule_change(probe, leader)}"

@@ -13,10 +13,10 @@ from pghalab.course.diagnostics.base import (
     NO_SERVER,
     MistakeType,
     Symptom,
-    ask_nodes,
     data_nodes,
     find_process_user,
     on_nodes,
+    query_nodes,
     read_logs,
 )
 from pghalab.course.diagnostics.fixes import EDIT_CONFIG
@@ -25,7 +25,7 @@ from pghalab.course.diagnostics.server_state import (
     PATRONI_OUTPUT,
     SERVER_STARTED,
     find_activity,
-    find_data_work,
+    find_data_operation,
     is_server_running,
     keep_since_patroni_start,
 )
@@ -66,7 +66,7 @@ async def _read_failed_start(probe: ClusterProbe, node: Node) -> str:
     """Return the messages of the last failed start; empty if PostgreSQL runs, was stopped, or has no Patroni."""
     if not await find_process_user(probe, node, "patroni"):
         return ""
-    if await is_server_running(probe, node) or await find_data_work(probe, node):
+    if await is_server_running(probe, node) or await find_data_operation(probe, node):
         return ""
     early = (await read_logs(probe, node, PATRONI_OUTPUT)).rpartition(LOG_OPENED)[2]
     early = await keep_since_patroni_start(probe, node, early)
@@ -137,7 +137,7 @@ async def _is_missing_everywhere(probe: ClusterProbe, library: str) -> bool:
     async def is_missing(node: Node) -> bool:
         return not await probe.read(node, f"find /usr/lib/postgresql -name {library}.so")
 
-    return all(answer is True for answer in (await ask_nodes(probe.data_nodes(), is_missing)).values())
+    return all(answer is True for answer in (await query_nodes(probe.data_nodes(), is_missing)).values())
 
 
 async def _is_rejected_everywhere(probe: ClusterProbe, name: str) -> bool:
@@ -146,7 +146,7 @@ async def _is_rejected_everywhere(probe: ClusterProbe, name: str) -> bool:
         result = await probe.run(node, f"postgres -D {PGDATA} -C port", user="postgres")
         return f'invalid value for parameter "{name}"' in result.stderr.lower()
 
-    return all(answer is True for answer in (await ask_nodes(probe.data_nodes(), is_rejected)).values())
+    return all(answer is True for answer in (await query_nodes(probe.data_nodes(), is_rejected)).values())
 
 
 MISTAKES: Mapping[str, MistakeType] = {

@@ -13,7 +13,7 @@ from pghalab.cluster.config_load import parse_log_time
 from pghalab.course.checks.probe import ClusterProbe, Process
 from pghalab.course.checks.program_logs import PATRONI_STARTED
 from pghalab.course.checks.server_log import SERVER_LOGS
-from pghalab.course.diagnostics.base import UNKNOWN, ask, find_process_user, is_own_server, read_logs
+from pghalab.course.diagnostics.base import UNKNOWN, find_process_user, is_patroni_server, read_logs, result_or_unknown
 from pghalab.lab.types import Node
 
 MAX_FIRST_LOOP_SECONDS: Final = 30
@@ -39,21 +39,21 @@ _ACTIVITIES_BY_STATE: Final = {
 
 async def is_server_running(probe: ClusterProbe, node: Node) -> bool:
     """Return whether the server that Patroni manages has a process."""
-    return any(map(is_own_server, await probe.processes(node)))
+    return any(map(is_patroni_server, await probe.processes(node)))
 
 
-def is_new(probe: ClusterProbe, process: Process) -> bool:
+def is_recently_started(probe: ClusterProbe, process: Process) -> bool:
     """Return whether a process is so young that Patroni may not have completed an HA loop since it started."""
     return process.age < probe.lab.speed.stretch_timeout(MAX_FIRST_LOOP_SECONDS)
 
 
-async def find_data_work(probe: ClusterProbe, node: Node) -> str | None:
+async def find_data_operation(probe: ClusterProbe, node: Node) -> str | None:
     """Return the operation that is preparing the data directory, such as a rewind or a base backup; else None.
 
     While such an operation is running, the files and logs in the directory are not evidence of anything.
     """
     processes = await probe.processes(node)
-    if any(is_own_server(process) and "--single" not in process.line for process in processes):
+    if any(is_patroni_server(process) and "--single" not in process.line for process in processes):
         return None
     return next(filter(None, map(_describe_work, processes)), None)
 
@@ -75,15 +75,15 @@ async def find_activity(probe: ClusterProbe, node: Node) -> str | None:
     """Return what Patroni is doing with a server that is not running normally, such as `rewinding`."""
     if not await find_process_user(probe, node, "patroni"):
         return None
-    if work := await find_data_work(probe, node):
+    if work := await find_data_operation(probe, node):
         return work
-    status = await ask(probe.patroni(node))
+    status = await result_or_unknown(probe.patroni(node))
     return None if status is UNKNOWN else _ACTIVITIES_BY_STATE.get(str(status.get("state")))
 
 
 async def read_server_log(probe: ClusterProbe, node: Node) -> str:
     """Return the end of PostgreSQL's log, after its last start or success; empty during a rewind or restore."""
-    if await find_data_work(probe, node):
+    if await find_data_operation(probe, node):
         return ""
     log = _SERVER_SUCCESS.split(await read_logs(probe, node, SERVER_LOGS, lines=200))[-1]
     return log if await is_server_running(probe, node) else await keep_since_patroni_start(probe, node, log)
@@ -91,7 +91,7 @@ async def read_server_log(probe: ClusterProbe, node: Node) -> str:
 
 async def read_patroni_log(probe: ClusterProbe, node: Node) -> str:
     """Return the end of Patroni's log and output, after the last start or success; empty during a rewind or restore."""
-    if await find_data_work(probe, node):
+    if await find_data_operation(probe, node):
         return ""
     logs = [await read_logs(probe, node, path) for path in (PATRONI_OUTPUT, PATRONI_LOG)]
     return "\n".join(_PATRONI_SUCCESS.split(log)[-1] for log in logs)

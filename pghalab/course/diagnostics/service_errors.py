@@ -18,12 +18,12 @@ from pghalab.course.diagnostics.base import (
     MistakeType,
     NodeDetector,
     all_nodes,
-    ask,
     find_process_user,
-    is_own_server,
+    is_patroni_server,
     on_nodes,
+    result_or_unknown,
 )
-from pghalab.course.diagnostics.server_state import find_data_work, is_new
+from pghalab.course.diagnostics.server_state import find_data_operation, is_recently_started
 from pghalab.lab.types import Node
 
 _NO_LOCAL_SERVER = re.compile(
@@ -68,13 +68,13 @@ async def repeats_error(probe: ClusterProbe, node: Node, program: Program) -> st
     """Detect that a program is running, is not doing its work, and keeps logging the same error."""
     if not await find_process_user(probe, node, program) or await is_working(probe, node, program):
         return None
-    if program == "patroni" and await find_data_work(probe, node):
+    if program == "patroni" and await find_data_operation(probe, node):
         return None
     error = await read_repeated_error(probe, node, program)
     if _NO_LOCAL_SERVER.search(error):
         # This only repeats that the server is down, or that it was before its latest start.
-        servers = filter(is_own_server, await probe.processes(node))
-        if all(is_new(probe, server) for server in servers):
+        servers = filter(is_patroni_server, await probe.processes(node))
+        if all(is_recently_started(probe, server) for server in servers):
             return None
     return error or None
 
@@ -82,9 +82,9 @@ async def repeats_error(probe: ClusterProbe, node: Node, program: Program) -> st
 async def is_working(probe: ClusterProbe, node: Node, program: Program) -> bool:
     """Return whether etcd reports that it has a leader, or Patroni that its server is the leader or streaming."""
     if program == "etcd":
-        endpoint = await ask(probe.endpoint(node))
+        endpoint = await result_or_unknown(probe.endpoint(node))
         return endpoint is not UNKNOWN and bool(endpoint.follows)
-    status = await ask(probe.patroni(node))
+    status = await result_or_unknown(probe.patroni(node))
     if status is UNKNOWN:
         return False
     leads = get_role(status) == "leader" and status.get("state") == "running"

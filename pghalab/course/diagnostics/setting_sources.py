@@ -14,13 +14,13 @@ from pghalab.course.checks.hba_rules import normalise_rule
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.config_files.reference import PATRONI_YAML
-from pghalab.course.diagnostics.base import UNKNOWN, ask, cluster_config, read_config
+from pghalab.course.diagnostics.base import UNKNOWN, cluster_config, read_config, result_or_unknown
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import Node
 
 HBA_FILE: Final = f"{PGDATA}/pg_hba.conf"
 AUTO_FILE: Final = f"{PGDATA}/postgresql.auto.conf"
-SHARED_ONLY: Final = frozenset(
+DYNAMIC_ONLY: Final = frozenset(
     {
         "max_connections",
         "max_locks_per_transaction",
@@ -93,7 +93,7 @@ async def read_applied_config(probe: ClusterProbe, node: Node) -> Mapping[str, A
 
 async def read_settings(probe: ClusterProbe, node: Node) -> dict[str, Setting]:
     """Return the settings that a server gets from Patroni or from ALTER SYSTEM, by name."""
-    shared = await ask(cluster_config(probe))
+    shared = await result_or_unknown(cluster_config(probe))
     configs = {
         SettingSource.SHARED: {} if shared is UNKNOWN else shared,
         SettingSource.LOCAL: await read_config(probe, node, PATRONI_YAML),
@@ -101,7 +101,7 @@ async def read_settings(probe: ClusterProbe, node: Node) -> dict[str, Setting]:
     settings = {}
     for origin, config in configs.items():
         for name, value in {**get_parameters(config), **get_parameters(config, "recovery_conf")}.items():
-            if origin is SettingSource.SHARED or name not in SHARED_ONLY:
+            if origin is SettingSource.SHARED or name not in DYNAMIC_ONLY:
                 settings[str(name).lower()] = Setting(str(value), origin)
     if (file := await probe.file(node, AUTO_FILE)) is not None:
         settings |= {

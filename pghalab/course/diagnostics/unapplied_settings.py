@@ -13,23 +13,23 @@ from typing import Any, Final
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.course.checks.nodes import format_value
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.checks.program_logs import PATRONI_STARTED, to_quote
+from pghalab.course.checks.program_logs import PATRONI_STARTED, format_log_excerpt
 from pghalab.course.checks.server_log import SERVER_LOGS
 from pghalab.course.config_files.comparison import compare
-from pghalab.course.config_files.reference import read_config_files, read_load
+from pghalab.course.config_files.reference import read_config_files, read_config_load
 from pghalab.course.diagnostics.base import (
     UNKNOWN,
     DiagnosisContext,
     MistakeType,
     Symptom,
-    ask,
-    ask_nodes,
     cluster_config,
     data_nodes,
     find_process_user,
     group_symptoms,
     nodes_with_patroni,
     on_nodes,
+    query_nodes,
+    result_or_unknown,
 )
 from pghalab.course.diagnostics.config_keys import NUMBERS, SWITCHES, TIMERS
 from pghalab.course.diagnostics.fixes import EDIT_CONFIG, RELOAD_PATRONI
@@ -90,7 +90,7 @@ async def not_in_force(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect values of the dynamic configuration that the programs are not using, apart from a pending restart."""
     probe = context.probe
     config = await cluster_config(probe)
-    answers = await ask_nodes(context.probe.data_nodes(), lambda node: _compare_member(probe, node, config))
+    answers = await query_nodes(context.probe.data_nodes(), lambda node: _compare_member(probe, node, config))
     found = [(node, symptom) for node, symptoms in answers.items() if symptoms is not UNKNOWN for symptom in symptoms]
     return group_symptoms(found)
 
@@ -98,14 +98,18 @@ async def not_in_force(context: DiagnosisContext) -> Sequence[Symptom]:
 async def _compare_member(probe: ClusterProbe, node: Node, config: Mapping[str, Any]) -> list[Symptom]:
     if not await is_working(probe, node, "patroni"):
         return []
-    symptoms = [_reject(name, to_quote(probe, problem)) for name, problem in _find_wrong_types(config).items()]
+    symptoms = [
+        _reject(name, format_log_excerpt(probe, problem)) for name, problem in _find_wrong_types(config).items()
+    ]
     applied = await read_applied_config(probe, node)
     for name in TIMERS:
         if name in config and applied.get(name) != config[name]:
             value = re.escape(str(config[name]))
             ttl = re.escape(str(applied.get("ttl", 30)))
             is_same_ttl = name == "ttl" or applied.get("ttl") == config.get("ttl")
-            complaint = await _find_complaint(probe, node, rf"^{name}={value} |ttl={ttl}\b.* {name} from {value} ")
+            complaint = await _find_patroni_warning(
+                probe, node, rf"^{name}={value} |ttl={ttl}\b.* {name} from {value} "
+            )
             if complaint and is_same_ttl:
                 symptoms.append(_reject("the timers", f"Patroni logged: {complaint}"))
     # Otherwise, Patroni applies the change in its next loop.
@@ -142,12 +146,12 @@ async def _compare_parameters(probe: ClusterProbe, node: Node, parameters: Mappi
         actual, unit, shown, is_pending, written = rows[name.lower()]
         if written == str(value) or is_same_value(str(value), str(actual), unit or ""):
             continue
-        observed = to_quote(probe, f"{name} is {shown or 'empty'}, not {format_value(value)}")
+        observed = format_log_excerpt(probe, f"{name} is {shown or 'empty'}, not {format_value(value)}")
         key = re.escape(name)
         text = re.escape(str(value))
         pattern = rf"parameter {key}={text} failed|parameter={key} .*value={text}$|^Value={text} of parameter={key} "
         # Patroni also reports a pending restart for a value that it has dropped.
-        if complaint := await _find_complaint(probe, node, pattern):
+        if complaint := await _find_patroni_warning(probe, node, pattern):
             symptoms.append(_reject(name, f"{observed}. Patroni logged: {complaint}"))
         elif not is_pending and name not in pending:
             symptoms.append(Symptom((), observed, await _describe_override(probe, node, name), severity="notice"))
@@ -169,11 +173,13 @@ def is_same_value(value: str, actual: str, unit: str) -> bool:
     return False
 
 
-async def _find_complaint(probe: ClusterProbe, node: Node, pattern: str) -> str:
+async def _find_patroni_warning(probe: ClusterProbe, node: Node, pattern: str) -> str:
     """Return the last matching warning of the running Patroni; empty if there is none."""
     _, output = await probe.command(node, _READ_COMPLAINTS)
     warnings = re.findall(r"WARNING: (.*)", output.rpartition(PATRONI_STARTED)[2])
-    return to_quote(probe, next((line for line in reversed(warnings) if re.search(pattern, line)), "").rstrip("."))
+    return format_log_excerpt(
+        probe, next((line for line in reversed(warnings) if re.search(pattern, line)), "").rstrip(".")
+    )
 
 
 async def _describe_override(probe: ClusterProbe, node: Node, name: str) -> str:
@@ -202,7 +208,9 @@ async def server_reload_failed(probe: ClusterProbe, node: Node) -> Symptom | Non
         advice = await describe_setting_origin(probe, node, parameter[1].lower())
     else:
         advice = f"The log is in {PGDATA}/log. After a correction, `pg_ctl reload` tries again."
-    return Symptom((), f"PostgreSQL logged: {to_quote(probe, errors[0])}. Its next start can fail too", advice)
+    return Symptom(
+        (), f"PostgreSQL logged: {format_log_excerpt(probe, errors[0])}. Its next start can fail too", advice
+    )
 
 
 async def patroni_reload_failed(probe: ClusterProbe, node: Node) -> Symptom | None:
@@ -215,7 +223,7 @@ async def patroni_reload_failed(probe: ClusterProbe, node: Node) -> Symptom | No
     errors = [line for line in lines if "ERROR: " in line and (line == lines[-1] or "REST API" in line)]
     if not errors:
         return None
-    error = to_quote(probe, errors[-1].partition("ERROR: ")[2])
+    error = format_log_excerpt(probe, errors[-1].partition("ERROR: ")[2])
     return Symptom((), f"Patroni logged: {error}", "`journalctl -u patroni` there shows more.")
 
 
@@ -232,7 +240,7 @@ async def edit_not_loaded(context: DiagnosisContext) -> Sequence[Symptom]:
             continue
         if file.program == "etcd" and not await asyncio.to_thread(compare, file.path, file.text, file.reference):
             continue
-        load = await ask(read_load(context.probe, file.node, file.program))
+        load = await result_or_unknown(read_config_load(context.probe, file.node, file.program))
         if load is not UNKNOWN and load is not None and not load.is_current:
             found.append((file.node, Symptom((), PurePosixPath(file.path).name, _LOADED_WHEN[file.program])))
     return group_symptoms(found)

@@ -11,7 +11,7 @@ from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.member_config import PID_FILE, parse_listener
 from pghalab.cluster.server_role import IS_CLIENT_ROLE, READ_ONLY_SETTINGS, ROLE_QUERY, ServerRole, parse_role
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.checks.program_logs import to_quote
+from pghalab.course.checks.program_logs import format_log_excerpt
 from pghalab.course.diagnostics.base import (
     NO_WAL,
     DiagnosisContext,
@@ -19,7 +19,7 @@ from pghalab.course.diagnostics.base import (
     Symptom,
     cluster_config,
     data_nodes,
-    is_own_server,
+    is_patroni_server,
     nodes_with_patroni,
     on_nodes,
 )
@@ -95,20 +95,20 @@ async def clients_rejected(context: DiagnosisContext) -> Sequence[Symptom]:
         if role is None or not role.rejects_clients(probe.lab, leader):
             return []
     except LabError as error:
-        if postgres.BY_RULES not in error.what:
+        if postgres.HBA_REJECTION_TEXT not in error.what:
             raise
     # The file may differ from the loaded rules, so only a login shows what they do.
     target = login.LoginTarget(leader.name)
     for client in login.list_clients(probe.lab.nodes, len(probe.data_nodes()), leader.name):
         status, output = await probe.command(client, login.build_command(target))
-        if postgres.BY_RULES in login.parse_result(target, status, output).message:
+        if postgres.HBA_REJECTION_TEXT in login.parse_result(target, status, output).message:
             return [Symptom((leader.name,), command=await describe_rule_change(probe, leader))]
     return []
 
 
 async def listens_elsewhere(probe: ClusterProbe, node: Node) -> str | None:
     """Detect a server that does not listen where the lab's clients connect; the detail is where it does."""
-    if not any(map(is_own_server, await probe.processes(node))):
+    if not any(map(is_patroni_server, await probe.processes(node))):
         return None
     file = await probe.file(node, PID_FILE)
     listener = None if file is None else parse_listener(file.text)
@@ -154,7 +154,9 @@ async def restore_hangs(probe: ClusterProbe, node: Node) -> Symptom | None:
     command = next((_SHELL.sub("", shell.line) for shell in shells if str(shell.pid) in children), None)
     if command is None:
         return None
-    return Symptom((), to_quote(probe, command), await describe_setting_origin(probe, node, "restore_command"))
+    return Symptom(
+        (), format_log_excerpt(probe, command), await describe_setting_origin(probe, node, "restore_command")
+    )
 
 
 MISTAKES: Mapping[str, MistakeType] = {

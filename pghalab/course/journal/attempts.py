@@ -123,13 +123,15 @@ class AttemptFinder:
     def _add_success(self, step: Step, verdict: StepVerdict) -> None:
         commands = list(self._list_commands(step))
         open_runs = self._runs[step.id][self._first_open.get(step.id, 0) :]
-        own = [lines for lines in commands if self._is_own(step, lines)]
+        own = [lines for lines in commands if self._is_step_command(step, lines)]
         printing = (lines for lines in (*own, *commands) if self._has_expected_output(step, lines))
         working = (lines for lines in own if lines[-1].succeeded or step.kind.fails or lines[-1] is open_runs[-1])
         runs = next(printing, ()) or next(working, ())
         if not runs and step.id in self._first_open:
             return
-        others = tuple(run for run in open_runs if run.typed and run not in runs and not self._is_own(step, (run,)))
+        others = tuple(
+            run for run in open_runs if run.typed and run not in runs and not self._is_step_command(step, (run,))
+        )
         for run in others:
             # The output of a dialogue is compared before the journal has its command.
             run.fits = None
@@ -144,7 +146,7 @@ class AttemptFinder:
         self._add(StepAttempt(step.id, True, runs, () if runs else others))
 
     def _add_failure(self, step: Step, verdict: StepVerdict) -> None:
-        runs = next((lines for lines in self._list_commands(step) if self._is_own(step, lines)), ())
+        runs = next((lines for lines in self._list_commands(step) if self._is_step_command(step, lines)), ())
         if runs and runs[-1].typed and runs[-1].outcome is None:
             reason = next((explain(result) for result in verdict.results if not result.ok), "")
             runs[-1].outcome = "failed"
@@ -163,7 +165,7 @@ class AttemptFinder:
                 if count == 1 or all(run.typed and run.who == lines[0].who for run in lines):
                     yield lines
 
-    def _is_own(self, step: Step, lines: Sequence[Run]) -> bool:
+    def _is_step_command(self, step: Step, lines: Sequence[Run]) -> bool:
         text = "\n".join(run.command for run in lines)
         return is_lesson_command(step, self._names, text) or (len(lines) == 1 and step.kind.is_alternative(text))
 

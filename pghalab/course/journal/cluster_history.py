@@ -32,7 +32,7 @@ from pghalab.cluster.writers import MAX_SHOWN_AGE_SECONDS
 from pghalab.codec import from_json, to_json
 from pghalab.course.journal.storage import get_time
 
-FIGURES_EVERY: Final = 30.0
+VOLATILE_EVERY: Final = 30.0
 """The minimum seconds between two entries of a source if only volatile numbers, such as the lag, have changed."""
 WRITES_EVERY: Final = 5.0
 """The same minimum for the writers' statistics. It is shorter, because a replay shows these numbers."""
@@ -78,7 +78,7 @@ class ClusterStateRecorder:
         if written is not None and is_recent and written.value == reading.value and written.error == reading.error:
             return None
         state = {"value": to_json(reading.value), "error": reading.error}
-        interval = WRITES_EVERY if source == "writes" else FIGURES_EVERY
+        interval = WRITES_EVERY if source == "writes" else VOLATILE_EVERY
         if (
             written is not None
             and at - written.at < interval

@@ -33,7 +33,7 @@ from pghalab.course.recording import command_pattern
 from pghalab.course.run import Run
 from pghalab.course.step_lookup import find_lesson
 from pghalab.course.steps import AS_POSTGRES, EVERY_NODE
-from pghalab.course.templating import LabNames, names_member
+from pghalab.course.templating import LabNames, has_member_placeholder
 from pghalab.lab.types import LabError
 from pghalab.redact import Secrets
 from pghalab.text import clean, format_count, map_texts, one_line
@@ -130,7 +130,7 @@ class JournalExport:
     def names_a_member(self, run: Run) -> bool:
         """Return whether the lesson has a placeholder for a member, such as the leader, in the command."""
         step = self.step(run.step)
-        return step is not None and names_member(step.kind.target.node, step.kind.target.command)
+        return step is not None and has_member_placeholder(step.kind.target.node, step.kind.target.command)
 
     def output(self, run: Run) -> str:
         """Return the output of a command, without the middle if it is long."""
@@ -187,8 +187,8 @@ def select_entries(
             isinstance(entry, Run) and bool(entry.command) and entry.at < content.created for entry in content.entries
         )
     created = 0.0 if since else content.created
-    first = _parse_place(course, since)
-    last = _parse_place(course, until, end=True)
+    first = _parse_boundary(course, since)
+    last = _parse_boundary(course, until, end=True)
     selected = _select_between(entries, first, last, course)
     begin = _time_of(first, selected[:1], begin)
     end = _time_of(last, selected[-1:], math.inf)
@@ -218,7 +218,7 @@ def select_entries(
     )
 
 
-def _time_of(place: Place, entries: Sequence[JournalEntry], otherwise: float) -> float:
+def _time_of(place: RangeBoundary, entries: Sequence[JournalEntry], otherwise: float) -> float:
     """Return the time of a range boundary; for a lesson, that of the first of `entries`. The default is `otherwise`."""
     if isinstance(place, float):
         return place
@@ -245,13 +245,13 @@ def _describe_lost_outputs(export: JournalExport) -> Iterable[str]:
         yield f"The output of {format_count(lost, 'command')} is no longer stored."
 
 
-Place = int | float | None
+RangeBoundary = int | float | None
 """A boundary of the exported range: a lesson number (int), a Unix time (float), or None for no boundary."""
 _CLOCK = re.compile(r"[Tt ]\d\d(?P<minute>:?\d\d)?(?P<second>:?\d\d)?")
 """The time of day after a date."""
 
 
-def _parse_place(course: Course, text: str, *, end: bool = False) -> Place:
+def _parse_boundary(course: Course, text: str, *, end: bool = False) -> RangeBoundary:
     """Parse a range boundary into a lesson number or a Unix time; raises LabError.
 
     With `end`, a time is rounded up to the end of the day, hour, minute or second that it names.
@@ -293,7 +293,9 @@ def _parse_time(text: str) -> datetime:
     return datetime.fromtimestamp(time.time()).replace(hour=clock.hour, minute=clock.minute, second=0, microsecond=0)
 
 
-def _select_between(entries: Iterable[JournalEntry], since: Place, until: Place, course: Course) -> list[JournalEntry]:
+def _select_between(
+    entries: Iterable[JournalEntry], since: RangeBoundary, until: RangeBoundary, course: Course
+) -> list[JournalEntry]:
     """Return the entries between two boundaries. For entries without a step, the time decides."""
     selected = list(entries)
     if isinstance(since, float):

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from html import escape
 
 from pghalab.course.audience_answers import AudienceAnswers, compare_estimates, count_estimates
-from pghalab.course.captured_values import collect_values, find_values, name_unknown_values, quote_values
+from pghalab.course.captured_values import add_placeholder_descriptions, collect_values, find_values, quote_values
 from pghalab.course.conclusion import build_conclusion
 from pghalab.course.estimates import Prediction, find_measurement, format_value
 from pghalab.course.failures import HEADINGS, LIMITS
@@ -88,8 +88,8 @@ class _Handout:
                 case GivenEstimate():
                     self._estimates[step.id] = entry.value
         self._failures = measure_failures(export)
-        self._kept = collect_values(export.course, self._find_values)
-        self._values = name_unknown_values(export.course, self._kept)
+        self._captured = collect_values(export.course, self._find_values)
+        self._values = add_placeholder_descriptions(export.course, self._captured)
 
     def _find_values(self, step: Step) -> dict[str, str]:
         output = self._get_output(step.id)
@@ -149,7 +149,7 @@ class _Handout:
 
     def _render_conclusion(self, lesson: Lesson) -> Iterator[str]:
         predictions = self._list_predictions(lesson)
-        conclusion = build_conclusion(self._export.course, lesson, predictions, self._failures, self._is_own)
+        conclusion = build_conclusion(self._export.course, lesson, predictions, self._failures, self._was_done_by_user)
         if conclusion is None:
             return
         yield f"<aside>\n<h4>{conclusion.title}</h4>\n"
@@ -161,7 +161,7 @@ class _Handout:
             yield f"<p><small>In the manual</small><br>{to_html(['a', conclusion.manual, conclusion.manual])}</p>\n"
         yield "</aside>\n"
 
-    def _is_own(self, step: str) -> bool:
+    def _was_done_by_user(self, step: str) -> bool:
         attempt = self._attempts.get(step)
         return attempt is not None and attempt.done and not attempt.prepares
 
@@ -239,7 +239,7 @@ class _Handout:
         names = self._export.names
         if not target.command or step.kind.is_setup:
             return
-        values = {name: f"<{name}>" for name in find_placeholders(target.command)} | quote_values(self._kept)
+        values = {name: f"<{name}>" for name in find_placeholders(target.command)} | quote_values(self._captured)
         command = names.adapt_command(step.kind.to_shell_command(target.command))
         command = fill_placeholders(command, values | {"auth_method": names.auth_method})
         node = "every node" if target.node == EVERY_NODE else names.adapt_prose(target.node, self._values)

@@ -14,7 +14,7 @@ from typing import Any
 from pghalab import __version__
 from pghalab.cluster.models import Change, ClusterEvent, ClusterState, Reading, Source
 from pghalab.cluster.monitor import Monitor
-from pghalab.codec import tagged, to_json, wire_name
+from pghalab.codec import to_json, to_tagged_json, wire_name
 from pghalab.course.events import OutputCompared, OutputPrinted, RunEvent, StepStateChanged
 from pghalab.course.journal.cluster_history import ClusterStateRecorder
 from pghalab.course.journal.storage import (
@@ -31,7 +31,7 @@ from pghalab.course.output_diff.models import OutputComparison, summarize
 from pghalab.lab.types import Lab, LabError
 from pghalab.redact import Secrets
 
-MAX_MISFITS = 20
+MAX_DIFFERENCES = 20
 """The most differences of an output that are described in the journal."""
 
 
@@ -118,7 +118,7 @@ class Journal:
         """Add an event. Output is not added, because it is in the log of the command."""
         if not isinstance(event, OutputPrinted):
             mark = {"rehearsal": True} if self.rehearsal else {}
-            self._write(self.commands_file, {**tagged(event), **mark}, time.time())
+            self._write(self.commands_file, {**to_tagged_json(event), **mark}, time.time())
 
     def record(self, cluster: ClusterState, change: Change) -> None:
         """Add a change that the cluster monitor reports, if it is relevant."""
@@ -139,18 +139,18 @@ class Journal:
             # A new file was started. The old one may be removed, so this one must start with a complete state.
             self._recorder.restart()
             if self._versions is not None:
-                self._write(self.cluster_file, tagged(self._versions), now)
+                self._write(self.cluster_file, to_tagged_json(self._versions), now)
             self._record_state(source, reading)
 
     def record_versions(self, versions: Versions) -> None:
         """Add the versions, if they changed."""
         if versions != self._versions:
             self._versions = versions
-            self._write(self.cluster_file, tagged(versions), time.time())
+            self._write(self.cluster_file, to_tagged_json(versions), time.time())
 
     def record_comparison(self, step_id: str, comparison: OutputComparison) -> None:
         """Add the comparison of a step's output with the expected one."""
-        misfits = tuple(describe_differences(comparison))[:MAX_MISFITS]
+        misfits = tuple(describe_differences(comparison))[:MAX_DIFFERENCES]
         self.append(OutputCompared(step_id, comparison.fits, summarize(comparison), misfits))
 
     def entries(self) -> Iterator[dict[str, Any]]:

@@ -21,9 +21,9 @@ from pghalab.course.journal.cluster_history import ClusterStateReader, ClusterSt
 from pghalab.course.journal.export import JournalExport, shorten_output
 from pghalab.course.journal.journal import Versions
 from pghalab.course.journal.storage import get_time
-from pghalab.course.recording import RecordingHeader, to_played, write_recording
+from pghalab.course.recording import RecordingHeader, serialize_run, write_recording
 from pghalab.course.run import Run
-from pghalab.course.templating import require_width, use_lesson_names
+from pghalab.course.templating import require_same_name_lengths, use_lesson_names
 from pghalab.lab.types import LabError
 from pghalab.text import map_texts
 
@@ -90,7 +90,7 @@ def to_recording(export: JournalExport) -> bytes:
 
     It has the last successful run of each step on the current nodes, and the cluster states during these runs.
     """
-    require_width(export.names, export.course.definition.node_prefix)
+    require_same_name_lengths(export.names, export.course.definition.node_prefix)
     commands: dict[str, Run] = {}
     for entry in export.entries:
         if not isinstance(entry, Run) or not _is_usable(export, entry):
@@ -108,7 +108,7 @@ def to_recording(export: JournalExport) -> bytes:
     end = max(run.ended for run in ordered) + MARGIN_SECONDS
     state_lines, nodes = _read_states(export, begin, end)
     head = RecordingHeader(round(begin, 3), nodes, export.versions or Versions("", "", {}))
-    run_lines = [_to_line(export, _to_played(export, run)) for run in ordered]
+    run_lines = [_to_line(export, _run_to_json(export, run)) for run in ordered]
     return write_recording(head, run_lines + state_lines)
 
 
@@ -122,9 +122,9 @@ def _is_usable(export: JournalExport, run: Run) -> bool:
     return is_complete and not is_foreign and (run.at >= export.created or not run.node)
 
 
-def _to_played(export: JournalExport, run: Run) -> dict[str, Any]:
+def _run_to_json(export: JournalExport, run: Run) -> dict[str, Any]:
     """Return the JSON form of a run, with its output and without secrets."""
-    return to_played(
+    return serialize_run(
         replace(
             run,
             at=round(run.at, 3),

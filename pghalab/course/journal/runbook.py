@@ -19,7 +19,7 @@ MAX_OUTPUT_LINES = 200
 RESTORE = "Restore "
 """The beginning of the title of the command that restores a snapshot."""
 _TICKS = re.compile(r"`+")
-_MEANT = re.compile(r"([\\`*_\[\]<>#|~&])")
+_MARKDOWN_SPECIAL = re.compile(r"([\\`*_\[\]<>#|~&])")
 _OUTCOMES = {"failed": "failed", "stopped": "stopped", "refused": "refused", "past": "superseded"}
 
 
@@ -194,4 +194,4 @@ def inline_code(text: str) -> str:
 
 def escape_markdown(text: str) -> str:
     """Escape Markdown and HTML in a text."""
-    return _MEANT.sub(r"\\\1", text)
+    return _MARKDOWN_SPECIAL.sub(r"\\\1", text)

@@ -9,7 +9,7 @@ from itertools import chain
 
 from pghalab.cluster.models import NodeHealth
 from pghalab.course.output_diff.models import DiffRow, OutputDifference
-from pghalab.course.output_diff.rules import TRIED_AGAIN
+from pghalab.course.output_diff.rules import ETCD_CLIENT_RETRY
 from pghalab.course.templating import LabNames
 
 _MAX_DIFFERENCE_CHARACTERS = 100
@@ -88,7 +88,7 @@ def _explain_cells(row: DiffRow, name: str) -> Iterator[str]:
 
 def _explain_text(row: DiffRow) -> Iterator[str]:
     """Explain a known message, or name the parts that differ if they are short."""
-    if TRIED_AGAIN.search(row.printed or ""):
+    if ETCD_CLIENT_RETRY.search(row.printed or ""):
         yield "etcd elected a new leader and the client retried, which is fine"
     if row.verdict in ("differs", "extra"):
         yield from (note for pattern, note in _ERRORS.items() if re.search(pattern, row.printed or ""))

@@ -94,7 +94,7 @@ def _compile_types(types: frozenset[str], prefix: str, subnet: str) -> re.Patter
 
 
 MAX_RULES = 20
-TRIED_AGAIN = re.compile(r'"retrying of unary invoker failed".*etcdserver: leader changed')
+ETCD_CLIENT_RETRY = re.compile(r'"retrying of unary invoker failed".*etcdserver: leader changed')
 """etcd's client logs this if there is an election during a request. The result follows in the next line."""
 _RULE = re.compile(r"(equal|typed) ([a-z]+(?:, ?[a-z]+)*)(?: in (lines with|column) (\S.*))?")
 _FORMS = (
@@ -169,7 +169,7 @@ class MatchRules:
         for rule in self.all:
             if rule.kind == "free" and rule.text and rule.text in line:
                 return rule.text
-        return TRIED_AGAIN.pattern if TRIED_AGAIN.search(line) else ""
+        return ETCD_CLIENT_RETRY.pattern if ETCD_CLIENT_RETRY.search(line) else ""
 
 
 NONE = MatchRules()

@@ -16,8 +16,8 @@ from pghalab.course.models import Answer, Course, Problem
 from pghalab.course.name_suggestions import suggest
 from pghalab.course.parsing.answer_file import REFERENCE
 from pghalab.course.parsing.builtin_answer_lint import MAX_PROCEDURES, check_builtin_answer
-from pghalab.course.parsing.cascading_errors import are_ids_known, names_key
-from pghalab.course.step_lookup import find_place
+from pghalab.course.parsing.cascading_errors import are_ids_known, mentions_key
+from pghalab.course.step_lookup import find_lesson_or_step
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import LabError
 from pghalab.markdown import create_parser
@@ -43,13 +43,13 @@ def check_answers(course: Course) -> Iterator[Problem]:
     if any(answer.is_builtin for answer in answers):
         yield from _check_builtin_answers(course, answers)
     else:
-        yield from _check_own_commands(course, answers)
+        yield from _check_commands_are_tested(course, answers)
     yield from _check_sheet(course)
 
 
 def _to_problems(course: Course, answer: Answer, messages: Iterable[tuple[int, str]]) -> Iterator[Problem]:
     for line, message in messages:
-        if not names_key(message, answer.unread_keys):
+        if not mentions_key(message, answer.unread_keys):
             yield Problem(answer.path, line, course.definition.to_author_names(message))
 
 
@@ -62,7 +62,7 @@ def _check_builtin_answers(course: Course, answers: Sequence[Answer]) -> Iterato
         yield Problem(answer.path, 1, f"the course may have {MAX_PROCEDURES} procedures")
 
 
-def _check_own_commands(course: Course, answers: Sequence[Answer]) -> Iterator[Problem]:
+def _check_commands_are_tested(course: Course, answers: Sequence[Answer]) -> Iterator[Problem]:
     commands = [step.kind.target.command for step in course.steps]
     if course.definition.extends:
         commands += read_former_commands().values()
@@ -77,7 +77,7 @@ def _check_own_commands(course: Course, answers: Sequence[Answer]) -> Iterator[P
 def _check_lesson(course: Course, answer: Answer) -> Iterator[tuple[int, str]]:
     try:
         if answer.lesson and are_ids_known(course):
-            find_place(course, answer.lesson)
+            find_lesson_or_step(course, answer.lesson)
     except LabError as error:
         yield 1, f"`lesson`: {error}"
 

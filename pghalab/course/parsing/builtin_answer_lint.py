@@ -38,11 +38,11 @@ _LITERALS: Final = ("FATAL", "IDENTIFY_SYSTEM")
 _SKIPS_CONFIRMATION: Final = ("--force", "--yes", "-y")
 _DESTROYS_FILES: Final = re.compile(r"(?:rm|tee|install|truncate|dd)\b|sed .*(?:-i|--in-place)\b")
 
-Finding = tuple[str, str]
+AnswerProblem = tuple[str, str]
 """A lint problem: the text in the answer by which its line is found, and the message."""
 
 
-def check_builtin_answer(course: Course, answer: Answer) -> Iterator[Finding]:
+def check_builtin_answer(course: Course, answer: Answer) -> Iterator[AnswerProblem]:
     """Yield the problems of a built-in answer."""
     parts = split_page(answer.text)
     if reference := REFERENCE.search(answer.source):
@@ -80,7 +80,7 @@ def _list_code_spans(parts: Sequence[Part]) -> list[str]:
     return [" ".join(span.split()) for text in texts for span in re.findall(r"`([^`]+)`", text)]
 
 
-def _check_prose(course: Course, parts: Sequence[Part]) -> Iterator[Finding]:
+def _check_prose(course: Course, parts: Sequence[Part]) -> Iterator[AnswerProblem]:
     for command in list_inline_commands(parts):
         if command != RESUME and not is_read_only(command):
             yield command, f"`{command}` is not known to only read: a change belongs in a block of a procedure"
@@ -90,7 +90,7 @@ def _check_prose(course: Course, parts: Sequence[Part]) -> Iterator[Finding]:
             yield span, f"the course has no answer `{name}`"
 
 
-def _check_warnings(parts: Sequence[Part]) -> Iterator[Finding]:
+def _check_warnings(parts: Sequence[Part]) -> Iterator[AnswerProblem]:
     blocks = [number for number, part in enumerate(parts) if part.language == "sh"]
     if not blocks:
         return
@@ -99,7 +99,7 @@ def _check_warnings(parts: Sequence[Part]) -> Iterator[Finding]:
             yield part.text, "a warning must come before the commands that it is about"
 
 
-def _check_block(answer: Answer, block: str) -> Iterator[Finding]:
+def _check_block(answer: Answer, block: str) -> Iterator[AnswerProblem]:
     for name in dict.fromkeys(_CAPITALS.findall(block)):
         if name not in answer.placeholders and name not in _LITERALS:
             yield name, f"declare `{name}` under `placeholders` in course.yaml"
@@ -111,13 +111,13 @@ def _check_block(answer: Answer, block: str) -> Iterator[Finding]:
             yield line, f"a line of a command may have {MAX_CODE_COLUMNS} characters"
 
 
-def _check_read_only(parts: Sequence[Part], reason: str) -> Iterator[Finding]:
+def _check_read_only(parts: Sequence[Part], reason: str) -> Iterator[AnswerProblem]:
     for part in parts:
         if part.kind == "code" and part.language not in ("yaml", "text") and not is_read_only(part.text):
             yield part.text, f"`{part.text.splitlines()[0]}` is not known to only read: {reason}"
 
 
-def _check_procedure(parts: Sequence[Part]) -> Iterator[Finding]:
+def _check_procedure(parts: Sequence[Part]) -> Iterator[AnswerProblem]:
     sections = split_sections(parts)
     if tuple(sections) not in (("", *SECTIONS), ("", *SECTIONS, AFTERWARDS)):
         yield "##", f"a procedure needs these headings, in this order: {', '.join(SECTIONS)}"
@@ -137,7 +137,7 @@ def _check_procedure(parts: Sequence[Part]) -> Iterator[Finding]:
             yield from _check_change(part.text)
 
 
-def _check_change(block: str) -> Iterator[Finding]:
+def _check_change(block: str) -> Iterator[AnswerProblem]:
     # Without `-p`, mkdir fails for a directory that exists. So a file below it is new.
     new_directory = re.search(r"mkdir -m \d+ (\w+) &&", block)
     for words in list_program_calls(block):

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator
 
-from pghalab.course.by_heart import find_listed, list_named
+from pghalab.course.by_heart import find_recallable_command, list_used_commands
 from pghalab.course.command_lines import split_commands
 from pghalab.course.definition import FILE_NAME, read_definition, to_local_id
 from pghalab.course.models import Course, Lesson, Problem, Step
@@ -33,13 +33,13 @@ def check_by_heart(course: Course) -> Iterator[Problem]:
             yield Problem(definition.path, definition.lines.get("by_heart", 1), message)
     for lesson in course.own_lessons:
         for step in lesson.steps:
-            for listed in list_named(_list_asked(own, step), _find_code(lesson, step)):
+            for listed in list_used_commands(_list_asked(own, step), _find_code(lesson, step)):
                 problem = f"the text of `{to_local_id(step.id)}` prints `{listed}`, which is in `by_heart`"
                 yield Problem(lesson.path, step.line, f"{problem}: state only the task")
 
 
 def _list_asked(by_heart: Collection[str], step: Step) -> list[str]:
-    listed = (find_listed(by_heart, step, command) for command in split_commands(step.kind.target.command))
+    listed = (find_recallable_command(by_heart, step, command) for command in split_commands(step.kind.target.command))
     return list(dict.fromkeys(filter(None, listed)))
 
 

@@ -12,7 +12,7 @@ _NAMED_KEY = re.compile(r"(?<!check )`([a-z_]+)[`:]")
 """A key in a message, as in “needs `checks`” and “or `silent: true`”. A check may have the name of a key."""
 
 
-def is_follow_up(lesson: Lesson, line: int, message: str) -> bool:
+def is_cascading_error(lesson: Lesson, line: int, message: str) -> bool:
     """Return whether a linter message is about a key that could not be parsed, and so should be suppressed.
 
     The key is looked up in the step that contains `line`, or in the front matter if `line` precedes all steps.
@@ -21,12 +21,12 @@ def is_follow_up(lesson: Lesson, line: int, message: str) -> bool:
         return True
     step = next((step for step in reversed(lesson.steps) if step.line <= line), None)
     if step is None:
-        return names_key(message, lesson.unread_keys)
+        return mentions_key(message, lesson.unread_keys)
     # Of the front matter, only `end` matters to a step.
-    return names_key(message, step.unread_keys | (lesson.unread_keys & {"end"}))
+    return mentions_key(message, step.unread_keys | (lesson.unread_keys & {"end"}))
 
 
-def names_key(message: str, keys: Set[str]) -> bool:
+def mentions_key(message: str, keys: Set[str]) -> bool:
     """Return whether a message names one of some keys."""
     return not keys.isdisjoint(_NAMED_KEY.findall(message))
 

@@ -32,7 +32,7 @@ from pghalab.course.parsing.lesson_file import (
     load_lesson,
     read_lines,
 )
-from pghalab.course.step_lookup import find_practice
+from pghalab.course.step_lookup import find_practice_step
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.yaml_lines import LessonError, ReportError, raise_error
 from pghalab.lab.host.files import UnusableFile
@@ -107,7 +107,7 @@ def _read_folder(folder: Path, validate: Validator | None, *, is_draft: bool) ->
         return _load_answers(folder, Course(tuple(lessons), tuple(problems), definition), is_draft=is_draft)
     base = _parse_folder(LESSONS_FOLDER, validate) if definition.extends else Course((), ())
     course = _add_to_base(base, lessons, problems, definition)
-    kept = (answer for answer in base.answers if not answer.lesson or find_practice(course, answer))
+    kept = (answer for answer in base.answers if not answer.lesson or find_practice_step(course, answer))
     return _load_answers(folder, replace(course, answers=tuple(kept)), is_draft=is_draft)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from pghalab.course.definition import CourseDefinition
-from pghalab.lab.settings import DEFAULT_IMAGE, LabSettings, checked
+from pghalab.lab.settings import DEFAULT_IMAGE, LabSettings, validate_settings
 
 _DIFFERS = "Open it on a new lab: pghalab --lab NAME"
 
@@ -17,7 +17,7 @@ def fit_settings(settings: LabSettings, course: CourseDefinition) -> LabSettings
     """
     if settings.origin == "defaults":
         repository, _, tag = DEFAULT_IMAGE.partition(":")
-        return checked(
+        return validate_settings(
             replace(
                 settings,
                 nodes=course.nodes,

@@ -14,7 +14,7 @@ from typing import Any, Final, cast, get_args
 from pghalab.course.definition import ID, WIDGETS
 from pghalab.course.models import (
     CheckSpec,
-    ClusterCondition,
+    ClusterPrecondition,
     CommandCondition,
     DebriefRemark,
     Lesson,
@@ -106,8 +106,8 @@ _LESSON_KEYS = (
     "marks",
     "still_broken",
 )
-_EARLIER_KEYS: Mapping[str, Types] = {"by_hand": LIST, "until": TEXTS, "undone_by": TEXTS, "needless_if": LIST}
-"""Obsolete step keys, which are still accepted. Only `until` has an effect, see `_find_old_end`."""
+_LEGACY_KEYS: Mapping[str, Types] = {"by_hand": LIST, "until": TEXTS, "undone_by": TEXTS, "needless_if": LIST}
+"""Obsolete step keys, which are still accepted. Only `until` has an effect, see `_find_legacy_cleanup_step`."""
 _STEP_KEYS: Mapping[str, Types] = {
     "id": TEXT,
     "aliases": TEXTS,
@@ -138,7 +138,7 @@ _STEP_KEYS: Mapping[str, Types] = {
     "mark": TEXTS,
     "asides": TEXTS,
     **{key: types for kind in KINDS.values() for key, types in kind.keys.items()},
-    **_EARLIER_KEYS,
+    **_LEGACY_KEYS,
 }
 
 
@@ -215,7 +215,7 @@ def _build_lesson(path: Path, front: LocatedMapping) -> Lesson:
         if key in front.data:
             check_type(front, key, types)
     data = front.without_unread_keys().data
-    begins_with = read_choice(front, "begins_with", get_args(ClusterCondition)) or None
+    begins_with = read_choice(front, "begins_with", get_args(ClusterPrecondition)) or None
     return Lesson(
         id=data.get("id", path.stem),
         number=read_number(path),
@@ -228,7 +228,7 @@ def _build_lesson(path: Path, front: LocatedMapping) -> Lesson:
         steps=(),
         path=path,
         part=str(data.get("part") or ""),
-        begins_with=cast(ClusterCondition | None, begins_with),
+        begins_with=cast(ClusterPrecondition | None, begins_with),
         remember=data.get("remember", "").strip(),
         manual=_read_manual(front),
         causes=_read_names(front, "causes", "a name") if "causes" in data else None,
@@ -255,9 +255,9 @@ def _add_steps(lesson: Lesson, front: LocatedMapping, sections: list[Section]) -
     unread_step_keys = lesson.unread_step_keys.union(*(step.unread_keys for step in steps))
     lesson = replace(lesson, steps=steps, unread_step_keys=unread_step_keys)
     end = _read_end(front, lesson, sections)
-    moments = _read_moments(front, lesson)
-    marks = _read_findings(front, "marks")
-    still_broken = _read_findings(front, "still_broken")
+    moments = _read_debrief_patterns(front, lesson)
+    marks = _read_debrief_remarks(front, "marks")
+    still_broken = _read_debrief_remarks(front, "still_broken")
     unread_keys = frozenset(front.unread_keys)
     return replace(lesson, end=end, moments=moments, marks=marks, still_broken=still_broken, unread_keys=unread_keys)
 
@@ -267,14 +267,14 @@ def _read_end(front: LocatedMapping, lesson: Lesson, sections: Sequence[Section]
     if "id" in lesson.unread_step_keys or "until" in lesson.unread_step_keys:
         front.unread_keys.add("end")
         return ""
-    end = front.data.get("end") or _find_old_end(sections, lesson.steps)
+    end = front.data.get("end") or _find_legacy_cleanup_step(sections, lesson.steps)
     if end and end not in [step.id for step in lesson.steps]:
         front.reject("end", f"`end` must be the id of one of the lesson's steps; found `{end}`")
         return ""
     return str(end)
 
 
-def _read_moments(front: LocatedMapping, lesson: Lesson) -> Mapping[str, str]:
+def _read_debrief_patterns(front: LocatedMapping, lesson: Lesson) -> Mapping[str, str]:
     """Return `moments`: regular expressions for the player's commands, each with the debrief's comment on a match.
 
     A lesson with this key is a night, and must have exactly five steps.
@@ -293,7 +293,7 @@ def _read_moments(front: LocatedMapping, lesson: Lesson) -> Mapping[str, str]:
     return moments
 
 
-def _read_findings(front: LocatedMapping, key: str) -> tuple[DebriefRemark, ...]:
+def _read_debrief_remarks(front: LocatedMapping, key: str) -> tuple[DebriefRemark, ...]:
     """Return the debrief's sentences under `key`, each with the check that must pass for it to be shown."""
     entries = front.data.get(key) or []
     if not isinstance(entries, list):
@@ -315,7 +315,7 @@ def read_step_block(section: Section) -> LocatedMapping:
     return parse_yaml(section.block or "", section.block_line).with_known_keys(_STEP_KEYS)
 
 
-def _find_old_end(sections: Sequence[Section], steps: Sequence[Step]) -> str:
+def _find_legacy_cleanup_step(sections: Sequence[Section], steps: Sequence[Step]) -> str:
     """Return the id of the cleanup step of a lesson in the old format, which has no key `end`; empty if there is none.
 
     In that format, a step named under `until` the later step that undid its effect. The lesson's last step that acts on
@@ -394,7 +394,7 @@ def _read_step(block: LocatedMapping, section: Section, default_id: str) -> Step
         mark=_read_names(block, "mark", "a text"),
         widget=cast(WidgetName | None, read_choice(block, "widget", WIDGETS) or None),
         watch=_read_panes(block),
-        keeps=_read_keeps(block),
+        keeps=_read_capture_patterns(block),
         needed_until=data.get("needed_until", ""),
         added=data.get("added", False),
         page=data.get("page", True),
@@ -410,7 +410,7 @@ def _read_step(block: LocatedMapping, section: Section, default_id: str) -> Step
     )
 
 
-def _read_keeps(block: LocatedMapping) -> Mapping[str, str]:
+def _read_capture_patterns(block: LocatedMapping) -> Mapping[str, str]:
     keeps: dict[str, str] = block.data.get("keeps", {})
     if not all(re.fullmatch(r"[a-z_]+", str(name)) and isinstance(pattern, str) for name, pattern in keeps.items()):
         block.reject("keeps", "`keeps` must have lines `name: pattern`, such as `old_leader: …`")

@@ -111,7 +111,7 @@ def split_sections(lines: list[str], start: int, report: ReportError = raise_err
         if level == 2:
             titles[index] = title
     heads = list(titles)
-    _reject_lost_steps(lines, start, heads, [block for block in blocks if block.defines_step], report)
+    _reject_ignored_steps(lines, start, heads, [block for block in blocks if block.defines_step], report)
     intro = "\n".join(lines[start : heads[0] if heads else len(lines)]).strip()
     bounds = pairwise([*heads, len(lines)])
     sections = [_read_section(lines, titles[head], head, end, blocks) for head, end in bounds]
@@ -131,7 +131,7 @@ def _read_heading(line: str) -> tuple[int, str]:
     return level, unclosed.rstrip() if unclosed[-1:].isspace() else title
 
 
-def _reject_lost_steps(
+def _reject_ignored_steps(
     lines: list[str], start: int, heads: list[int], steps: list[_CodeBlock], report: ReportError
 ) -> None:
     """Report step blocks that would be ignored: without a heading, second in their section, or not fenced as a step."""

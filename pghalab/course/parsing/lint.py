@@ -13,7 +13,7 @@ from pghalab.course.checks.base import find_param_errors
 from pghalab.course.definition import BUILTIN, FILE_NAME, CourseDefinition, to_local_id
 from pghalab.course.diagnostics import MISTAKES
 from pghalab.course.diagnostics.course_defined import to_checks
-from pghalab.course.estimates import find_repeated_estimate, measure
+from pghalab.course.estimates import find_repeated_estimate, parse_measurement
 from pghalab.course.models import CheckSpec, Course, Lesson, Problem, Step
 from pghalab.course.name_suggestions import suggest, suggest_node
 from pghalab.course.node_files import FOLDER, MAX_TOTAL_BYTES, list_node_files
@@ -21,7 +21,7 @@ from pghalab.course.output_diff.compare import parse_lines
 from pghalab.course.output_diff.rules import NONE, MatchRule, MatchRules, mask_values
 from pghalab.course.parsing.answer_lint import check_answers
 from pghalab.course.parsing.by_heart_lint import check_by_heart
-from pghalab.course.parsing.cascading_errors import are_ids_known, are_lesson_ids_known, is_follow_up
+from pghalab.course.parsing.cascading_errors import are_ids_known, are_lesson_ids_known, is_cascading_error
 from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.course.parsing.file_edit_lint import check_file_change
 from pghalab.course.parsing.lesson_file import find_key_line
@@ -30,7 +30,7 @@ from pghalab.course.parsing.page_lint import check_pages
 from pghalab.course.parsing.script_detection import find_script_parts
 from pghalab.course.parsing.titles import read_titles
 from pghalab.course.patterns import PatternError, check_pattern
-from pghalab.course.step_lookup import find_measuring_steps, find_place
+from pghalab.course.step_lookup import find_lesson_or_step, find_measuring_steps
 from pghalab.course.steps import EVERY_NODE, CommandStep, EstimateStep, QuestionStep, is_page
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, PLACEHOLDERS, LabNames, find_placeholders, list_lesson_nodes
 from pghalab.lab.host.junk_files import is_junk_file
@@ -64,7 +64,7 @@ def lint(course: Course) -> list[Problem]:
     lesson_ids_known = are_lesson_ids_known(course)
     ids_known = are_ids_known(course)
     if ids_known:
-        problems += _check_places(course)
+        problems += _check_definition_references(course)
     problems += _check_route_nights(course)
     problems += _check_node_files(course)
     problems += check_by_heart(course)
@@ -81,16 +81,16 @@ def lint(course: Course) -> list[Problem]:
         if lesson not in course.own_lessons:
             continue
         messages = [
-            *find_faults(lesson, course.definition),
+            *find_blocking_errors(lesson, course.definition),
             *_check_needs(lesson, lessons[:number], lessons, definition, ids_known=lesson_ids_known),
             *_check_order(lesson, order, ids_known=ids_known),
         ]
         messages += [*_check_aliases(lesson, ids, aliases), *_check_estimates(lesson)]
-        messages += [*_check_evidence(lesson), *_check_asides(lesson)]
-        messages += _check_kept_values(lesson, course)
+        messages += [*_check_answered_by(lesson), *_check_asides(lesson)]
+        messages += _check_captured_values(lesson, course)
         if ids_known and not any(other.has_unread_steps for other in course.lessons):
             messages += _check_repeats(lesson, course)
-        messages += _check_condition(lesson, definition)
+        messages += _check_precondition(lesson, definition)
         for step in lesson.steps:
             messages += [(step.line, message) for message in _check_output(step)]
             if _WAITS_FOR_ALL.search(step.kind.target.command):
@@ -107,19 +107,19 @@ def lint(course: Course) -> list[Problem]:
             messages += _check_plain_commands(lesson)
             messages += [(step.line, message) for step in lesson.steps for message in check_file_change(step)]
         for line, message in messages:
-            if not is_follow_up(lesson, line, message):
+            if not is_cascading_error(lesson, line, message):
                 problems.append(Problem(lesson.path, line, definition.to_author_names(message)))
     return sorted(problems, key=lambda problem: (str(problem.path), problem.line))
 
 
-def _check_condition(lesson: Lesson, definition: CourseDefinition) -> Iterator[tuple[int, str]]:
+def _check_precondition(lesson: Lesson, definition: CourseDefinition) -> Iterator[tuple[int, str]]:
     """Check that the course has enough nodes for the lesson's precondition, `begins_with`."""
     if lesson.begins_with not in (None, "image", "nodes", "etcd-config") and definition.nodes < _ETCD_MEMBERS:
         problem = f"needs {_ETCD_MEMBERS} etcd members, but the course has `nodes: {definition.nodes}`"
         yield 1, f"`begins_with: {lesson.begins_with}` {problem}: use `begins_with: nodes`, or more nodes"
 
 
-def _check_places(course: Course) -> Iterator[Problem]:
+def _check_definition_references(course: Course) -> Iterator[Problem]:
     """Report unknown lessons and steps in the definition of the course."""
     definition = course.definition
     places = {
@@ -130,7 +130,7 @@ def _check_places(course: Course) -> Iterator[Problem]:
     for key, names in places.items():
         for name in names:
             try:
-                find_place(course, name)
+                find_lesson_or_step(course, name)
             except LabError as error:
                 yield Problem(definition.path, definition.lines.get(key, 1), f"`{key}`: {error}")
     steps = find_measuring_steps(course)
@@ -157,7 +157,7 @@ def _check_route_nights(course: Course) -> Iterator[Problem]:
             yield Problem(definition.path, definition.lines.get("routes", 1), message)
 
 
-def find_faults(lesson: Lesson, definition: CourseDefinition) -> Iterator[tuple[int, str]]:
+def find_blocking_errors(lesson: Lesson, definition: CourseDefinition) -> Iterator[tuple[int, str]]:
     """Yield the line and message of each problem that makes a single lesson unusable."""
     nodes = list_lesson_nodes(definition.nodes)
     mistakes = (*MISTAKES, *definition.diagnoses)
@@ -195,14 +195,14 @@ def _check_plain_commands(lesson: Lesson) -> Iterator[tuple[int, str]]:
             yield step.line_of("command"), f"`| grep Success` in `{step.id}` hides the reason for a failure: {fix}"
 
 
-def _check_kept_values(lesson: Lesson, course: Course) -> Iterator[tuple[int, str]]:
+def _check_captured_values(lesson: Lesson, course: Course) -> Iterator[tuple[int, str]]:
     """Check that each value which a step captures (`keeps`) has a unique name, and is found in the expected output."""
     for step in lesson.steps:
         line = step.line_of("keeps")
         if step.keeps and not _may_read_output(step):
             yield line, f"step `{step.id}` needs an `output` check, because only then its output is saved"
         for name, pattern in step.keeps.items():
-            if name in (*PLACEHOLDERS, *_IN_CHECKS) or course.keeping_steps[name] is not step:
+            if name in (*PLACEHOLDERS, *_IN_CHECKS) or course.capturing_steps[name] is not step:
                 yield line, f"`keeps`: the name `{name}` is in use; choose another one"
             try:
                 check_pattern(pattern)
@@ -219,7 +219,7 @@ def _may_read_output(step: Step) -> bool:
     return step.reads_output or "checks" in step.unread_keys
 
 
-def _check_evidence(lesson: Lesson) -> Iterator[tuple[int, str]]:
+def _check_answered_by(lesson: Lesson) -> Iterator[tuple[int, str]]:
     if lesson.has_unread_steps:
         return
     for at, step in enumerate(lesson.steps):
@@ -267,7 +267,7 @@ def _check_estimate(estimate: EstimateStep, later: Sequence[Step]) -> Iterator[s
         return
     if re.compile(estimate.pattern).groups != 1:
         yield "`pattern` needs one group, which finds the value"
-    elif measuring is not None and measuring.expect and measure(estimate.pattern, measuring.expect) is None:
+    elif measuring is not None and measuring.expect and parse_measurement(estimate.pattern, measuring.expect) is None:
         yield f"`pattern` finds no number in the expected output of `{measuring.id}`"
 
 

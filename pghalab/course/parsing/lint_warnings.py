@@ -40,7 +40,7 @@ def _check_placeholders(lesson: Lesson, course: Course) -> Iterator[tuple[int, s
     if "keeps" in lesson.unread_step_keys:
         return
     # A text can name a value before it is known, but a command cannot.
-    in_texts = {*PLACEHOLDERS, *course.keeping_steps}
+    in_texts = {*PLACEHOLDERS, *course.capturing_steps}
     earlier = course.steps[: course.steps.index(lesson.steps[0])]
     in_commands = {*PLACEHOLDERS, *(name for step in earlier for name in step.keeps)}
     offered = list(PLACEHOLDERS)
@@ -51,7 +51,7 @@ def _check_placeholders(lesson: Lesson, course: Course) -> Iterator[tuple[int, s
         target = step.kind.target
         for key, text in (("node", target.node), ("command", target.command)):
             for word in _list_unknown(text, in_commands | errors):
-                if keeper := course.keeping_steps.get(word):
+                if keeper := course.capturing_steps.get(word):
                     message = f"`{{{{{word}}}}}` has no value until the step `{to_local_id(keeper.id)}` has run"
                     yield step.line_of(key), message
                 else:

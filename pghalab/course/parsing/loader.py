@@ -7,7 +7,7 @@ from pathlib import Path
 from pghalab.course.definition import CourseDefinition
 from pghalab.course.models import Course, Lesson
 from pghalab.course.parsing.course_folder import parse_course
-from pghalab.course.parsing.lint import find_faults
+from pghalab.course.parsing.lint import find_blocking_errors
 from pghalab.course.yaml_lines import LessonError
 
 
@@ -17,5 +17,5 @@ def load_course(folder: Path | None = None) -> Course:
 
 
 def _reject_faults(lesson: Lesson, definition: CourseDefinition) -> None:
-    for line, message in find_faults(lesson, definition):
+    for line, message in find_blocking_errors(lesson, definition):
         raise LessonError(line, message)

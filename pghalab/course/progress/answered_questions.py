@@ -12,7 +12,7 @@ from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.course_progress import States, lesson_state
 from pghalab.course.progress.exercises import get_solved
 from pghalab.course.progress.progress import Progress, Record
-from pghalab.course.step_lookup import find_question_places
+from pghalab.course.step_lookup import find_question_targets
 
 
 def list_answered_questions(
@@ -22,20 +22,20 @@ def list_answered_questions(
 
     A step answers its question together with the steps after it, up to the step of the next question.
     """
-    answers = find_question_places(course)
+    answers = find_question_targets(course)
     answering_steps = {place.id for place in answers.values() if isinstance(place, Step)}
 
     def is_answered(place: Lesson | Step) -> bool:
         if isinstance(place, Lesson):
-            return lesson_state(place, states, skipped)[0] == "done" and _is_own_work(progress, place.steps)
+            return lesson_state(place, states, skipped)[0] == "done" and _is_users_work(progress, place.steps)
         steps = course.lesson_of(place.id).steps
         later = takewhile(lambda step: step.id not in answering_steps, steps[steps.index(place) + 1 :])
-        return states.get(place.id) == "done" and _is_own_work(progress, [place, *later])
+        return states.get(place.id) == "done" and _is_users_work(progress, [place, *later])
 
     return [question for question, place in answers.items() if is_answered(place)]
 
 
-def _is_own_work(progress: Progress, steps: Sequence[Step]) -> bool:
+def _is_users_work(progress: Progress, steps: Sequence[Step]) -> bool:
     """Return whether the user has solved all exercises among these steps without seeing the solution.
 
     If there is no exercise, it is enough that the user typed a command or gave an answer in one of the steps.

@@ -17,7 +17,7 @@ from pghalab.text import format_ordinal
 States = Mapping[str, StepState]
 
 
-def find_own_states(course: Course, states: States, prepared: Collection[str]) -> States:
+def exclude_prepared_steps(course: Course, states: States, prepared: Collection[str]) -> States:
     """Return the step states in which only the user's work counts as done.
 
     `prepared` are the steps that pghalab ran to prepare the lab; they become `todo`. Setup steps and lab commands are
@@ -58,7 +58,7 @@ def lesson_state(lesson: Lesson, states: States, skipped: Container[str] = ()) -
     return "begun", f"{done_pages} of {len(lesson.pages)} done{suffix}"
 
 
-def describe_place(course: Course, route: str, lesson: Lesson) -> str:
+def describe_lesson_position(course: Course, route: str, lesson: Lesson) -> str:
     """Return a lesson's position, such as `2nd of 17 lessons`, on the route or else in its part of the course.
 
     The result is empty if the lesson is not on the route, or is the only one.

@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection
 
 from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.progress.progress import KeptValues, Progress
+from pghalab.course.progress.progress import CapturedValues, Progress
 from pghalab.course.steps import ActionStep, WaitStep
 
 FIRST_BUILT = "deploy"
@@ -93,7 +93,7 @@ def find_building_lessons(course: Course) -> tuple[Lesson, ...]:
     return course.lessons[ids.index(FIRST_BUILT) : ids.index(LAST_BUILT) + 1]
 
 
-def list_lasting_steps(progress: Progress, course: Course, before: str = "") -> set[str]:
+def list_surviving_steps(progress: Progress, course: Course, before: str = "") -> set[str]:
     """Return the ids of the steps that can stay done when the lab's data is replaced.
 
     The new data is a cluster that is built up to the lesson with the id `before`, or is empty by default. A step can
@@ -112,7 +112,7 @@ def list_lasting_steps(progress: Progress, course: Course, before: str = "") -> 
     return {step.id for lesson in filter(lasts, course.lessons) for step in lesson.steps}
 
 
-def credit_own_steps(progress: Progress, course: Course, before: str) -> None:
+def credit_reopened_steps(progress: Progress, course: Course, before: str) -> None:
     """Mark the steps that the user had done as done again, once the cluster is rebuilt up to the lesson `before`.
 
     The rebuild alone does not complete all of them, because it skips steps that inject a fault or only print.
@@ -139,7 +139,7 @@ def restore_progress(
     course: Course,
     done: Collection[str],
     last: str,
-    values: KeptValues,
+    values: CapturedValues,
     prepared: Collection[str] = (),
     *,
     lasting: Collection[str] | None = None,
@@ -151,8 +151,8 @@ def restore_progress(
     questions answered are kept. `last` is the user's new position, `values` are the values that steps captured from
     their output, and `prepared` are the steps in `done` that pghalab ran.
 
-    If the user continues the course on the new data, pass the result of `list_lasting_steps` as `lasting`. Those steps
-    stay as they are. The others are reopened, but are remembered as the user's work.
+    If the user continues the course on the new data, pass the result of `list_surviving_steps` as `lasting`. Those
+    steps stay as they are. The others are reopened, but are remembered as the user's work.
     """
     saved = course.update_saved_ids(done)
     read = {step.id for step in course.steps if not step.kind.acts}
@@ -166,7 +166,7 @@ def restore_progress(
     return [step for step in reopened if not progress.record(step).done]
 
 
-def _offer_new_setup_steps(progress: Progress, lesson: Lesson) -> None:
+def _skip_new_setup_steps(progress: Progress, lesson: Lesson) -> None:
     """Mark new setup steps of a finished lesson as skipped, so that the lesson stays finished.
 
     This covers a lesson that has gained steps twice, of which the user has done the first additions.
@@ -187,7 +187,7 @@ def keep_finished_lessons(progress: Progress, course: Course) -> None:
     New exercises are marked as skipped, so the user can still take them. Other new steps are marked as done.
     """
     for lesson in course.lessons:
-        _offer_new_setup_steps(progress, lesson)
+        _skip_new_setup_steps(progress, lesson)
         added = [step for step in lesson.steps if step.added]
         earlier = [step for step in lesson.steps if step.kind.acts and not step.added and not step.optional]
         if not earlier or any(step.kind.acts and progress.record(step.id).done for step in added):

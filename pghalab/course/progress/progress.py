@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from pghalab.course.models import Step
 
 VERSION = 1
-KeptValues = Mapping[str, Mapping[str, str]]
+CapturedValues = Mapping[str, Mapping[str, str]]
 """The values that steps have captured from their output, by step id and name."""
 _log = logging.getLogger(__name__)
 
@@ -201,7 +201,7 @@ class Progress:
         record.values = find_values(step, output)
         record.output = output
 
-    def values(self) -> KeptValues:
+    def values(self) -> CapturedValues:
         """Return the values that each step has captured from its output."""
         return {step: record.values for step, record in self._records.items() if record.values}
 
@@ -238,7 +238,7 @@ class Progress:
         """
         record = self.record(step)
         record.is_due_again = False
-        record.prepared = prepared and not _is_own(record)
+        record.prepared = prepared and not _is_users_work(record)
         if not record.done:
             record.done = True
             record.at = time.time()
@@ -263,7 +263,7 @@ class Progress:
         self,
         done: Collection[str],
         last: str,
-        values: KeptValues,
+        values: CapturedValues,
         prepared: Container[str] = (),
         keep: Collection[str] = (),
     ) -> list[str]:
@@ -302,7 +302,7 @@ class Progress:
         """Mark steps as not done because their effect is lost, but remember whether and how the user had done them."""
         self.resets += 1
         for record in map(self.record, steps):
-            record.was_own = _is_own(record)
+            record.was_own = _is_users_work(record)
             record.done = record.prepared = record.is_due_again = False
             record.at = 0.0
             record.exit_status = None
@@ -368,7 +368,7 @@ class Progress:
         _log.warning("%s", notice)
 
 
-def _is_own(record: Record) -> bool:
+def _is_users_work(record: Record) -> bool:
     return record.was_own or (record.done and not record.prepared)
 
 

@@ -12,7 +12,7 @@ from pghalab.course.figures import Figures
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.exercises import note_solution
 from pghalab.course.progress.lesson_progress import find_exercise, has_ended, keep_finished_lessons, restore_progress
-from pghalab.course.progress.progress import KeptValues, Progress
+from pghalab.course.progress.progress import CapturedValues, Progress
 from pghalab.course.progress.step_status import StepStatus, StepStatuses
 from pghalab.course.run import Run
 from pghalab.course.steps import CommandTarget
@@ -82,14 +82,14 @@ class ProgressTracker:
         self.save()
 
     def reset_to(
-        self, done: Collection[str], last: str, values: KeptValues, prepared: Collection[str] = ()
+        self, done: Collection[str], last: str, values: CapturedValues, prepared: Collection[str] = ()
     ) -> list[str]:
         """Return to the progress that was saved with a snapshot, and return the steps that are no longer done."""
         steps = restore_progress(self.progress, self.course, done, last, values, prepared)
         self.save()
         return steps
 
-    def resume_lesson(self, step: Step, at: float) -> None:
+    def mark_cleanup_due(self, step: Step, at: float) -> None:
         """Mark the lesson's cleanup step as due again if `step` ran after it, at the time `at`."""
         lesson = self.course.lesson_of(step.id)
         if step.id != lesson.end and has_ended(self.progress, lesson) and at > self.progress.record(lesson.end).at:

@@ -73,7 +73,7 @@ async def _forget_other_cluster(course: Course, evaluator: StepEvaluator) -> boo
         nodes = " ".join(container[:12] for container in containers)
         if not containers or (nodes == progress.nodes and progress.cluster.startswith(_PREFIX)):
             return False
-        mark = await _read_mark(probe)
+        mark = await _read_fingerprint(probe)
         # Steps that were copied with a snapshot have no mark yet. Then only the nodes show that they are new.
         is_unmarked = bool(mark) and not progress.cluster.startswith(_PREFIX) and _has_configuration(course, progress)
         is_new = is_unmarked and await _is_blank(probe)
@@ -124,7 +124,7 @@ async def _is_blank(probe: ClusterProbe) -> bool:
     return not any(paths)
 
 
-async def _read_mark(probe: ClusterProbe) -> str:
+async def _read_fingerprint(probe: ClusterProbe) -> str:
     """Return the cluster's fingerprint from the first node that answers; empty if none does."""
     for node in probe.lab.nodes.values():
         try:

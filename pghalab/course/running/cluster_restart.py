@@ -12,9 +12,9 @@ from typing import Final
 from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.models import CheckSpec, Lesson
 from pghalab.course.progress.lesson_progress import has_ended
-from pghalab.course.running.preparation import RECOVERY_SECONDS, find_built_condition, has_effect
+from pghalab.course.running.preparation import RECOVERY_SECONDS, find_built_precondition, has_effect
 from pghalab.course.running.runner import Runner
-from pghalab.course.running.waiting import wait_for_condition
+from pghalab.course.running.waiting import wait_for_precondition
 from pghalab.lab.types import LabError, ReportText
 from pghalab.suggested_commands import complete_commands
 
@@ -27,7 +27,7 @@ async def restart_cluster(runner: Runner, report: ReportText, without: Collectio
     A fault that a lesson has caused on purpose is not repaired. Patroni is started even if the nodes in `without` are
     unreachable.
     """
-    condition = find_built_condition(runner)
+    condition = find_built_precondition(runner)
     faulty = _find_lesson_with_fault(runner)
     try:
         if faulty is not None and not await _was_restarted(runner, faulty):
@@ -37,15 +37,15 @@ async def restart_cluster(runner: Runner, report: ReportText, without: Collectio
             return ""
         started = await runner.start_services(report, without)
         # Stopped nodes could not show whether they have the cluster of the saved progress.
-        condition = find_built_condition(runner)
+        condition = find_built_precondition(runner)
         if not started or condition is None or without:
             return ""
-        lack = await wait_for_condition(runner, condition, RECOVERY_SECONDS, report)
+        lack = await wait_for_precondition(runner, condition, RECOVERY_SECONDS, report)
     except LabError as error:
         return str(error)
     if lack is None:
         return ""
-    if faulty is not None or _has_own_changes(runner):
+    if faulty is not None or _has_custom_course_changes(runner):
         report(f"The cluster differs from the one that was built: {lack.text}.")
         return ""
     return lack.describe()
@@ -76,7 +76,7 @@ async def _was_restarted(runner: Runner, lesson: Lesson) -> bool:
     return not disruptions or not await has_effect(runner, disruptions[-1])
 
 
-def _has_own_changes(runner: Runner) -> bool:
+def _has_custom_course_changes(runner: Runner) -> bool:
     """Return whether a lesson of another course may have changed the cluster for good, as with a third replica."""
     return any(
         get_course_id(step.id) != BUILTIN and step.kind.acts and runner.statuses[step.id].done

@@ -26,7 +26,7 @@ from pghalab.course.running.failure_messages import FailureMessages, decide_disc
 from pghalab.course.running.manual_completion import ManualCompletion, Results
 from pghalab.course.running.slow_machine import SLOW_ADVICE
 from pghalab.course.templating import LabNames, find_placeholders
-from pghalab.lab.polling import rest_after
+from pghalab.lab.polling import sleep_after_attempt
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import ErrorKind, Lab, LabError, LinkState
 from pghalab.redact import Secrets
@@ -114,7 +114,7 @@ class StepEvaluator:
 
     async def _run_check(self, spec: CheckSpec, context: CheckContext) -> tuple[CheckResult, ...]:
         values = self.values
-        unknown = (find_placeholders(repr(spec.params)) & self.course.keeping_steps.keys()) - values.keys()
+        unknown = (find_placeholders(repr(spec.params)) & self.course.capturing_steps.keys()) - values.keys()
         if unknown:
             actual = self.names.adapt_text(describe_unknown_value(self.course, min(unknown)))
             return (CheckResult("an earlier step", False, actual, ""),)
@@ -132,11 +132,11 @@ class StepEvaluator:
             return replace(worded, observed=secrets.redact(worded.observed))
 
         return tuple(
-            tuple(self._keep_finding(step, replace(reword(spec, result), number=number)) for result in group)
+            tuple(self._track_last_failure(step, replace(reword(spec, result), number=number)) for result in group)
             for number, (spec, group) in enumerate(zip(step.checks, groups, strict=True), 1)
         )
 
-    def _keep_finding(self, step: Step, result: CheckResult) -> CheckResult:
+    def _track_last_failure(self, step: Step, result: CheckResult) -> CheckResult:
         """Remember a failed result. If the node is now too slow, add its last known failure to the message."""
         findings = self._findings_by_step.setdefault(step.id, {})
         key = (result.number, result.node)
@@ -179,7 +179,7 @@ class StepEvaluator:
             starting = any(result.begins for result in current)
             if not starting and (not is_node_slow(current, links) or await deadline.is_over()):
                 return value
-            await rest_after(began, RETRY_EVERY)
+            await sleep_after_attempt(began, RETRY_EVERY)
 
     async def wait_for_answer(self, ask: Callable[[], Awaitable[T]]) -> T:
         """Run a read-only request, and retry it after timeouts until a deadline; raises LabError."""
@@ -198,7 +198,7 @@ class StepEvaluator:
                     fix = SLOW_ADVICE if deadline.is_slow else error.fix or _LATE_ADVICE
                     what = f"{error.what.removesuffix('.')}."
                     raise LabError(what, node=error.node, fix=fix, kind=error.kind) from error
-            await rest_after(began, RETRY_EVERY)
+            await sleep_after_attempt(began, RETRY_EVERY)
 
     async def resolve_placeholders(self, probe: ClusterProbe, words: Iterable[str]) -> Mapping[str, str]:
         """Return the node names for the placeholders `leader` and `replica` in `words`; raises LabError if unknown."""

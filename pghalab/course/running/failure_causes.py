@@ -10,10 +10,10 @@ from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab
 from pghalab.course.models import Step
 from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.run import Run
-from pghalab.course.running.preparation import find_condition, is_effect_gone
+from pghalab.course.running.preparation import find_precondition, is_effect_gone
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.slow_machine import SLOW_ADVICE
-from pghalab.course.running.waiting import is_lasting, without_restart
+from pghalab.course.running.waiting import is_permanent, without_restart_advice
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.types import Lab, LabError
@@ -33,7 +33,7 @@ async def find_causes(runner: Runner, step_id: str) -> tuple[Diagnosis, ...]:
 
 async def _find_missing_preparation(runner: Runner, step_id: str) -> tuple[Diagnosis, ...]:
     lesson = runner.course.lesson_of(step_id)
-    condition = find_condition(runner.course, lesson)
+    condition = find_precondition(runner.course, lesson)
     # Once a lesson has begun, its own steps change the cluster.
     missing = ""
     if condition is not None and not has_begun(runner.progress, lesson):
@@ -50,12 +50,12 @@ async def find_causes_while_preparing(runner: Runner, run: Run) -> tuple[Diagnos
     The advice to start the services is omitted, because that was just tried. A timeout on a slow machine is blamed on
     the machine, unless a permanent fault is found.
     """
-    mistakes = tuple(map(without_restart, await runner.diagnose(run.step)))
+    mistakes = tuple(map(without_restart_advice, await runner.diagnose(run.step)))
     is_late = run.how == "timeout" or (run.code == "checks" and not run.status)
     if not (is_late and await runner.lab.speed.is_slow()):
         return mistakes
     # The other mistakes only describe the work that the step has not finished.
-    if lasting := tuple(filter(is_lasting, mistakes)):
+    if lasting := tuple(filter(is_permanent, mistakes)):
         return lasting
     return (Diagnosis("slow-machine", SLOW_PROBLEM, SLOW_ADVICE, (), "warning"),)
 
@@ -71,7 +71,7 @@ async def _find_left_out_step(runner: Runner, step: Step) -> tuple[Diagnosis, ..
             continue
         if earlier.keeps or not earlier.checks or await is_effect_gone(runner, earlier):
             title = runner.names.adapt_text(earlier.title)
-            problem = f"Step {lesson.number_page(earlier)} of this lesson is not done: “{title}”."
+            problem = f"Step {lesson.get_page_number(earlier)} of this lesson is not done: “{title}”."
             return (Diagnosis(UNPREPARED, problem, "Go back and run it first."),)
     return ()
 

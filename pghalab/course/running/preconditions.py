@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from pghalab.course.models import CheckSpec, ClusterCondition
+from pghalab.course.models import CheckSpec, ClusterPrecondition
 from pghalab.image.node_programs.paths import PGDATA
 
 
@@ -24,7 +24,7 @@ _PATRONI_CONFIG: Final = (
 _LEADER: Final = (*_ETCD, _check("patroni", on="leader", role="leader", state="running"))
 _REPLICAS: Final = (*_ETCD, _check("cluster", streaming=2))
 _CLUSTER: Final = (*_REPLICAS, _check("login", **{"from": "pgha4", "to": "leader", "accepted": True}))
-CONDITIONS: Final[Mapping[ClusterCondition, tuple[CheckSpec, ...]]] = {
+PRECONDITIONS: Final[Mapping[ClusterPrecondition, tuple[CheckSpec, ...]]] = {
     "image": (_check("image"),),
     "nodes": _NODES,
     "etcd-config": _ETCD_CONFIG,
@@ -43,7 +43,7 @@ CONDITIONS: Final[Mapping[ClusterCondition, tuple[CheckSpec, ...]]] = {
 - `cluster`: the cluster after lesson 12, in which the nodes can also log in to the leader.
 - `free`: like `cluster`, and no PostgreSQL runs on pgha4 and pgha5.
 """
-NEEDED_SERVICES: Final[Mapping[ClusterCondition, Mapping[str, int]]] = {
+NEEDED_SERVICES: Final[Mapping[ClusterPrecondition, Mapping[str, int]]] = {
     "etcd": {"etcd": 5},
     "patroni-config": {"etcd": 5},
     "leader": {"etcd": 5, "patroni": 1},

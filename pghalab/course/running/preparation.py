@@ -14,7 +14,7 @@ from typing import Final
 from pghalab.course.config_files.reference import PATRONI_YAML
 from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.events import CheckResult, explain
-from pghalab.course.models import ClusterCondition, Course, Lesson, Step
+from pghalab.course.models import ClusterPrecondition, Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import can_continue, list_needed_steps
 from pghalab.course.running.cluster_identity import CHECKING_IDENTITY
 from pghalab.course.running.intended_changes import checks_file
@@ -26,12 +26,12 @@ from pghalab.course.running.unstarted_services import find_unstarted, list_start
 from pghalab.course.running.wait_notice import report_wait
 from pghalab.course.running.waiting import (
     CHECKING_CLUSTER,
-    REBUILT,
-    UnmetCondition,
+    FIXED_BY_REBUILD,
+    UnmetPrecondition,
     describe_causes,
     explains_stop,
     select_obstacle,
-    wait_for_condition,
+    wait_for_precondition,
 )
 from pghalab.course.steps import WaitStep
 from pghalab.lab.types import LabError, ReportText, report_nothing
@@ -39,14 +39,14 @@ from pghalab.text import join_words
 
 RECOVERY_SECONDS: Final = 90.0
 """The timeout for a restarted cluster to become healthy. After a crash, the 30 s leader lease must expire first."""
-_LASTING: Final[tuple[ClusterCondition, ...]] = ("cluster", "replicas", "leader", "etcd", "nodes")
+_PERSISTENT_PRECONDITIONS: Final[tuple[ClusterPrecondition, ...]] = ("cluster", "replicas", "leader", "etcd", "nodes")
 """The preconditions that stay true once they are reached, the most complete one first."""
 
 RunStep = Callable[[Step, bool], Awaitable[bool]]
 """Runs a step and returns whether it succeeded; True as the second argument reruns a done step. Calls may overlap."""
 
 
-def find_goal(course: Course, place: str) -> Step:
+def find_target_step(course: Course, place: str) -> Step:
     """Return the step with the id `place`, or the first step of the lesson with that id; raises KeyError."""
     lesson = next((lesson for lesson in course.lessons if lesson.id == place), None)
     return course.step(place) if lesson is None else lesson.steps[0]
@@ -64,7 +64,7 @@ def find_building_steps(course: Course, lesson: Lesson) -> list[Step]:
     return [step for step in steps if step.kind.acts and not step.optional and not step.disrupts]
 
 
-def find_condition(course: Course, lesson: Lesson) -> ClusterCondition | None:
+def find_precondition(course: Course, lesson: Lesson) -> ClusterPrecondition | None:
     """Return a lesson's precondition, if it has one.
 
     By default, it is the precondition of the first lesson that declares one after the lessons in `needs`.
@@ -90,9 +90,9 @@ def is_built(runner: Runner, steps: Sequence[Step]) -> bool:
     return all(runner.progress.record(step.id).done or step.reads_output for step in steps)
 
 
-def find_built_condition(runner: Runner) -> ClusterCondition | None:
+def find_built_precondition(runner: Runner) -> ClusterPrecondition | None:
     """Return the most complete precondition whose building steps are done."""
-    for condition in _LASTING:
+    for condition in _PERSISTENT_PRECONDITIONS:
         steps = _find_steps_for(runner.course, condition)
         if steps and is_built(runner, steps):
             return condition
@@ -105,12 +105,12 @@ async def rejoin_after_failover(runner: Runner, report: ReportText, *, has_start
     A completely built cluster has a pg_hba rule for pg_rewind, so it is not checked. `has_started` is whether services
     were just started.
     """
-    if find_built_condition(runner) == "cluster":
+    if find_built_precondition(runner) == "cluster":
         return False
     return await rejoin_servers(runner.evaluator, report, has_started=has_started)
 
 
-def _find_steps_for(course: Course, condition: ClusterCondition) -> list[Step]:
+def _find_steps_for(course: Course, condition: ClusterPrecondition) -> list[Step]:
     """Return the steps that build the cluster up to a precondition."""
     lesson = next((lesson for lesson in course.lessons if lesson.begins_with == condition), None)
     return [] if lesson is None else find_building_steps(course, lesson)
@@ -138,9 +138,9 @@ def _joins_with_own_file(step: Step) -> bool:
     return is_builtin_exercise and bool(step.kind.starts_patroni_on) and checks_file(step, PATRONI_YAML)
 
 
-def _needs_user(lack: UnmetCondition) -> bool:
+def _needs_user(lack: UnmetPrecondition) -> bool:
     """Return whether a diagnosed cause needs the user's action, because rerunning the building steps cannot fix it."""
-    return any(cause.name not in REBUILT for cause in lack.causes)
+    return any(cause.name not in FIXED_BY_REBUILD for cause in lack.causes)
 
 
 def _describe_restart(lesson: Lesson) -> str:
@@ -183,10 +183,10 @@ class Preparation:
         self._without = without
         self._announce_repair = announce_repair
         self._keeps_failure = keeps_failure
-        self.goal = find_goal(runner.course, place)
+        self.goal = find_target_step(runner.course, place)
         """The step at which the user continues."""
         self._lesson = runner.course.lesson_of(self.goal.id)
-        self._condition = find_condition(runner.course, self._lesson)
+        self._condition = find_precondition(runner.course, self._lesson)
         self._building = find_building_steps(runner.course, self._lesson)
 
     async def prepare(self) -> bool:
@@ -340,7 +340,7 @@ class Preparation:
         steps = _find_steps_for(runner.course, "cluster")
         with report_wait(self._report, "Checking which services the nodes have"):
             unstarted = await find_unstarted(runner.evaluator)
-        for condition in reversed(_LASTING):
+        for condition in reversed(_PERSISTENT_PRECONDITIONS):
             built = {step.id for step in _find_steps_for(runner.course, condition)}
             later = [step for step in steps if step.id not in built]
             starts = [step for step in later if list_started_by(step, runner.names)]
@@ -353,10 +353,10 @@ class Preparation:
                 runner.tracker.reopen(step for step in lost if not step.reads_output)
                 return
 
-    async def _wait(self, condition: ClusterCondition, patience: float) -> UnmetCondition | None:
-        return await wait_for_condition(self._runner, condition, patience, self._report)
+    async def _wait(self, condition: ClusterPrecondition, patience: float) -> UnmetPrecondition | None:
+        return await wait_for_precondition(self._runner, condition, patience, self._report)
 
-    async def _wait_for_cluster(self, started: bool) -> tuple[bool, UnmetCondition | None]:
+    async def _wait_for_cluster(self, started: bool) -> tuple[bool, UnmetPrecondition | None]:
         """Wait for a starting cluster. Return whether the lesson can begin, and the unmet precondition, if any."""
         runner = self._runner
         condition = self._condition
@@ -366,7 +366,7 @@ class Preparation:
             lack = await self._wait(condition, RECOVERY_SECONDS if may_start else 0.0)
             return lack is None, lack
         # What was never built does not appear by waiting.
-        existing = find_built_condition(runner) if may_start else None
+        existing = find_built_precondition(runner) if may_start else None
         lack = await self._wait(existing, RECOVERY_SECONDS) if existing else None
         if condition is None:
             return built, lack

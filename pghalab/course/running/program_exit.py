@@ -8,7 +8,7 @@ from typing import Final
 
 from pghalab.course.checks.probe import LABELS
 from pghalab.course.checks.program_logs import PROGRAMS, read_exit
-from pghalab.course.diagnostics.base import UNKNOWN, ask
+from pghalab.course.diagnostics.base import UNKNOWN, result_or_unknown
 from pghalab.course.models import Step
 from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.course.running.manual_completion import Results
@@ -33,7 +33,7 @@ async def describe_awaited_exit(evaluator: StepEvaluator, step: Step, groups: Re
                     awaited |= {(name, program) for name in nodes}
     async with aclosing(evaluator.new_probe()) as probe:
         for name, program in sorted(awaited):
-            ended = await ask(read_exit(probe, nodes[name], program)) if name in nodes else None
+            ended = await result_or_unknown(read_exit(probe, nodes[name], program)) if name in nodes else None
             if ended is not UNKNOWN and ended is not None and ended.age <= time.monotonic() - began + 1:
                 return f"{LABELS[program]} on {name} {ended.describe()}"
     return ""

@@ -60,7 +60,7 @@ async def _update(probe: ClusterProbe, *, is_end: bool) -> None:
     for file in in_use:
         if file.text == file.scripted:
             await _forget(file)
-        elif await _serves_others(probe, file, cluster):
+        elif await _is_cluster_healthy(probe, file, cluster):
             await _save(file)
 
 
@@ -71,7 +71,7 @@ async def _is_in_use(probe: ClusterProbe, file: ConfigFile) -> bool:
     return await is_running_with(probe, file)
 
 
-async def _serves_others(probe: ClusterProbe, file: ConfigFile, cluster: ClusterState) -> bool:
+async def _is_cluster_healthy(probe: ClusterProbe, file: ConfigFile, cluster: ClusterState) -> bool:
     """Return whether the cluster is healthy with this file. A wrong address or password shows only on other nodes."""
     if file.program == "etcd":
         return assess_cluster(cluster).etcd.answer == "yes"

@@ -18,14 +18,14 @@ from typing import Final
 
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.diagnostics.base import UNKNOWN, ask, ask_nodes, find_process_user
+from pghalab.course.diagnostics.base import UNKNOWN, find_process_user, query_nodes, result_or_unknown
 from pghalab.course.diagnostics.rewind import REWIND_FAILED, is_locked_out, lacks_rule, read_rewind_attempts
 from pghalab.course.diagnostics.service_errors import is_working
 from pghalab.course.diagnostics.setting_sources import HBA_FILE
 from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.course.running.unreplicated_commits import count_unreplicated_commits
 from pghalab.course.running.wait_notice import report_wait
-from pghalab.lab.polling import rest_after
+from pghalab.lab.polling import sleep_after_attempt
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import LabError, Node, ReportText
 from pghalab.suggested_commands import complete_commands
@@ -70,7 +70,7 @@ async def find_lockout(evaluator: StepEvaluator) -> RewindLockout | None:
         try:
             if not await _has_had_promotion(probe):
                 return None
-            answers = await ask_nodes(probe.data_nodes(), partial(_needs_rule, probe))
+            answers = await query_nodes(probe.data_nodes(), partial(_needs_rule, probe))
             servers = tuple(node for node, answer in answers.items() if answer is True)
             return RewindLockout(await probe.leader(), servers) if servers else None
         except LabError:
@@ -145,9 +145,9 @@ async def _have_tried_to_follow(probe: ClusterProbe) -> bool:
             return True
         return await is_working(probe, node, "patroni") or await is_locked_out(probe, node)
 
-    if await ask(_has_had_promotion(probe)) is not True:
+    if await result_or_unknown(_has_had_promotion(probe)) is not True:
         return True
-    answers = await ask_nodes(probe.data_nodes(), has_tried)
+    answers = await query_nodes(probe.data_nodes(), has_tried)
     return all(answer is True or node.link != "up" for node, answer in answers.items())
 
 
@@ -168,7 +168,7 @@ async def _wait_for_rewinds(evaluator: StepEvaluator, lockout: RewindLockout) ->
 
     async def are_streaming(probe: ClusterProbe) -> bool:
         for server in lockout.servers:
-            attempts = await ask(read_rewind_attempts(probe, server))
+            attempts = await result_or_unknown(read_rewind_attempts(probe, server))
             if attempts is not UNKNOWN and REWIND_FAILED in attempts:
                 raise _describe_failure(f"pg_rewind has failed on {server.name}.")
         return set(lockout.servers) <= set(await probe.streaming())
@@ -202,4 +202,4 @@ async def _wait_until(
                 return True
         if await deadline.is_over():
             return False
-        await rest_after(began, RETRY_EVERY)
+        await sleep_after_attempt(began, RETRY_EVERY)

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from textwrap import indent
 from typing import TextIO
 
-from pghalab.codec import tagged
+from pghalab.codec import to_tagged_json
 from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.events import (
     SUCCESSFUL,
@@ -32,7 +32,7 @@ from pghalab.course.running.failure_causes import find_causes, find_causes_while
 from pghalab.course.running.preparation import Preparation, needs_lab
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.running.runner import Runner
-from pghalab.course.running.stall_diagnosis import follow_errors, search_in_background
+from pghalab.course.running.stall_diagnosis import follow_errors, poll_in_background
 from pghalab.lab.types import Report, ReportText, report_nothing
 from pghalab.lab.wait import Wait
 from pghalab.out import say_error, say_json
@@ -121,7 +121,7 @@ class JsonReporter(Reporter):
 
     def on_event(self, event: RunEvent) -> None:
         """Print the event."""
-        say_json({"at": round(time.time(), 3), **tagged(event)}, to=self.out)
+        say_json({"at": round(time.time(), 3), **to_tagged_json(event)}, to=self.out)
 
     def print_line(self, line: str) -> None:
         """Print a message on standard error, because it is no event."""
@@ -233,7 +233,7 @@ async def run_step(runner: Runner, step: Step, reporter: Reporter, options: RunO
         # While the lab is being prepared, another background task looks for errors.
         return bool(run.results) and not options.concurrent and not isinstance(reporter, SilentReporter)
 
-    search = search_in_background(follow_errors(runner, step, is_waiting, reporter.show_cause))
+    search = poll_in_background(follow_errors(runner, step, is_waiting, reporter.show_cause))
     async with search, aclosing(running) as events:
         async for event in events:
             run.apply(event)

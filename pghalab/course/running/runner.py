@@ -30,7 +30,7 @@ from pghalab.course.events import (
 from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import record_versions
 from pghalab.course.journal.reader import RECENT_LINES, History, read_history
-from pghalab.course.models import ClusterCondition, Course, Lesson, Step
+from pghalab.course.models import ClusterPrecondition, Course, Lesson, Step
 from pghalab.course.node_files import NodeFiles
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.lesson_progress import (
@@ -45,7 +45,7 @@ from pghalab.course.run import Run
 from pghalab.course.running.cluster_identity import CHECKING_IDENTITY, ClusterIdentity
 from pghalab.course.running.diagnostician import Diagnostician
 from pghalab.course.running.evaluator import StepEvaluator, list_failures
-from pghalab.course.running.preconditions import CONDITIONS
+from pghalab.course.running.preconditions import PRECONDITIONS
 from pghalab.course.running.reference_update import update_references
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.running.service_start import Service, list_stopped, start_only, start_services
@@ -160,14 +160,14 @@ class Runner:
             await update_references(self.evaluator, step)
         return status
 
-    async def find_missing(self, condition: ClusterCondition) -> str:
+    async def find_missing(self, condition: ClusterPrecondition) -> str:
         """Return the message of the first check of a precondition that does not pass; empty if all pass."""
         failures = await self.check_condition(condition)
         return explain(failures[0]) if failures else ""
 
-    async def check_condition(self, condition: ClusterCondition) -> list[CheckResult]:
+    async def check_condition(self, condition: ClusterPrecondition) -> list[CheckResult]:
         """Return the checks of a precondition that fail or are inconclusive, the root causes first."""
-        groups = await self.evaluator.run_checks(CONDITIONS[condition])
+        groups = await self.evaluator.run_checks(PRECONDITIONS[condition])
         return list_failures(chain.from_iterable(groups), self.evaluator.links())
 
     async def list_stopped(self) -> list[str]:
@@ -278,7 +278,7 @@ class Runner:
                         event = replace(event, prepares=options.concurrent)
                         if options.again and not options.concurrent:
                             self.repeat(step.id)
-                        self.tracker.resume_lesson(step, time.time())
+                        self.tracker.mark_cleanup_due(step, time.time())
                         self.tracker.save_command(event, self.journal.secrets.redact(event.command))
                     elif isinstance(event, CommandEnded) and isinstance(step.kind, ActionStep):
                         await self.recognise_cluster()
@@ -320,7 +320,7 @@ class Runner:
         step = self.course.step(step_id)
         # A command that is typed for its output leaves nothing to put back.
         if step.disrupts or not step.reads_output:
-            self.tracker.resume_lesson(step, time.time() - waited)
+            self.tracker.mark_cleanup_due(step, time.time() - waited)
         record = self.progress.record(step.id)
         proven = (record.output, record.values) if record.done else None
         if step.reads_output:

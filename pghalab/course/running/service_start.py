@@ -16,7 +16,7 @@ from typing import Final
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.patroni import SCOPE
-from pghalab.course.checks.patroni_start_order import read_situation
+from pghalab.course.checks.patroni_start_order import read_start_context
 from pghalab.course.models import Step
 from pghalab.course.running.evaluator import CONNECT_TIMEOUT_SECONDS, StepEvaluator
 from pghalab.course.running.start_order_guard import (
@@ -304,7 +304,7 @@ async def _refuse_second_leader(evaluator: StepEvaluator) -> None:
     """
     async with aclosing(evaluator.new_probe()) as probe:
         data_nodes = probe.data_nodes()
-        system_ids = {member.system_id for member in (await read_situation(probe)).members}
+        system_ids = {member.system_id for member in (await read_start_context(probe)).members}
         for node in evaluator.lab.nodes.values():
             if node in data_nodes:
                 continue

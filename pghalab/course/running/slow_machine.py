@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Final
 
-from pghalab.lab.background import run_beside
+from pghalab.lab.background import run_in_background
 from pghalab.lab.speed import Deadline, SpeedMeter
 from pghalab.lab.types import ReportText
 from pghalab.lab.wait import SLOW_PROBLEM
@@ -16,7 +16,7 @@ MEASURE_EVERY_SECONDS: Final = 10.0
 SLOW_ADVICE: Final = "Close other programs, or give the container engine more processors. Then try again."
 
 
-def describe_time_limit(deadline: Deadline) -> str:
+def describe_timeout(deadline: Deadline) -> str:
     """Return the clause that reports a timeout, for use in a longer message."""
     text = f"the time limit of {deadline.seconds:.0f} s ran out"
     return f"{text} on this slow machine" if deadline.is_slow else text
@@ -34,5 +34,5 @@ async def watch_speed(speed: SpeedMeter, report: ReportText) -> AsyncIterator[No
                 report(f"{SLOW_PROBLEM} pghalab waits longer for each step.")
                 is_reported = True
 
-    async with run_beside(watch()):
+    async with run_in_background(watch()):
         yield

@@ -56,7 +56,7 @@ async def watch_causes(
                 show(shown)
 
     try:
-        async with search_in_background(watch()):
+        async with poll_in_background(watch()):
             yield
     finally:
         show(None)
@@ -101,7 +101,7 @@ async def follow_errors(
 
 
 @asynccontextmanager
-async def search_in_background(search: Coroutine[None, None, None]) -> AsyncIterator[None]:
+async def poll_in_background(search: Coroutine[None, None, None]) -> AsyncIterator[None]:
     """Run a polling coroutine as a background task during the block. Its exceptions are logged, not raised."""
     task = asyncio.create_task(search, name="the search for causes")
     try:

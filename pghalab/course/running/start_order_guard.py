@@ -10,7 +10,7 @@ from collections.abc import Collection, Sequence
 from contextlib import aclosing
 from typing import TYPE_CHECKING
 
-from pghalab.course.checks.patroni_start_order import START, StartDecision, decide_start_order, read_situation
+from pghalab.course.checks.patroni_start_order import START, StartDecision, decide_start_order, read_start_context
 from pghalab.lab.speed import Deadline
 from pghalab.suggested_commands import complete_commands
 
@@ -44,7 +44,7 @@ class StartOrderGuard:
     async def decide_nodes(self, names: Sequence[str], without: Collection[str] = ()) -> dict[str, StartDecision]:
         """Check the cluster once, and return for each of these nodes whether its Patroni may start."""
         async with aclosing(self._evaluator.new_probe()) as probe:
-            situation = await read_situation(probe)
+            situation = await read_start_context(probe)
         # Other nodes belong to the second cluster of a lesson.
         stopped = {member.name for member in situation.members if not member.patroni_runs}
         return {name: decide_start_order(situation, name, without) if name in stopped else START for name in names}

@@ -48,13 +48,13 @@ from pghalab.course.running.patronictl_refusals import find_patronictl_refusal, 
 from pghalab.course.running.program_exit import CHECK_EXIT_EVERY, describe_awaited_exit, list_starting
 from pghalab.course.running.reference_update import update_references
 from pghalab.course.running.run_options import RunOptions
-from pghalab.course.running.slow_machine import describe_time_limit
+from pghalab.course.running.slow_machine import describe_timeout
 from pghalab.course.running.start_order_guard import StartOrderGuard
 from pghalab.course.step_lookup import is_measuring_step
 from pghalab.course.steps import EVERY_NODE, ActionStep, CommandStep, CommandTarget, EditStep
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, LabNames, fill_placeholders, find_placeholders
 from pghalab.lab.parallel import run_on_all
-from pghalab.lab.polling import rest_after
+from pghalab.lab.polling import sleep_after_attempt
 from pghalab.lab.speed import (
     Deadline,
     SpeedMeter,
@@ -108,7 +108,7 @@ async def fetch_target(step: Step, evaluator: StepEvaluator, command: str | None
     text = step.kind.target.command if command is None else command
     placeholders = find_placeholders(step.kind.target.node, text)
     values = evaluator.values
-    if unknown := (placeholders & evaluator.course.keeping_steps.keys()) - values.keys():
+    if unknown := (placeholders & evaluator.course.capturing_steps.keys()) - values.keys():
         problem = evaluator.names.adapt_text(describe_unknown_value(evaluator.course, min(unknown)))
         raise LabError(f"{problem}.", fix="Run that step first.")
     async with aclosing(evaluator.new_probe()) as probe:
@@ -453,7 +453,7 @@ class StepExecution:
                 yield self.report(ChecksEvaluated(self.step.id, current, settled))
             if settled:
                 break
-            await rest_after(began, INTERVALS[min(attempt, len(INTERVALS) - 1)])
+            await sleep_after_attempt(began, INTERVALS[min(attempt, len(INTERVALS) - 1)])
             attempt += 1
             if time.monotonic() - exit_checked >= CHECK_EXIT_EVERY:
                 exit_checked = time.monotonic()
@@ -489,7 +489,7 @@ class StepExecution:
         if failure:
             return f"{message}; {failure}"
         if limit is not None and limit.seconds > 0 and (limit.is_slow or self._options.concurrent):
-            return f"{describe_time_limit(limit)}; {message}"
+            return f"{describe_timeout(limit)}; {message}"
         return message
 
     def _describe_expected_failure(self) -> str:

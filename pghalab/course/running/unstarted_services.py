@@ -8,7 +8,7 @@ from typing import Final
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.course.checks.probe import LABELS
-from pghalab.course.models import ClusterCondition, Step
+from pghalab.course.models import ClusterPrecondition, Step
 from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.course.running.preconditions import NEEDED_SERVICES
 from pghalab.course.templating import LabNames
@@ -17,15 +17,15 @@ from pghalab.text import join_words
 
 _DATA_PATHS: Final = {"etcd": ETCD_MEMBER_DIR, "patroni": PATRONI_MARKER_PATH}
 
-Service = tuple[str, str]
+UnstartedService = tuple[str, str]
 """A program and its node: `("etcd", "pgha1")`."""
 
 
-async def find_unstarted(evaluator: StepEvaluator) -> set[Service]:
+async def find_unstarted(evaluator: StepEvaluator) -> set[UnstartedService]:
     """Return the services that have neither a process nor data."""
     paths = list(_DATA_PATHS.values())
 
-    async def inspect(node: Node) -> set[Service]:
+    async def inspect(node: Node) -> set[UnstartedService]:
         try:
             running = {process.name for process in await probe.inspect(node, paths=paths)}
             existing = await probe.find_existing(node, paths)
@@ -38,9 +38,9 @@ async def find_unstarted(evaluator: StepEvaluator) -> set[Service]:
         return set().union(*await asyncio.gather(*map(inspect, evaluator.lab.nodes.values())))
 
 
-def list_started_by(step: Step, names: LabNames) -> set[Service]:
+def list_started_by(step: Step, names: LabNames) -> set[UnstartedService]:
     """Return the services that a step starts, as far as its checks name their nodes."""
-    services: set[Service] = set()
+    services: set[UnstartedService] = set()
     for spec in step.checks:
         nodes = spec.params.get("on")
         if spec.name == "service" and isinstance(nodes, (list, tuple)):
@@ -48,7 +48,7 @@ def list_started_by(step: Step, names: LabNames) -> set[Service]:
     return services
 
 
-async def describe_unstarted(evaluator: StepEvaluator, condition: ClusterCondition) -> str:
+async def describe_unstarted(evaluator: StepEvaluator, condition: ClusterPrecondition) -> str:
     """Return a message if a precondition needs etcd or Patroni on more nodes than ever started it; else empty."""
     unstarted = await find_unstarted(evaluator)
     nodes = list(evaluator.lab.nodes)

@@ -16,10 +16,10 @@ from pghalab.cluster.alert_kind import AlertKind
 from pghalab.course.diagnostics.base import Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.events import cut_expectation
-from pghalab.course.models import ClusterCondition
+from pghalab.course.models import ClusterPrecondition
 from pghalab.course.running.rejoin import rejoin_servers
 from pghalab.course.running.runner import Runner
-from pghalab.course.running.slow_machine import SLOW_ADVICE, describe_time_limit
+from pghalab.course.running.slow_machine import SLOW_ADVICE, describe_timeout
 from pghalab.course.running.unstarted_services import describe_unstarted
 from pghalab.course.running.wait_notice import report_wait
 from pghalab.lab.speed import Deadline
@@ -31,12 +31,12 @@ DIAGNOSE_EVERY: Final = 3.0
 """Seconds between two diagnoses. A cluster that is ready sooner needs none."""
 CHECKING_CLUSTER: Final = "Checking the cluster"
 _STOPPED: Final = ("etcd-ended", "patroni-ended")
-_OF_ETCD: Final = ("etcd-ended", "etcd-stranger", "etcd-no-space", "disk-full", "node-empty")
-_OF_PATRONI: Final = ("patroni-ended", "patroni-yaml-cluster", "watchdog-missing")
-"""These mistakes, and those in `_OF_ETCD`, persist until the user acts. Others can be transient during a start."""
+_PERMANENT_IN_ETCD: Final = ("etcd-ended", "etcd-stranger", "etcd-no-space", "disk-full", "node-empty")
+_PERMANENT_IN_PATRONI: Final = ("patroni-ended", "patroni-yaml-cluster", "watchdog-missing")
+"""These mistakes, and those in `_PERMANENT_IN_ETCD`, persist until the user acts. Others can be transient."""
 _WITH_PATRONI: Final = ("leader", "replicas", "cluster", "free")
 _STOPPED_AGAIN: Final = "Starting it has not helped. The end of its log in /var/log/{} shows why."
-REBUILT: Final = (
+FIXED_BY_REBUILD: Final = (
     "folders-missing",
     "etcd-plain-only",
     "etcd-yaml-missing",
@@ -45,8 +45,8 @@ REBUILT: Final = (
     "data-unprepared",
 )
 """The causes that the building steps remove when they run again."""
-_STAGES: Final = (
-    *REBUILT,
+_TRANSIENT: Final = (
+    *FIXED_BY_REBUILD,
     "node-stopped",
     "folders-owner",
     "etcd-yaml-owner",
@@ -81,7 +81,7 @@ STOPS_CLUSTER: Final = STOPS_LEADER | {
 
 
 @dataclass(frozen=True, slots=True)
-class UnmetCondition:
+class UnmetPrecondition:
     """Why a cluster does not meet a precondition; `text` is the message of the failing check."""
 
     text: str
@@ -102,13 +102,13 @@ class UnmetCondition:
 
 def describe_causes(causes: Sequence[Diagnosis]) -> str:
     """Return the problem and the fix of each cause, for a lab whose services were just started."""
-    causes = list(map(without_restart, causes))
+    causes = list(map(without_restart_advice, causes))
     if any("\n" in cause.advice for cause in causes):
         return "\n".join(cause.to_text() for cause in causes)
     return " ".join(f"{cause.problem.removesuffix('.')}. {cause.fix}" for cause in causes)
 
 
-def without_restart(diagnosis: Diagnosis) -> Diagnosis:
+def without_restart_advice(diagnosis: Diagnosis) -> Diagnosis:
     """Return a diagnosis that does not advise starting the services, because that has just been tried."""
     if diagnosis.name not in _STOPPED or diagnosis.has_drift:
         return diagnosis
@@ -120,29 +120,31 @@ def explains_stop(diagnosis: Diagnosis) -> bool:
     return diagnosis.name not in _STOPPED and not set(_STOPPED).isdisjoint(diagnosis.explains)
 
 
-def is_lasting(diagnosis: Diagnosis) -> bool:
+def is_permanent(diagnosis: Diagnosis) -> bool:
     """Return whether a mistake is permanent, so that a longer timeout or a faster machine would not have helped."""
-    return diagnosis.name in (*_OF_ETCD, *_OF_PATRONI, "node-stopped") or explains_stop(diagnosis)
+    return diagnosis.name in (*_PERMANENT_IN_ETCD, *_PERMANENT_IN_PATRONI, "node-stopped") or explains_stop(diagnosis)
 
 
-def is_stage(diagnosis: Diagnosis) -> bool:
+def is_transient(diagnosis: Diagnosis) -> bool:
     """Return whether a mistake can be a transient state of a normal start or build."""
-    return diagnosis.name in _STAGES and not diagnosis.has_drift
+    return diagnosis.name in _TRANSIENT and not diagnosis.has_drift
 
 
 def select_obstacle(lab: LabDiagnosis, effects: frozenset[str] = STOPS_CLUSTER) -> Diagnosis | None:
     """Return the most severe mistake that explains one of `effects` and is not transient; else None."""
     problems = [cause for cause in lab.diagnoses if cause.severity != "notice"]
-    causes = [cause for cause in problems if not is_stage(cause)]
+    causes = [cause for cause in problems if not is_transient(cause)]
     return next((cause for cause in causes if effects & {*cause.explains}), None)
 
 
-def select_lasting(lab: LabDiagnosis, condition: ClusterCondition, servers: Sequence[str]) -> tuple[Diagnosis, ...]:
+def select_permanent(
+    lab: LabDiagnosis, condition: ClusterPrecondition, servers: Sequence[str]
+) -> tuple[Diagnosis, ...]:
     """Return the causes that permanently block a precondition; `servers` are the nodes with PostgreSQL."""
 
     def lasts(mistake: Diagnosis) -> bool:
         on_server = condition in _WITH_PATRONI and not set(servers).isdisjoint(mistake.nodes)
-        return mistake.name in _OF_ETCD or (mistake.name in _OF_PATRONI and on_server)
+        return mistake.name in _PERMANENT_IN_ETCD or (mistake.name in _PERMANENT_IN_PATRONI and on_server)
 
     def explains(cause: Diagnosis, mistake: Diagnosis) -> bool:
         is_here = not cause.nodes or not mistake.nodes or not set(cause.nodes).isdisjoint(mistake.nodes)
@@ -152,9 +154,9 @@ def select_lasting(lab: LabDiagnosis, condition: ClusterCondition, servers: Sequ
     return tuple(cause for cause in lab.diagnoses if any(explains(cause, mistake) for mistake in lasting))
 
 
-async def wait_for_condition(
-    runner: Runner, condition: ClusterCondition, patience: float, report: ReportText
-) -> UnmetCondition | None:
+async def wait_for_precondition(
+    runner: Runner, condition: ClusterPrecondition, patience: float, report: ReportText
+) -> UnmetPrecondition | None:
     """Poll a precondition for up to `patience` seconds. Return None once it is met, else why it is not.
 
     The timeout is longer on a slow machine. The wait ends early if a permanent fault is diagnosed, or if a needed
@@ -176,7 +178,7 @@ async def wait_for_condition(
             stages.add(summary)
             deadline.note_progress()
         if await deadline.is_over():
-            return UnmetCondition(missing, slow_limit=describe_time_limit(deadline) if deadline.is_slow else "")
+            return UnmetPrecondition(missing, slow_limit=describe_timeout(deadline) if deadline.is_slow else "")
         is_due = time.monotonic() - diagnosed >= DIAGNOSE_EVERY
         if not reported or (is_due and summary != reported):
             report(f"Waiting for the cluster: {summary}")
@@ -185,14 +187,14 @@ async def wait_for_condition(
             deadline = Deadline(patience, runner.lab.speed)
             diagnosed = time.monotonic()
         elif is_due:
-            causes = select_lasting(await runner.diagnose_lab(), condition, servers)
+            causes = select_permanent(await runner.diagnose_lab(), condition, servers)
             # A process that was just started may not be listed yet, so only a second sight counts.
             seen = {(cause.name, cause.nodes) for cause in earlier}
             if confirmed := tuple(cause for cause in causes if (cause.name, cause.nodes) in seen):
-                return UnmetCondition(missing, confirmed)
+                return UnmetPrecondition(missing, confirmed)
             unstarted = await describe_unstarted(runner.evaluator, condition)
             if unstarted and unstarted == earlier_unstarted:
-                return UnmetCondition(unstarted, causes)
+                return UnmetPrecondition(unstarted, causes)
             earlier = causes
             earlier_unstarted = unstarted
             diagnosed = time.monotonic()

@@ -13,7 +13,7 @@ MAX_QUERY_CHARACTERS: Final = 4000
 MAX_WORDS: Final = 40
 """The most words that are ranked. A pasted error message has its cause at the beginning."""
 _WORD: Final = re.compile(r"\w+")
-_SMALL_WORDS: Final = frozenset(
+_STOP_WORDS: Final = frozenset(
     _WORD.findall(
         "a about after all although am an and any are as at be been being but by can could did do does during even "
         "for from get had has have how i if in into is it its just ll m me my of on or our please re really s should "
@@ -62,23 +62,23 @@ def split_words(text: str) -> list[str]:
 
 def count_words(phrase: str) -> int:
     """Return the number of distinct words in a phrase, without stop words."""
-    return len(set(split_words(phrase)) - _SMALL_WORDS)
+    return len(set(split_words(phrase)) - _STOP_WORDS)
 
 
 def has_significant_word(text: str) -> bool:
     """Return whether a word of a text shows what it is about."""
-    return bool(set(split_words(text)) - _SMALL_WORDS - _COMMON_WORDS)
+    return bool(set(split_words(text)) - _STOP_WORDS - _COMMON_WORDS)
 
 
 def list_terms(query: str, synonyms: Sequence[Sequence[str]]) -> list[Term]:
     """Return each word, and each pair of words, with their synonyms."""
     words = split_words(query)[:MAX_WORDS]
-    pairs = [" ".join(pair) for pair in pairwise(words) if _SMALL_WORDS.isdisjoint(pair)]
-    patterns = {phrase: [f'"{phrase}"'] for phrase in [*words, *pairs] if phrase not in _SMALL_WORDS}
+    pairs = [" ".join(pair) for pair in pairwise(words) if _STOP_WORDS.isdisjoint(pair)]
+    patterns = {phrase: [f'"{phrase}"'] for phrase in [*words, *pairs] if phrase not in _STOP_WORDS}
     if words and words[-1] in patterns:
         # The user may still be typing it.
         patterns[words[-1]].append(f'"{words[-1]}"*')
-    significant = set(split_words(_VALUE.sub(" ", query[:MAX_QUERY_CHARACTERS]))) - _SMALL_WORDS - _COMMON_WORDS
+    significant = set(split_words(_VALUE.sub(" ", query[:MAX_QUERY_CHARACTERS]))) - _STOP_WORDS - _COMMON_WORDS
     # "How do I set up Patroni?" and "2379" have no better words.
     significant = significant or set(words)
     sentence = " ".join(words)

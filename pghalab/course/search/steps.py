@@ -10,7 +10,7 @@ from typing import Final
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.search.query import Term
 from pghalab.course.search.table import TextTable
-from pghalab.course.step_lookup import find_index_entries, find_question_places, get_first_step
+from pghalab.course.step_lookup import find_index_entries, find_question_targets, get_first_step
 from pghalab.course.steps import QuestionStep
 from pghalab.course.templating import PLACEHOLDER
 
@@ -37,7 +37,7 @@ class StepHit:
 def list_questions(course: Course) -> Iterator[StepHit]:
     """Yield the course's questions that a lesson or step answers, unless a help article has the same question."""
     answered = {answer.question for answer in course.answers}
-    for question, place in find_question_places(course).items():
+    for question, place in find_question_targets(course).items():
         step = get_first_step(place)
         if question not in answered:
             yield StepHit(question, step, _format_title(course.lesson_of(step.id)))

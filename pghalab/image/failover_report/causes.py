@@ -112,7 +112,7 @@ class Evidence:
         # The demotion itself restarts PostgreSQL, so only the lines before its first one count.
         return demotion is not None and not any(event.when < self.outage.reasons[0].when for event in starts)
 
-    def ask_for(self, *programs: str) -> str:
+    def suggest_log(self, *programs: str) -> str:
         """Return advice about the old leader's logs of these `programs`.
 
         It asks for the first log that is missing. If none is, it advises reading the log of the last program.
@@ -138,19 +138,19 @@ _STATED = {
 }
 
 
-def _weigh_stated(evidence: Evidence) -> Iterator[RootCause]:
+def _find_stated_causes(evidence: Evidence) -> Iterator[RootCause]:
     """Yield the cause that Patroni's own message states, such as a requested switchover."""
     reason = evidence.outage.reason
     assert reason is not None
     kind = {"graceful": "requested", "demote-cluster": "standby"}.get(reason.detail, reason.kind)
     if kind == "requested" and evidence.outage.demotion_time > MAX_STALE_SECONDS:
         cause = f"A switchover or a manual failover was requested, but the demotion of {evidence.old} hung."
-        yield RootCause(ROOT, cause, [reason], evidence.ask_for(POSTGRES))
+        yield RootCause(ROOT, cause, [reason], evidence.suggest_log(POSTGRES))
     else:
         yield RootCause(ROOT, _STATED[kind].format(old=evidence.old, detail=reason.detail), [reason])
 
 
-def _weigh_system(evidence: Evidence) -> Iterator[RootCause]:
+def _find_system_causes(evidence: Evidence) -> Iterator[RootCause]:
     """Yield the causes at the level of the operating system: the OOM killer, a signal, systemd or a full disk.
 
     They apply whatever reason Patroni logged. A stop after that reason is ignored, as it is a repair or an effect.
@@ -175,21 +175,21 @@ def _weigh_system(evidence: Evidence) -> Iterator[RootCause]:
         yield RootCause(ROOT, cause, evidence.find_own("no_space"), f"On {old}: df -h", is_proven=False)
 
 
-def _weigh_postgres(evidence: Evidence) -> Iterator[RootCause]:
+def _find_postgres_causes(evidence: Evidence) -> Iterator[RootCause]:
     """Yield the causes for which the old leader's PostgreSQL had stopped, or could not start."""
     old = evidence.old
     reason = evidence.outage.reason
     assert reason is not None
     if evidence.was_restarted and evidence.pulse[0].when <= evidence.outage.reasons[0].when:
         # After a start of Patroni, a stopped PostgreSQL is normal.
-        yield from _weigh_absence(evidence)
+        yield from _find_silent_leader_causes(evidence)
         return
     full = evidence.find_own("full")
     crashes = evidence.find_own("crash")
     shutdown = evidence.find_own("shutdown")
     # A session can end with the same errors as a start, so they count only if a start failed.
     errors = evidence.find_own("fatal") if reason.kind in ("failed", "slow_start") or not evidence.outage.end else []
-    fix = evidence.ask_for(POSTGRES, SYSTEM)
+    fix = evidence.suggest_log(POSTGRES, SYSTEM)
     if full:
         yield RootCause(ROOT, f"The disk of {old} was full.", full, f"On {old}: df -h")
     if errors:
@@ -199,7 +199,7 @@ def _weigh_postgres(evidence: Evidence) -> Iterator[RootCause]:
         yield RootCause(FAULT, f"PostgreSQL on {old} crashed: {crashes[0].detail.rstrip('.')}.", crashes[:1], fix)
     elif shutdown and shutdown[0].when < evidence.start:
         cause = f"PostgreSQL on {old} received a request to stop, which Patroni did not log."
-        yield RootCause(FAULT, cause, shutdown[:1], evidence.ask_for(SYSTEM))
+        yield RootCause(FAULT, cause, shutdown[:1], evidence.suggest_log(SYSTEM))
     state = {
         "paused": "had stopped while Patroni was paused, so Patroni did not start it",
         "slow_start": "did not start within primary_start_timeout",
@@ -207,25 +207,27 @@ def _weigh_postgres(evidence: Evidence) -> Iterator[RootCause]:
     yield RootCause(SYMPTOM, f"PostgreSQL on {old} {state}. These logs do not show why.", [reason], fix)
 
 
-def _weigh_key(evidence: Evidence) -> Iterator[RootCause]:
+def _find_lost_key_causes(evidence: Evidence) -> Iterator[RootCause]:
     """Yield the causes for which the leader key was not renewed: the DCS, the network, or Patroni not running."""
     trouble = evidence.find_trouble(*STORE_TROUBLE, "offline", "conflict")
-    yield from _weigh_stall(evidence)
+    yield from _find_stall_causes(evidence)
     if evidence.was_restarted or (not trouble and not evidence.find_trouble("unrenewed")):
-        yield from _weigh_absence(evidence)
+        yield from _find_silent_leader_causes(evidence)
     elif evidence.outage.is_certain and not evidence.outage.reasons:
         # A leader that loses the store logs its demotion. This one did not, so it may have recovered from the errors.
-        yield from _weigh_absence(evidence)
-        yield from (finding._replace(is_proven=False) for finding in _weigh_store(evidence) if finding.depth > SYMPTOM)
+        yield from _find_silent_leader_causes(evidence)
+        yield from (
+            finding._replace(is_proven=False) for finding in _find_dcs_causes(evidence) if finding.depth > SYMPTOM
+        )
     else:
-        freezes = list(_weigh_freeze(evidence))
+        freezes = list(_find_freeze_causes(evidence))
         yield from freezes
         # After a freeze, old connections fail. That is its effect.
         if not any(finding.is_proven for finding in freezes):
-            yield from _weigh_store(evidence)
+            yield from _find_dcs_causes(evidence)
 
 
-def _weigh_stall(evidence: Evidence) -> Iterator[RootCause]:
+def _find_stall_causes(evidence: Evidence) -> Iterator[RootCause]:
     """Yield a hanging PostgreSQL as the cause, if the logs show one.
 
     Patroni queries PostgreSQL before it renews the leader key, so a query that hangs lets the key expire.
@@ -244,7 +246,7 @@ def _weigh_stall(evidence: Evidence) -> Iterator[RootCause]:
             yield RootCause(ROOT, cause, [event], f"Check the load and the disks of {old} at that time.")
 
 
-def _weigh_store(evidence: Evidence) -> Iterator[RootCause]:
+def _find_dcs_causes(evidence: Evidence) -> Iterator[RootCause]:
     """Yield the causes in the DCS (the store), or in the network between the old leader and the DCS."""
     old = evidence.old
     outage = evidence.outage
@@ -301,7 +303,7 @@ def _weigh_store(evidence: Evidence) -> Iterator[RootCause]:
         yield RootCause(SYMPTOM, cause, evidence.find_trouble("unrenewed", "expired"), fix)
 
 
-def _weigh_freeze(evidence: Evidence) -> Iterator[RootCause]:
+def _find_freeze_causes(evidence: Evidence) -> Iterator[RootCause]:
     """Yield a frozen or overloaded machine as the cause, if the old leader's Patroni log has a long gap."""
     healthy = evidence.outage.healthy
     old = evidence.old
@@ -329,7 +331,7 @@ def _weigh_freeze(evidence: Evidence) -> Iterator[RootCause]:
     yield RootCause(FAULT, cause, [*hanging, reason or woken], fix, is_proven)
 
 
-def _weigh_absence(evidence: Evidence) -> Iterator[RootCause]:
+def _find_silent_leader_causes(evidence: Evidence) -> Iterator[RootCause]:
     """Yield the causes for a leader that logged no reason in time, from its system log and the other nodes' logs."""
     old = evidence.old
     outage = evidence.outage
@@ -345,15 +347,15 @@ def _weigh_absence(evidence: Evidence) -> Iterator[RootCause]:
     # A key that is free before it could expire was probably given back.
     is_early = outage.healthy and evidence.start - outage.healthy.when < CYCLE + 2 and outage.new != outage.old
     normal_stop = f"Patroni on {old} was stopped in the normal way: for an update, a reboot, or by hand."
-    yield from _weigh_freeze(evidence)
+    yield from _find_freeze_causes(evidence)
     if booted and not shutdown:
         cause = f"The machine {old} went down, and started again."
         yield RootCause(FAULT, cause, booted + silent, f"On {old}: journalctl -b -1 -e")
     elif chosen and not (refused or hanging or silent or outage.reasons):
         # A manual failover can also be the repair of an outage.
-        yield RootCause(FAULT, _STATED["requested"], chosen, evidence.ask_for(PATRONI), is_proven=False)
+        yield RootCause(FAULT, _STATED["requested"], chosen, evidence.suggest_log(PATRONI), is_proven=False)
     elif shutdown and is_quiet and not (silent or hanging):
-        fix = journal if delay else evidence.ask_for(PATRONI)
+        fix = journal if delay else evidence.suggest_log(PATRONI)
         yield RootCause(FAULT, normal_stop, shutdown, fix, is_proven=delay is not None)
     elif refused and is_quiet and delay is not None and delay > SILENCE:
         if evidence.has_postgres_survived:
@@ -362,8 +364,8 @@ def _weigh_absence(evidence: Evidence) -> Iterator[RootCause]:
             cause = f"Patroni on {old} died. A quick reboot of its machine looks the same."
             yield RootCause(FAULT, cause, refused, f"On {old}: journalctl --since {{since}}", is_proven=False)
     elif is_quiet and is_early and not (silent or hanging):
-        yield RootCause(FAULT, normal_stop, [outage.start], evidence.ask_for(POSTGRES, SYSTEM), is_proven=False)
-    fix = evidence.ask_for(PATRONI, SYSTEM)
+        yield RootCause(FAULT, normal_stop, [outage.start], evidence.suggest_log(POSTGRES, SYSTEM), is_proven=False)
+    fix = evidence.suggest_log(PATRONI, SYSTEM)
     if silent:
         yield RootCause(SYMPTOM, f"The machine {old} did not answer: it was off, or cut off.", silent, fix)
     elif hanging:
@@ -383,10 +385,10 @@ def _weigh_absence(evidence: Evidence) -> Iterator[RootCause]:
         yield RootCause(FAULT, cause, trouble, fix, is_proven=False)
 
 
-_WEIGHERS: Dict[str, Callable[[Evidence], Iterator[RootCause]]] = {
-    **dict.fromkeys((*_STATED, "graceful", "demote-cluster"), _weigh_stated),
-    **dict.fromkeys(("failed", "slow_start", "restarting", "paused", "down", "crash", "full"), _weigh_postgres),
-    "session": _weigh_absence,
+_CAUSE_FINDERS: Dict[str, Callable[[Evidence], Iterator[RootCause]]] = {
+    **dict.fromkeys((*_STATED, "graceful", "demote-cluster"), _find_stated_causes),
+    **dict.fromkeys(("failed", "slow_start", "restarting", "paused", "down", "crash", "full"), _find_postgres_causes),
+    "session": _find_silent_leader_causes,
 }
 
 
@@ -399,11 +401,15 @@ def explain(evidence: Evidence) -> List[RootCause]:
         kind = reason.detail
     else:
         kind = reason.kind
-    weigh = _WEIGHERS.get(kind, _weigh_key)
+    weigh = _CAUSE_FINDERS.get(kind, _find_lost_key_causes)
     # A leader whose PostgreSQL has failed can lose its key as a result.
-    if reason and weigh is _weigh_key and _WEIGHERS.get(evidence.outage.reasons[0].kind) is _weigh_postgres:
-        weigh = _weigh_postgres
-    findings = [*_weigh_system(evidence), *weigh(evidence)]
+    if (
+        reason
+        and weigh is _find_lost_key_causes
+        and _CAUSE_FINDERS.get(evidence.outage.reasons[0].kind) is _find_postgres_causes
+    ):
+        weigh = _find_postgres_causes
+    findings = [*_find_system_causes(evidence), *weigh(evidence)]
     depth = max((finding.depth for finding in findings if finding.is_proven), default=-1)
     proven = [finding for finding in findings if finding.is_proven and finding.depth == depth]
     possible = [finding for finding in findings if not finding.is_proven and finding.depth > depth]
@@ -414,4 +420,4 @@ def explain(evidence: Evidence) -> List[RootCause]:
         return [earliest, *possible]
     if possible:
         return possible
-    return [RootCause(SYMPTOM, "These logs do not show it.", [], evidence.ask_for(PATRONI, POSTGRES, SYSTEM))]
+    return [RootCause(SYMPTOM, "These logs do not show it.", [], evidence.suggest_log(PATRONI, POSTGRES, SYSTEM))]

@@ -256,7 +256,7 @@ def _parse_block(
             )
         elif events and events[-1].kind == "error" and stamp.wall - events[-1].when < 1 and _EXCEPTION.match(line.text):
             events[-1] = events[-1]._replace(detail=line.text[:MAX_QUOTE_CHARACTERS])
-    log.events[block.offset] = _thin(events, is_near)
+    log.events[block.offset] = _drop_repetitions(events, is_near)
 
 
 def _get_owner(event: Event) -> str:
@@ -270,7 +270,7 @@ def _get_owner(event: Event) -> str:
     return ""
 
 
-def _thin(events: List[Event], is_near: Optional[Callable[[Log, Stamp, Stamp], bool]]) -> List[Event]:
+def _drop_repetitions(events: List[Event], is_near: Optional[Callable[[Log, Stamp, Stamp], bool]]) -> List[Event]:
     """Return the events with only both ends of each run of repeated messages. Events near an outage are all kept."""
     keep: Set[int] = set()
     runs: Dict[Tuple[str, str], List[int]] = {}

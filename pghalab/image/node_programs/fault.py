@@ -142,19 +142,19 @@ def is_refused(node: str) -> bool:
     return False
 
 
-def narrow(rules: list[str]) -> list[str]:
+def narrow_hba_rules(rules: list[str]) -> list[str]:
     return [re.sub(r"^(host +all +bubba +\S+)/24\b", r"\1/32", rule) for rule in rules]
 
 
 def read_rules() -> dict[str, Any]:
     rules = call_patroni("GET", "/config")["postgresql"].get("pg_hba", [])
-    if narrow(rules) == rules:
+    if narrow_hba_rules(rules) == rules:
         raise SystemExit("fault: the configuration has no rule for bubba; run the step hba-edit first")
     return {"rules": rules}
 
 
 def break_rules(before: dict[str, Any]) -> None:
-    call_patroni("PATCH", "/config", {"postgresql": {"pg_hba": narrow(before["rules"])}})
+    call_patroni("PATCH", "/config", {"postgresql": {"pg_hba": narrow_hba_rules(before["rules"])}})
     wait_for("the change of pg_hba", lambda: all(map(is_refused, DATA_NODES)))
 
 
@@ -166,14 +166,14 @@ def repair_rules(before: dict[str, Any]) -> None:
 
 # 2: an etcd member without data has the member list of another cluster.
 
-LONELY = list(NODES)[-1]
-HELPER = list(NODES)[-2]
+BROKEN_MEMBER = list(NODES)[-1]
+HEALTHY_MEMBER = list(NODES)[-2]
 """The etcd member that runs the `etcdctl` commands. In fault 4, it gets the small quota."""
 
 
 def is_member(node: str) -> bool:
     """Return whether a node's etcd belongs to the cluster and is healthy."""
-    listed = run(HELPER, "etcdctl member list -w json")
+    listed = run(HEALTHY_MEMBER, "etcdctl member list -w json")
     status = run(node, f"etcdctl --endpoints={node}:2379 endpoint status -w json 2> /dev/null", check=False)
     answers = json.loads(status or "[]")
     if not answers:
@@ -185,33 +185,33 @@ def is_member(node: str) -> bool:
 def read_member_config() -> dict[str, Any]:
     if not all(map(is_member, NODES)):
         raise SystemExit("fault: an etcd member is missing; start it first")
-    return {"yaml": run(LONELY, f"cat {ETCD_YAML}")}
+    return {"yaml": run(BROKEN_MEMBER, f"cat {ETCD_YAML}")}
 
 
 def break_member(before: dict[str, Any]) -> None:
     others = [f"test{number}=http://{NODES[name]}:12380" for number, name in enumerate(DATA_NODES[:2], 1)]
-    wrong = ",".join([f"{LONELY}=http://{NODES[LONELY]}:2380", *others])
+    wrong = ",".join([f"{BROKEN_MEMBER}=http://{NODES[BROKEN_MEMBER]}:2380", *others])
     changed = re.sub(r"(?m)^initial-cluster: .*", f'initial-cluster: "{wrong}"', before["yaml"])
     changed = re.sub(r"(?m)^initial-cluster-state: .*", "initial-cluster-state: new", changed)
-    run(LONELY, f"{END_ETCD}; rm -rf /pgha/data/etcd/member; cat > {ETCD_YAML}; {START_ETCD}", changed)
+    run(BROKEN_MEMBER, f"{END_ETCD}; rm -rf /pgha/data/etcd/member; cat > {ETCD_YAML}; {START_ETCD}", changed)
 
 
 def repair_member(before: dict[str, Any]) -> None:
-    if not is_member(LONELY):
-        show(LONELY, f"{END_ETCD}; rm -rf /pgha/data/etcd/member")
-        listed = json.loads(run(HELPER, "etcdctl member list -w json"))["members"]
+    if not is_member(BROKEN_MEMBER):
+        show(BROKEN_MEMBER, f"{END_ETCD}; rm -rf /pgha/data/etcd/member")
+        listed = json.loads(run(HEALTHY_MEMBER, "etcdctl member list -w json"))["members"]
         for member in listed:
-            if any(f"//{NODES[LONELY]}:" in url for url in member["peerURLs"]):
-                show(HELPER, f"etcdctl member remove {member['ID']:x}")
-        add = f"etcdctl member add {LONELY} --peer-urls=http://{NODES[LONELY]}:2380"
+            if any(f"//{NODES[BROKEN_MEMBER]}:" in url for url in member["peerURLs"]):
+                show(HEALTHY_MEMBER, f"etcdctl member remove {member['ID']:x}")
+        add = f"etcdctl member add {BROKEN_MEMBER} --peer-urls=http://{NODES[BROKEN_MEMBER]}:2380"
         # etcd refuses a new member until it is sure of the others.
-        show(HELPER, f"until {add}; do sleep 1; done")
+        show(HEALTHY_MEMBER, f"until {add}; do sleep 1; done")
         joined = re.sub(r"(?m)^initial-cluster-state: .*", "initial-cluster-state: existing", before["yaml"])
-        run(LONELY, f"cat > {ETCD_YAML}", joined)
-        show(LONELY, f"grep initial-cluster {ETCD_YAML}")
-        show(LONELY, START_ETCD)
-        wait_for(f"the start of etcd on {LONELY}", lambda: is_member(LONELY))
-    run(LONELY, f"cat > {ETCD_YAML}", before["yaml"])
+        run(BROKEN_MEMBER, f"cat > {ETCD_YAML}", joined)
+        show(BROKEN_MEMBER, f"grep initial-cluster {ETCD_YAML}")
+        show(BROKEN_MEMBER, START_ETCD)
+        wait_for(f"the start of etcd on {BROKEN_MEMBER}", lambda: is_member(BROKEN_MEMBER))
+    run(BROKEN_MEMBER, f"cat > {ETCD_YAML}", before["yaml"])
 
 
 # 3: a replica has a wrong replication password.
@@ -262,29 +262,29 @@ def repair_password(before: dict[str, Any]) -> None:
 
 
 def read_limit() -> dict[str, Any]:
-    return {"yaml": run(HELPER, f"cat {ETCD_YAML}")}
+    return {"yaml": run(HEALTHY_MEMBER, f"cat {ETCD_YAML}")}
 
 
 def break_space(before: dict[str, Any]) -> None:
     changed = f"{before['yaml'].rstrip()}\nquota-backend-bytes: {QUOTA_BYTES}\n"
-    run(HELPER, f"{END_ETCD}; cat > {ETCD_YAML}; {START_ETCD}", changed)
-    wait_for(f"the start of etcd on {HELPER}", lambda: is_member(HELPER))
-    put = f"head -c 1000000 /dev/zero | tr '\\0' x | etcdctl --endpoints={HELPER}:2379 put {FULL_KEY}"
-    run(HELPER, f"for i in $(seq 40); do {put} > /dev/null 2>&1 || break; done")
-    wait_for("the alarm of etcd", lambda: "NOSPACE" in run(HELPER, "etcdctl alarm list"))
+    run(HEALTHY_MEMBER, f"{END_ETCD}; cat > {ETCD_YAML}; {START_ETCD}", changed)
+    wait_for(f"the start of etcd on {HEALTHY_MEMBER}", lambda: is_member(HEALTHY_MEMBER))
+    put = f"head -c 1000000 /dev/zero | tr '\\0' x | etcdctl --endpoints={HEALTHY_MEMBER}:2379 put {FULL_KEY}"
+    run(HEALTHY_MEMBER, f"for i in $(seq 40); do {put} > /dev/null 2>&1 || break; done")
+    wait_for("the alarm of etcd", lambda: "NOSPACE" in run(HEALTHY_MEMBER, "etcdctl alarm list"))
 
 
 def repair_space(before: dict[str, Any]) -> None:
-    if "NOSPACE" in run(HELPER, "etcdctl alarm list"):
-        revision = json.loads(run(HELPER, "etcdctl endpoint status -w json"))[0]["Status"]["header"]["revision"]
+    if "NOSPACE" in run(HEALTHY_MEMBER, "etcdctl alarm list"):
+        revision = json.loads(run(HEALTHY_MEMBER, "etcdctl endpoint status -w json"))[0]["Status"]["header"]["revision"]
         # After an interrupted repair, the earlier revisions are gone already, and etcd refuses to compact again.
         read_earlier = f"etcdctl get {FULL_KEY} --keys-only --rev={revision - 1} > /dev/null && echo kept"
-        if run(HELPER, read_earlier, check=False):
-            show(HELPER, f"etcdctl compact {revision}")
-        show(HELPER, "etcdctl defrag --cluster")
-        show(HELPER, "etcdctl alarm disarm")
-    run(HELPER, f"etcdctl del {FULL_KEY}; {END_ETCD}; cat > {ETCD_YAML}; {START_ETCD}", before["yaml"])
-    wait_for(f"the start of etcd on {HELPER}", lambda: is_member(HELPER))
+        if run(HEALTHY_MEMBER, read_earlier, check=False):
+            show(HEALTHY_MEMBER, f"etcdctl compact {revision}")
+        show(HEALTHY_MEMBER, "etcdctl defrag --cluster")
+        show(HEALTHY_MEMBER, "etcdctl alarm disarm")
+    run(HEALTHY_MEMBER, f"etcdctl del {FULL_KEY}; {END_ETCD}; cat > {ETCD_YAML}; {START_ETCD}", before["yaml"])
+    wait_for(f"the start of etcd on {HEALTHY_MEMBER}", lambda: is_member(HEALTHY_MEMBER))
 
 
 # 5: a replication slot without a client keeps WAL.
@@ -391,7 +391,7 @@ def wait_for_end_of_loop(node: str) -> None:
     wait_for(f"the next loop of Patroni on {node}", lambda: run(node, count, check=False) != before)
 
 
-def pass_night() -> None:
+def cause_unexplained_failover() -> None:
     """Cause an unexplained failover, as if it had happened overnight, and wait until the old leader is streaming.
 
     The leader's Patroni and PostgreSQL are frozen with SIGSTOP for long enough that another server takes over.
@@ -481,7 +481,7 @@ def main() -> None:
         if not repair(arguments.number):
             print("nothing to repair")
     elif arguments.command == "night":
-        pass_night()
+        cause_unexplained_failover()
     else:
         repair_all()
         for number in FAULTS:

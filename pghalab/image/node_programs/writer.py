@@ -236,7 +236,7 @@ def stop(name: str) -> bool:
     raise SystemExit(f"writer: process {pid} does not end; to see its state, run: ps -l {pid}")
 
 
-def begin_count(arguments: argparse.Namespace) -> None:
+def reset_rows(arguments: argparse.Namespace) -> None:
     """Remove the rows of an earlier writer of this name."""
     for suffix in ("rows", "resumed"):
         find_file(arguments.name, suffix).unlink(missing_ok=True)
@@ -259,7 +259,7 @@ def start(arguments: argparse.Namespace) -> str:
         with rows.with_suffix(".resumed").open("a") as moments:
             moments.write(f"{time.time():.3f}\n")
     else:
-        begin_count(arguments)
+        reset_rows(arguments)
     command = [sys.argv[0], "run", "--name", arguments.name]
     command += ["--rate", str(arguments.rate), "--port", str(arguments.port)]
     if arguments.host:

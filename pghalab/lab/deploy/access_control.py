@@ -16,7 +16,7 @@ from pghalab.lab.deploy.lifecycle import join_names
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import FoundContainer
 from pghalab.lab.ssh import keys
-from pghalab.lab.ssh.connection import Cause
+from pghalab.lab.ssh.connection import LoginFailureCause
 from pghalab.lab.types import LabError, Node
 from pghalab.suggested_commands import complete_commands
 
@@ -119,7 +119,9 @@ class AccessControl:
         await lifecycle.run_all(apply(name, container.id) for name, container in containers.items())
         return filter_warnings({name: self._filter_states[name] for name in containers})
 
-    async def repair_login(self, engine: Engine, name: str, container: FoundContainer, cause: Cause) -> bool:
+    async def repair_login(
+        self, engine: Engine, name: str, container: FoundContainer, cause: LoginFailureCause
+    ) -> bool:
         """Repair a refused SSH login through the engine, and return whether anything was changed; raises LabError.
 
         Depending on `cause`, this pins the new host key, creates the console's key or installs it on the node. The

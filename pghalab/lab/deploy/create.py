@@ -270,7 +270,7 @@ async def _undo(engine: Engine, created: _Created, report: Report) -> None:
         except LabError as error:
             failures.append(error)
 
-    await lifecycle.run_in_turn(remove(name, engine.remove_container, id_) for id_, name in created.containers)
+    await lifecycle.run_sequentially(remove(name, engine.remove_container, id_) for id_, name in created.containers)
     for id_, name in created.networks:
         await remove(f"network {name}", api.remove_network, id_)
     await asyncio.gather(*(remove(f"volume {name}", api.remove_volume, name) for name in created.volumes))

@@ -20,7 +20,7 @@ from pghalab.lab.docker.engine_kind import is_podman
 from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer
 from pghalab.lab.host.engine_address import find_client_command
 from pghalab.lab.lab_lock import UNLOCK_ADVICE, fetch_controller, format_unlock_command, may_be_stale, remove_dead_locks
-from pghalab.lab.polling import rest_after
+from pghalab.lab.polling import sleep_after_attempt
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import LabError, ProgressReporter, Report
@@ -114,7 +114,7 @@ async def stop(
         progress.next(f"{name} stopped", f"{name} stopped\n")
 
     await run_all(prepare(name, container) for name, container in running.items())
-    await run_in_turn(stop_container(name, container) for name, container in running.items())
+    await run_sequentially(stop_container(name, container) for name, container in running.items())
 
 
 async def restart(engine: Engine, settings: LabSettings, report: Report, can_log_in: LoginCheck) -> None:
@@ -128,7 +128,7 @@ async def restart(engine: Engine, settings: LabSettings, report: Report, can_log
         await engine.call(f"Restarting {name}", engine.api.restart, container.id, timeout=STOP_SECONDS)
         progress.next(f"{name} restarted", f"{name} restarted\n")
 
-    await run_in_turn(restart_container(name, container) for name, container in existing.items())
+    await run_sequentially(restart_container(name, container) for name, container in existing.items())
     progress.next("logging in on every node")
     await wait_ready(engine, settings, tuple(existing), can_log_in)
 
@@ -153,7 +153,7 @@ async def remove_containers(
         await run_all(_save_files(engine, container) for container in containers if container.node is not None)
     # Podman does not remove a container whose network another one uses.
     holders_last = sorted(containers, key=lambda container: container.drill_role == "holder")
-    await run_in_turn(map(remove_container, holders_last))
+    await run_sequentially(map(remove_container, holders_last))
 
 
 async def _save_files(engine: Engine, container: FoundContainer) -> None:
@@ -338,7 +338,7 @@ async def wait_ready(
                         ready[name] = containers[name]
                 waiting -= ready.keys()
                 if waiting:
-                    await rest_after(began, POLL_SECONDS, MAX_POLL_SECONDS)
+                    await sleep_after_attempt(began, POLL_SECONDS, MAX_POLL_SECONDS)
     except TimeoutError as error:
         late = ", ".join(sorted(waiting))
         first = min(waiting)
@@ -398,7 +398,7 @@ async def run_all(work: Iterable[Coroutine[Any, Any, object]]) -> None:
             raise result
 
 
-async def run_in_turn(work: Iterable[Coroutine[Any, Any, object]]) -> None:
+async def run_sequentially(work: Iterable[Coroutine[Any, Any, object]]) -> None:
     """Run all coroutines sequentially, even if some fail, then raise the first LabError.
 
     Containers of one network must be stopped one at a time. If two leave it at the same moment, Docker 20.10 can

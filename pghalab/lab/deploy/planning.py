@@ -24,7 +24,7 @@ from pghalab.lab.deploy.subnets import (
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import LAB_LABEL, NODE_LABEL, PURPOSE_LABEL, FoundContainer, FoundNetwork, FoundVolume
 from pghalab.lab.host import disk_space
-from pghalab.lab.image.base_image import find_image, require_own
+from pghalab.lab.image.base_image import find_image, require_built_by_pghalab
 from pghalab.lab.image.build import describe_other_architecture
 from pghalab.lab.settings import DEFAULT_IMAGE, FIRST_HOST, LabSettings, NodeLimits
 from pghalab.lab.types import LabError
@@ -195,10 +195,10 @@ async def check_plan(
     disk_space.require_free_space(await engine.info())
     await _require_image(engine, settings)
     survey = await survey_engine(engine)
-    settings = _free_names(settings, survey, auto=auto)
+    settings = _resolve_name_conflict(settings, survey, auto=auto)
     await _require_same_lab(engine, settings, survey)
     recorded_settings.require_same_settings(settings, survey.volumes)
-    return _free_addresses(settings, survey, auto=auto, taken=taken), survey
+    return _resolve_subnet_conflict(settings, survey, auto=auto, taken=taken), survey
 
 
 async def _require_image(engine: Engine, settings: LabSettings) -> None:
@@ -211,13 +211,13 @@ async def _require_image(engine: Engine, settings: LabSettings) -> None:
         raise LabError(
             f"Image {settings.image} does not exist yet.", fix=f"Build it: pghalab build{option}", kind="no-image"
         ) from error
-    require_own(settings.image, image)
+    require_built_by_pghalab(settings.image, image)
     if problem := await engine.query("Inspecting the image", describe_other_architecture, engine.api, settings.image):
         raise LabError(problem, fix=f"Load the right image file, or build it: pghalab build{option}", kind="no-image")
 
 
-def _free_names(settings: LabSettings, survey: EngineSurvey, *, auto: bool) -> LabSettings:
-    holder = _name_holder(settings, survey)
+def _resolve_name_conflict(settings: LabSettings, survey: EngineSurvey, *, auto: bool) -> LabSettings:
+    holder = _describe_name_conflict(settings, survey)
     if holder is None:
         return settings
     free = _next_names(settings, survey)
@@ -231,7 +231,7 @@ def _free_names(settings: LabSettings, survey: EngineSurvey, *, auto: bool) -> L
     raise LabError(f"{holder}. It is not part of lab {settings.name} and was not changed.", fix=offer, kind="taken")
 
 
-def _name_holder(settings: LabSettings, survey: EngineSurvey) -> str | None:
+def _describe_name_conflict(settings: LabSettings, survey: EngineSurvey) -> str | None:
     plan = plan_deployment(settings, "")
     kinds: tuple[tuple[str, set[str], Iterable[FoundContainer | FoundNetwork | FoundVolume]], ...] = (
         ("container", {node.container for node in plan.nodes}, survey.containers),
@@ -251,12 +251,14 @@ def _next_names(settings: LabSettings, survey: EngineSurvey) -> LabSettings | No
         prefix = f"{settings.containers or settings.prefix}{letter}"
         candidate = replace(settings, network=f"{prefix}net")
         candidate = replace(candidate, containers=prefix) if settings.containers else replace(candidate, prefix=prefix)
-        if _name_holder(candidate, survey) is None:
+        if _describe_name_conflict(candidate, survey) is None:
             return candidate
     return None
 
 
-def _free_addresses(settings: LabSettings, survey: EngineSurvey, *, auto: bool, taken: Collection[str]) -> LabSettings:
+def _resolve_subnet_conflict(
+    settings: LabSettings, survey: EngineSurvey, *, auto: bool, taken: Collection[str]
+) -> LabSettings:
     holders = (*survey.holders(settings.name), *(hold_subnet(subnet, "another network") for subnet in taken))
     holder = find_conflict(settings, holders)
     if holder is None:

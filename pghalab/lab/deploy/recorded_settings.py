@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, cast
 
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import FoundNetwork, FoundVolume
-from pghalab.lab.settings import AuthMethod, LabSettings, checked
+from pghalab.lab.settings import AuthMethod, LabSettings, validate_settings
 from pghalab.lab.types import LabError
 
 if TYPE_CHECKING:
@@ -135,7 +135,7 @@ async def recover_settings(engine: Engine, survey: EngineSurvey, defaults: LabSe
         stored = find_stored_settings(survey.volumes, defaults.name) or StoredSettings()
         defaults = replace(defaults, containers=stored.containers)
         return from_environment(defaults, environment, network=network, image=first.image)
-    return from_leftovers(defaults, survey)
+    return from_network_and_volumes(defaults, survey)
 
 
 def from_environment(
@@ -147,7 +147,7 @@ def from_environment(
         return None
     name, _, address = entries[0]
     try:
-        settings = checked(
+        settings = validate_settings(
             replace(
                 defaults,
                 prefix=name.removesuffix("1"),
@@ -168,7 +168,7 @@ def from_environment(
     return settings if settings.nodelist == environment["NODELIST"] else None
 
 
-def from_leftovers(defaults: LabSettings, survey: EngineSurvey) -> LabSettings | None:
+def from_network_and_volumes(defaults: LabSettings, survey: EngineSurvey) -> LabSettings | None:
     """Recover the settings of a lab without containers from its network and volumes; None if that is not possible.
 
     The password cannot be recovered from these, so the result has the password of `defaults`.
@@ -184,7 +184,7 @@ def from_leftovers(defaults: LabSettings, survey: EngineSurvey) -> LabSettings |
     else:
         notice += " The password could not be recovered."
     try:
-        return checked(
+        return validate_settings(
             replace(
                 defaults,
                 prefix=data.prefix or defaults.prefix,

@@ -19,7 +19,7 @@ from pghalab.text import clean
 
 log = logging.getLogger(__name__)
 
-CHOICE = "PGHALAB_COPY"
+COPY_TARGET_VARIABLE = "PGHALAB_COPY"
 """The environment variable that overrides where copied text goes: `file` or `terminal`."""
 TOOL_SECONDS = 2.0
 """Timeout of a clipboard tool, which may hang without its display."""
@@ -75,7 +75,7 @@ async def copy_text(text: str, what: str, file: Path, terminal: Callable[[str], 
     """
     text = clean(text)
     copied = f"Copied {what}".rstrip()
-    choice = os.environ.get(CHOICE, "")
+    choice = os.environ.get(COPY_TARGET_VARIABLE, "")
     if choice not in ("file", "terminal"):
         for tool in clipboard_tools(os.environ, sys.platform):
             if await _run_tool(tool, text):

@@ -68,7 +68,7 @@ def in_gnu_screen(environment: Mapping[str, str]) -> bool:
     return name.startswith("screen.") or (name.startswith("screen") and "STY" in environment)
 
 
-def describe_withheld_keys(environment: Mapping[str, str]) -> str:
+def describe_intercepted_keys(environment: Mapping[str, str]) -> str:
     """Return a message about the keys that the terminal intercepts, with the fix; empty if none are known."""
     if environment.get("TERM_PROGRAM") != "vscode":
         return ""

@@ -9,7 +9,7 @@ from pathlib import Path
 
 def suggest_access(path: Path, root: Path) -> str:
     """Return how to regain access to a file or folder below the existing state folder `root`."""
-    barred = _find_barred(path, root)
+    barred = _find_inaccessible(path, root)
     if barred in root.parents:
         return f"{barred} bars the way. Set PGHALAB_STATE_DIR to another folder."
     if _is_on_read_only_disk(barred):
@@ -42,7 +42,7 @@ def suggest_state_folder(home: Path) -> str:
     return ""
 
 
-def _find_barred(path: Path, root: Path) -> Path:
+def _find_inaccessible(path: Path, root: Path) -> Path:
     """Return the first component of `path` that lacks a needed permission, or else its last existing component."""
     last_existing = path
     for part in (*reversed(path.parents), path):

@@ -128,14 +128,14 @@ def labels_of(image: Mapping[str, Any]) -> dict[str, str]:
     return (image.get("Config") or {}).get("Labels") or {}
 
 
-def is_own(image: Mapping[str, Any]) -> bool:
+def is_built_by_pghalab(image: Mapping[str, Any]) -> bool:
     """Whether an inspected image was built by pghalab."""
     return LABEL.items() <= labels_of(image).items()
 
 
-def require_own(tag: str, image: Mapping[str, Any]) -> None:
+def require_built_by_pghalab(tag: str, image: Mapping[str, Any]) -> None:
     """Raise LabError if the inspected image was not built by pghalab."""
-    if not is_own(image):
+    if not is_built_by_pghalab(image):
         raise LabError(
             f"An image {tag} exists that pghalab did not build. It was not changed.",
             fix="Choose another name: pghalab build -i NAME, then pghalab up -i NAME",

@@ -22,7 +22,15 @@ from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import RELEASE_LABEL
 from pghalab.lab.docker.tasks import Cancellation, open_client, run_in_thread
 from pghalab.lab.host.process import ProcessIdentity, this_process
-from pghalab.lab.image.base_image import LABEL, ensure_base, find_image, is_own, labels_of, relabel, require_own
+from pghalab.lab.image.base_image import (
+    LABEL,
+    ensure_base,
+    find_image,
+    is_built_by_pghalab,
+    labels_of,
+    relabel,
+    require_built_by_pghalab,
+)
 from pghalab.lab.image.builder import build_with_network, pack
 from pghalab.lab.image.sources import list_sources
 from pghalab.lab.lab_lock import HOLDER_LABEL
@@ -31,7 +39,7 @@ from pghalab.text import one_line
 
 log = logging.getLogger(__name__)
 
-CA_PLACE = "early/usr/local/share/ca-certificates/pghalab-extra.crt"
+CA_BUNDLE_PATH = "early/usr/local/share/ca-certificates/pghalab-extra.crt"
 FIRST_BUILD_NOTICE = "the first build takes about 2 minutes on two cores, and downloads the distribution's packages\n"
 """The duration in this notice was measured with a nearby Debian mirror."""
 NO_CACHE = "PGHALAB_NO_CACHE"
@@ -130,7 +138,7 @@ async def build_image(engine: Engine, tag: str, report: Report, packages: Sequen
                 f"The container engine aborted the build: {error}", fix="Check the engine: pghalab doctor"
             ) from error
 
-    if not await engine.query("Looking for the image", _require_free, engine.api, tag):
+    if not await engine.query("Looking for the image", _require_replaceable, engine.api, tag):
         report(FIRST_BUILD_NOTICE)
     if mismatch := await find_mismatch(engine, tag):
         report(f"{mismatch}\n")
@@ -186,7 +194,7 @@ def _build_nodes_image(tag: str, packages: Sequence[str], report: Report, cancel
         files["Dockerfile"] += add_packages(packages).encode()
     bundle = ca_bundle()
     if bundle is not None:
-        files[CA_PLACE] = bundle.read_bytes()
+        files[CA_BUNDLE_PATH] = bundle.read_bytes()
     api = open_client(cancel)
     # The labels are added in a separate step, because the versions are only known after the build.
     build_log = build_with_network(api, files, report, extra=1, nocache=bool(os.environ.get(NO_CACHE)))
@@ -198,7 +206,7 @@ def _build_nodes_image(tag: str, packages: Sequence[str], report: Report, cancel
     text = _read_file(api, build_log.image_id, VERSIONS_FILE).strip()
     if parse_versions(text) is None:
         raise LabError(f"{VERSIONS_FILE} in the image contains no versions: {text[:200]}")
-    before = _require_free(api, tag)
+    before = _require_replaceable(api, tag)
     labels = {VERSIONS_LABEL: text, RELEASE_LABEL: current_release(), PACKAGES_LABEL: " ".join(packages)}
     relabel(api, build_log.image_id, tag, labels)
     remove_replaced_image(api, before)
@@ -210,11 +218,11 @@ def _is_built_with(api: Any, tag: str, packages: Sequence[str]) -> bool:
     return VERSIONS_LABEL in labels and labels.get(PACKAGES_LABEL, "").split() == list(packages)
 
 
-def _require_free(api: Any, tag: str) -> str:
+def _require_replaceable(api: Any, tag: str) -> str:
     """Return the ID of the image that a build replaces, or an empty string; raises LabError for a foreign image."""
     image = find_image(api, tag)
     if image:
-        require_own(tag, image)
+        require_built_by_pghalab(tag, image)
     return str(image.get("Id", ""))
 
 
@@ -226,7 +234,7 @@ def remove_replaced_image(api: Any, image: str) -> None:
         return
     try:
         details = api.inspect_image(image)
-        if not details["RepoTags"] and is_own(details):
+        if not details["RepoTags"] and is_built_by_pghalab(details):
             api.remove_image(image)
     except docker.errors.APIError as error:
         log.info("cannot remove the previous image: %s", error)

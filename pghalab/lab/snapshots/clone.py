@@ -16,9 +16,9 @@ from typing import cast
 
 from pghalab.lab.deploy import recorded_settings
 from pghalab.lab.docker.client import Engine, finish_uncancelled
-from pghalab.lab.settings import AuthMethod, LabSettings, checked
+from pghalab.lab.settings import AuthMethod, LabSettings, validate_settings
 from pghalab.lab.snapshots import create, rewrite, scripts, store
-from pghalab.lab.snapshots.store import FORMAT, SnapshotInfo, data_volume, megabytes
+from pghalab.lab.snapshots.store import FORMAT, SnapshotInfo, data_volume, format_size
 from pghalab.lab.types import LabError, Report
 
 log = logging.getLogger(__name__)
@@ -35,7 +35,7 @@ class Clone:
     settings: LabSettings
 
 
-def fits(settings: LabSettings, snapshot: SnapshotInfo) -> bool:
+def is_restorable(settings: LabSettings, snapshot: SnapshotInfo) -> bool:
     """Whether the lab with these settings can restore a snapshot without changing its settings."""
     stored = recorded_settings.from_labels(snapshot.settings)
     if (snapshot.lab, snapshot.image) != (settings.name, settings.image):
@@ -56,17 +56,17 @@ async def clone_snapshot(engine: Engine, settings: LabSettings, source: Snapshot
     snapshots = store.list_finished(await engine.volumes(), settings.name)
     for snapshot in snapshots.values():
         if (snapshot.origin, snapshot.made) == (source.lab, source.made):
-            if fits(settings, snapshot):
+            if is_restorable(settings, snapshot):
                 return Clone(snapshot, settings)
             await store.remove(engine, settings.name, snapshot.name)
             del snapshots[snapshot.name]
             break
     name = store.unused_name(source.name, snapshots)
-    report(f"copying snapshot {source.name} of lab {source.lab}: {megabytes(source.size)}\n")
+    report(f"copying snapshot {source.name} of lab {source.lab}: {format_size(source.size)}\n")
     try:
         await create.make_snapshot_volume(engine, settings, name, data_volume(settings.name, name))
         password, size = await _copy(engine, settings, source, name)
-        fitted = _fit(settings, source, password)
+        fitted = _adopt_snapshot_settings(settings, source, password)
         snapshot = replace(
             source,
             name=name,
@@ -114,12 +114,12 @@ async def _copy(engine: Engine, settings: LabSettings, source: SnapshotInfo, nam
     return password, result["size"]
 
 
-def _fit(settings: LabSettings, source: SnapshotInfo, password: str) -> LabSettings:
+def _adopt_snapshot_settings(settings: LabSettings, source: SnapshotInfo, password: str) -> LabSettings:
     """Return `settings` with the snapshot's node names, node count, image, password and password method."""
     stored = recorded_settings.from_labels(source.settings)
     containers = settings.containers or settings.prefix
     prefix = stored.prefix or settings.prefix
-    return checked(
+    return validate_settings(
         replace(
             settings,
             prefix=prefix,

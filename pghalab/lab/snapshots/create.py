@@ -23,15 +23,15 @@ from pghalab.lab.host.engine_address import find_client_command
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.snapshots import scripts, store
 from pghalab.lab.snapshots.store import (
-    ABOUT_LABEL,
     FORMAT,
+    METADATA_LABEL,
     PAUSED_LABEL,
     CoursePosition,
     SnapshotInfo,
-    about_volume,
     automatic_name,
     data_volume,
-    megabytes,
+    format_size,
+    metadata_volume,
     require_name,
     snapshot_labels,
 )
@@ -142,7 +142,7 @@ async def create_snapshot(
         raise
     progress.next("checking for old automatic snapshots")
     pruned = await store.prune(engine, settings.name, free=free - size)
-    report(f"snapshot {name}: {megabytes(size)}\n")
+    report(f"snapshot {name}: {format_size(size)}\n")
     for removed in pruned:
         report(f"old automatic snapshot {removed} removed\n")
     return snapshot
@@ -155,7 +155,7 @@ async def remove_unfinished(engine: Engine, settings: LabSettings) -> list[str]:
     """
     notices = []
     volumes = await engine.volumes()
-    incomplete = store.unfinished(volumes, settings.name)
+    incomplete = store.find_unfinished_volumes(volumes, settings.name)
     pausable = store.find_pausable_containers(volumes, settings.name)
     existing = await engine.lab_containers(settings.name)
     paused = [container for container in existing if container.id in pausable and container.state == "paused"]
@@ -196,8 +196,8 @@ def _require_data_and_no_paused_node(
 
 async def finish_snapshot(engine: Engine, settings: LabSettings, snapshot: SnapshotInfo) -> None:
     """Mark a snapshot as finished by creating the volume with its metadata; raises LabError."""
-    volume = about_volume(settings.name, snapshot.name)
-    await make_snapshot_volume(engine, settings, snapshot.name, volume, **{ABOUT_LABEL: snapshot.to_json()})
+    volume = metadata_volume(settings.name, snapshot.name)
+    await make_snapshot_volume(engine, settings, snapshot.name, volume, **{METADATA_LABEL: snapshot.to_json()})
 
 
 async def make_snapshot_volume(engine: Engine, settings: LabSettings, name: str, volume: str, **more: str) -> None:
@@ -219,7 +219,7 @@ async def _require_free_space(engine: Engine, copier: str, report: Report) -> in
     used, free = map(int, output.split())
     if used + MIN_FREE_BYTES > free:
         raise disk_space_error(used + MIN_FREE_BYTES, free, "a snapshot of this lab")
-    report(f"the lab's volumes take {megabytes(used)}\n")
+    report(f"the lab's volumes take {format_size(used)}\n")
     return free
 
 

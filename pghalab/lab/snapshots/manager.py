@@ -83,7 +83,7 @@ class SnapshotManager:
             raise LabError("The snapshot's name is missing.", fix="List the names: pghalab snapshots", kind="bad-value")
         volumes = await engine.volumes()
         snapshot = store.find(volumes, lab, name)
-        if store.restoring(volumes, lab) == snapshot.name:
+        if store.find_unfinished_restore(volumes, lab) == snapshot.name:
             raise LabError(
                 f"The lab is being restored from snapshot {snapshot.name}.",
                 fix=f"Finish the restore first: pghalab restore {snapshot.name}",
@@ -100,7 +100,7 @@ class SnapshotManager:
             report(f"{notice}\n")
         if not finish:
             return
-        name = store.restoring(await engine.volumes(), settings.name)
+        name = store.find_unfinished_restore(await engine.volumes(), settings.name)
         if name:
             report(f"finishing the interrupted restore of snapshot {name}\n")
             await self.restore(name, lambda _: None, report)
@@ -110,7 +110,7 @@ class SnapshotManager:
         with contextlib.suppress(LabError):  # The lab reports an engine that does not answer.
             lab = self._settings().name
             engine = await self._engine()
-            name = store.restoring(await engine.volumes(), lab)
+            name = store.find_unfinished_restore(await engine.volumes(), lab)
             if name:
                 self.notices.append(
                     complete_commands(
@@ -125,7 +125,7 @@ class SnapshotManager:
             engine = await self._engine()
             lab = self._settings().name
             volumes = await engine.volumes()
-            if not store.unfinished(volumes, lab) and not store.restoring(volumes, lab):
+            if not store.find_unfinished_volumes(volumes, lab) and not store.find_unfinished_restore(volumes, lab):
                 return
             async with self._changing("is finishing an interrupted snapshot or restore"):
                 await self.repair(self._notice, finish=True)

@@ -19,13 +19,13 @@ from pghalab.lab.docker.resources import LAB_LABEL, FoundContainer
 from pghalab.lab.settings import USER_PURPOSE, LabSettings
 from pghalab.lab.snapshots import scripts, store
 from pghalab.lab.snapshots.create import MIN_FREE_BYTES, disk_space_error
-from pghalab.lab.snapshots.store import FORMAT, RESTORE_LABEL, SnapshotInfo, megabytes, restore_volume
+from pghalab.lab.snapshots.store import FORMAT, RESTORE_LABEL, SnapshotInfo, format_size, restore_volume
 from pghalab.lab.speed import Deadline, SpeedMeter
 from pghalab.lab.types import LabError, ProgressReporter, Report, report_nothing
 
 ETCD_SECONDS = 20.0
 """Seconds to wait for a majority of etcd's members."""
-LEADS_SECONDS = 120.0
+LEADER_TIMEOUT_SECONDS = 120.0
 """Seconds to wait until the previous leader accepts writes again.
 
 Its old leader key expires after 30 s. PostgreSQL then recovers as from a crash, which takes a minute on a busy machine.
@@ -93,7 +93,7 @@ async def restore(
             progress.next("stopping the nodes")
             # Killed at once, because their data is replaced anyway.
             await lifecycle.stop(engine, settings, lambda _: None, seconds=0, save=False)
-            progress.next(f"removing the nodes and copying {megabytes(snapshot.size)}")
+            progress.next(f"removing the nodes and copying {format_size(snapshot.size)}")
             # New containers, so that no changes outside the volumes remain.
             replaced = [container for container in await engine.lab_containers(settings.name) if container.id != copier]
             await lifecycle.run_all(
@@ -105,7 +105,7 @@ async def restore(
     finally:
         if not started:
             await finish_uncancelled(lifecycle.run_all(store.remove_volume(engine, volume) for volume in created))
-    report(f"{megabytes(snapshot.size)} restored in {time.monotonic() - began:.1f} s\n")
+    report(f"{format_size(snapshot.size)} restored in {time.monotonic() - began:.1f} s\n")
     progress.next("recreating the nodes")
     await up(lambda _: None)
     nodes = await lifecycle.fetch_nodes(engine, settings)
@@ -120,7 +120,7 @@ async def restore(
         progress.next(f"stopping {join_names(stopped)}, as in the snapshot" if stopped else "removing temporary files")
         first = settings.node_names[0]
         await scripts.run_on_node(engine, first, nodes[first], scripts.FORGET)
-        await lifecycle.run_in_turn(
+        await lifecycle.run_sequentially(
             engine.call(f"Stopping {node}", engine.api.stop, nodes[node].id, timeout=lifecycle.STOP_SECONDS)
             for node in stopped
         )
@@ -218,7 +218,7 @@ async def _start_services(
     leader = {name: container for name, container in patroni.items() if name == snapshot.leader}
     progress.next(f"waiting for {snapshot.leader} to become the leader" if leader else "the cluster had no leader")
     await _run_on(engine, leader, scripts.START, "patroni")
-    deadline = Deadline(LEADS_SECONDS, speed)
+    deadline = Deadline(LEADER_TIMEOUT_SECONDS, speed)
     if await wait_on_nodes(engine, leader, scripts.LEADS, deadline):
         raise LabError(
             f"Patroni did not become the leader within {deadline.seconds:.0f} s, as it was in the snapshot. "

@@ -125,7 +125,7 @@ def copy_volumes(source: Path, target: Path, prefix: str) -> None:
         run("cp", "-a", "--sparse=always", "--reflink=auto", volume, target / rename_volume(volume.name, prefix))
 
 
-def find_texts(root: Path) -> Iterator[Path]:
+def find_files_to_rewrite(root: Path) -> Iterator[Path]:
     """Yield the files of a node that may contain addresses: all but the data of etcd and of PostgreSQL."""
     for folder, folders, files in os.walk(root):
         if "PG_VERSION" in files:
@@ -324,7 +324,7 @@ def rewrite_snapshot(source: Path, target: Path, prefix: str, old: str, new: str
         for volume in target.iterdir():
             if volume == keys:
                 continue
-            for path in find_texts(volume):
+            for path in find_files_to_rewrite(volume):
                 change.rewrite_file(path)
     run("sync", "-f", target)
     return {"password": password, "size": disk_usage(target)}

@@ -37,7 +37,7 @@ PROXIES = ("haproxy", "pgbouncer")
 _SERVICES = " ".join(("etcd", "patroni", *PROXIES, "writer"))
 
 
-def _leads(seconds: float) -> str:
+def _build_leader_check(seconds: float) -> str:
     """Return a command that succeeds if the local Patroni holds the leader key; it tries HTTP, then HTTPS."""
     ask = f"curl -fsk -m {seconds:g} -o /dev/null"
     return f"{{ {ask} http://localhost:8008/primary || {ask} https://localhost:8008/primary; }}"
@@ -70,7 +70,7 @@ for name in {_SERVICES}; do
     done
     [ $number = 0 ] || echo $name
 done
-if {_leads(ROLE_TIMEOUT_SECONDS)}; then echo leader; fi
+if {_build_leader_check(ROLE_TIMEOUT_SECONDS)}; then echo leader; fi
 cd /
 {CHANGED}
 {{ printf 'etc/hosts\\0'; changed "$1"; }} | pack -f {FOLDER}/files.tar -T -

@@ -19,7 +19,7 @@ from pghalab.lab.docker.resources import LAB_LABEL, PURPOSE_LABEL, SNAPSHOT_LABE
 from pghalab.lab.settings import USER_PURPOSE
 from pghalab.lab.types import LabError
 
-ABOUT_LABEL = "pghalab.snapshot.about"
+METADATA_LABEL = "pghalab.snapshot.about"
 """The label with the metadata of a finished snapshot, as JSON."""
 PAUSED_LABEL = "pghalab.snapshot.freezes"
 """The IDs of the containers to resume if the snapshot is interrupted."""
@@ -52,7 +52,7 @@ class CoursePosition:
     """The IDs of the completed steps that pghalab ran itself to prepare the lab for a lesson."""
 
 
-NOWHERE = CoursePosition()
+NO_POSITION = CoursePosition()
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,7 +88,7 @@ class SnapshotInfo:
     """The nodes on which `writer`, the sample workload, was running."""
     proxies: tuple[str, ...] = ()
     """The nodes with a running HAProxy or PgBouncer."""
-    place: CoursePosition = NOWHERE
+    place: CoursePosition = NO_POSITION
     """The user's position in the course."""
     pghalab: str = ""
     """The pghalab version that created it; empty before 0.2.0."""
@@ -139,7 +139,7 @@ def data_volume(lab: str, name: str) -> str:
     return f"pghalab.{lab}.snapshot.{name}"
 
 
-def about_volume(lab: str, name: str) -> str:
+def metadata_volume(lab: str, name: str) -> str:
     """Return the name of the empty volume that marks a snapshot as finished."""
     return f"pghalab.{lab}.snapshot.{name}.about"
 
@@ -183,7 +183,7 @@ def unused_name(name: str, taken: Container[str]) -> str:
     return unused
 
 
-def megabytes(size: int) -> str:
+def format_size(size: int) -> str:
     """Format a size: `312 MB`."""
     return f"{size / 1e6:.0f} MB" if size < 9_950_000_000 else f"{size / 1e9:.1f} GB"
 
@@ -194,7 +194,7 @@ def list_finished(volumes: Iterable[FoundVolume], lab: str) -> dict[str, Snapsho
     snapshots = []
     for labels in labels_by_volume.values():
         name = labels.get(SNAPSHOT_LABEL, "")
-        snapshot = SnapshotInfo.from_json(labels.get(ABOUT_LABEL, "")) if ABOUT_LABEL in labels else None
+        snapshot = SnapshotInfo.from_json(labels.get(METADATA_LABEL, "")) if METADATA_LABEL in labels else None
         if (
             snapshot is not None
             and (snapshot.name, snapshot.lab) == (name, lab)
@@ -204,13 +204,13 @@ def list_finished(volumes: Iterable[FoundVolume], lab: str) -> dict[str, Snapsho
     return {snapshot.name: snapshot for snapshot in sorted(snapshots, key=lambda snapshot: snapshot.made)}
 
 
-def unfinished(volumes: Iterable[FoundVolume], lab: str) -> dict[str, Mapping[str, str]]:
+def find_unfinished_volumes(volumes: Iterable[FoundVolume], lab: str) -> dict[str, Mapping[str, str]]:
     """Return the volumes of unfinished or partly removed snapshots by name, with their labels."""
     volumes = tuple(volumes)
     kept = {
         name
         for snapshot in list_finished(volumes, lab)
-        for name in (data_volume(lab, snapshot), about_volume(lab, snapshot))
+        for name in (data_volume(lab, snapshot), metadata_volume(lab, snapshot))
     }
     labels_by_volume = {volume.name: dict(volume.labels) for volume in volumes if volume.lab == lab}
     # The format of a newer pghalab is unknown, so its snapshots are never treated as unfinished.
@@ -229,7 +229,7 @@ def list_data_purposes(volumes: Iterable[FoundVolume], lab: str) -> set[str]:
     return {labels.get(PURPOSE_LABEL, "") for labels in data_labels}
 
 
-def restoring(volumes: Iterable[FoundVolume], lab: str) -> str:
+def find_unfinished_restore(volumes: Iterable[FoundVolume], lab: str) -> str:
     """Return the snapshot of an interrupted restore, or an empty string."""
     lab_labels = (dict(volume.labels) for volume in volumes if volume.lab == lab)
     return next((labels[RESTORE_LABEL] for labels in lab_labels if RESTORE_LABEL in labels), "")
@@ -259,7 +259,7 @@ def find(volumes: Iterable[FoundVolume], lab: str, name: str) -> SnapshotInfo:
 
 async def remove(engine: Engine, lab: str, name: str) -> None:
     """Remove a snapshot; raises LabError."""
-    for volume in (about_volume(lab, name), data_volume(lab, name)):
+    for volume in (metadata_volume(lab, name), data_volume(lab, name)):
         await remove_volume(engine, volume)
 
 
@@ -289,7 +289,7 @@ async def prune(engine: Engine, lab: str, *, free: int) -> list[str]:
 def _has_newer_format(labels: Mapping[str, str]) -> bool:
     """Whether a newer pghalab wrote this metadata. Only `format` is read, because any other field may be missing."""
     try:
-        about = json.loads(labels.get(ABOUT_LABEL, ""))
+        about = json.loads(labels.get(METADATA_LABEL, ""))
     except (ValueError, RecursionError):
         return False
     version = about.get("format") if isinstance(about, dict) else None
@@ -298,4 +298,6 @@ def _has_newer_format(labels: Mapping[str, str]) -> bool:
 
 def find_pausable_containers(volumes: Iterable[FoundVolume], lab: str) -> set[str]:
     """Return the IDs of the containers that an unfinished snapshot may have paused."""
-    return {id_ for labels in unfinished(volumes, lab).values() for id_ in labels.get(PAUSED_LABEL, "").split()}
+    return {
+        id_ for labels in find_unfinished_volumes(volumes, lab).values() for id_ in labels.get(PAUSED_LABEL, "").split()
+    }

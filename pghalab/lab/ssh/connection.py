@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com", "chacha20-poly1305@openssh.com", "aes128-ctr")
 """The accepted ciphers, the fastest first."""
-Cause = Literal["", "key", "key-file", "host-key"]
+LoginFailureCause = Literal["", "key", "key-file", "host-key"]
 """The cause of a refused login, if it can be repaired: the console's key, its key file or the node's host key."""
 SilenceCheck = Callable[[float], Awaitable[bool]]
 """A callback that gets the seconds for which a node has been unresponsive, and returns whether to keep waiting."""
@@ -57,7 +57,7 @@ class ConnectionFailure:
     what: str
     fix: str = ""
     kind: ErrorKind = "unreachable"
-    cause: Cause = ""
+    cause: LoginFailureCause = ""
 
     @property
     def reason(self) -> str:
@@ -115,7 +115,7 @@ class SshConnection:
         pin: Callable[[], str | None],
         changed: Callable[[LinkState, str], None],
         timeouts: ConnectionTimeouts,
-        repair_login: Callable[[Cause], Awaitable[bool]] | None = None,
+        repair_login: Callable[[LoginFailureCause], Awaitable[bool]] | None = None,
         expects_answer: SilenceCheck | None = None,
     ) -> None:
         self._name = name
@@ -127,7 +127,7 @@ class SshConnection:
         self._repair_login = repair_login
         self._expects_answer = expects_answer
         self._connect_factor = 1
-        self._repaired: set[Cause] = set()
+        self._repaired: set[LoginFailureCause] = set()
         """The causes that were repaired since the last connection; each is repaired only once."""
         self._failure: ConnectionFailure | None = NOT_STARTED
         self._connection: asyncssh.SSHClientConnection | None = None

@@ -18,16 +18,16 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
 from pghalab.lab.speed import SAMPLE_COMMAND, Deadline, SpeedMeter, parse_slowdown
-from pghalab.lab.ssh.connection import Cause, ConnectionTimeouts, SilenceCheck, SshConnection
+from pghalab.lab.ssh.connection import ConnectionTimeouts, LoginFailureCause, SilenceCheck, SshConnection
 from pghalab.lab.ssh.remote_process import (
     WINDOW_BYTES,
     CommandSession,
+    build_follow_command,
+    build_is_running_command,
+    build_kill_command,
+    build_list_orphans_command,
+    build_login_shell_command,
     command_line,
-    end_line,
-    follow_line,
-    orphans_line,
-    runs_line,
-    shell_line,
 )
 from pghalab.lab.ssh.tunnel import Connection, SshTunnel, Tunnels, open_channel, wait_for_channel
 from pghalab.lab.types import (
@@ -89,7 +89,7 @@ class SshNode:
         all_nodes: Callable[[], Iterable[SshNode]],
         changed: Callable[[LinkChanged], None],
         timeouts: ConnectionTimeouts | None = None,
-        repair_login: Callable[[Cause], Awaitable[bool]] | None = None,
+        repair_login: Callable[[LoginFailureCause], Awaitable[bool]] | None = None,
         run_prefix: str = "l",
         speed: SpeedMeter | None = None,
         expects_answer: SilenceCheck | None = None,
@@ -299,7 +299,7 @@ class SshNode:
 
         connection = await self._link.connection(self._timeouts.connect)
         session = CommandSession()
-        opening = asyncio.ensure_future(_open_session(connection, lambda: session, follow_line(command)))
+        opening = asyncio.ensure_future(_open_session(connection, lambda: session, build_follow_command(command)))
 
         def close(_: object) -> None:
             if not opening.cancelled() and opening.exception() is None:
@@ -334,7 +334,7 @@ class SshNode:
                 session = await _open_session(
                     connection,
                     lambda: ShellSession(self._shells.release),
-                    shell_line(user),
+                    build_login_shell_command(user),
                     request_pty=True,
                     term_type=term,
                     term_size=size,
@@ -377,7 +377,7 @@ class SshNode:
 
     async def end_run(self, run: str) -> bool:
         """Stop every process of a run on this node; return whether that succeeded."""
-        status = await self._run_reserved(end_line(run))
+        status = await self._run_reserved(build_kill_command(run))
         if status != 0:
             _log.warning("%s: cannot stop run %s: %s", self._name, run, status)
         return status == 0
@@ -387,7 +387,7 @@ class SshNode:
 
         Processes that these commands have started on other nodes are stopped, too.
         """
-        result = await self._run_line(orphans_line(self._run_prefix))
+        result = await self._run_line(build_list_orphans_command(self._run_prefix))
         if result is None:
             return []
         commands_by_run: dict[str, str] = {}
@@ -477,7 +477,7 @@ class SshNode:
 
         async def end() -> None:
             for run, only_if_running in list(self._runs_to_end.items()):
-                status = await self._run_reserved(runs_line(run)) if only_if_running else 0
+                status = await self._run_reserved(build_is_running_command(run)) if only_if_running else 0
                 if status == 1:
                     self._runs_to_end.pop(run, None)
                 elif status == 0 and await self.end_run(run):

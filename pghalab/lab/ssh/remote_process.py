@@ -64,7 +64,7 @@ while [ -n "$found" ] && [ $n -lt 20 ]; do try KILL; sleep 0.05; n=$((n+1)); fou
 """
 
 # Without ptrace permission, each user can only read the environment of its own processes, so both users are checked.
-_RUNS = """
+_IS_RUNNING = """
 look='for path in $(grep -lszxF {variable}={run} /proc/[0-9]*/environ); do
     grep -hszx "{command}=[0-9]*" $path | tr "\\0" "\\n"
 done'
@@ -76,7 +76,7 @@ exit 1
 
 # Background processes of a command, such as a server, are no longer its descendants and keep running. A process that
 # ends during the check has no environment and is ignored.
-_LEFT = """
+_LIST_ORPHANS = """
 look='for path in $(grep -lsza "^{variable}={consoles}" /proc/[0-9]*/environ); do
     run=$(grep -hsza "^{variable}=" $path | tr "\\0" "\\n" | sed -n "1s/^{variable}=//p")
     command=$(grep -hsza "^{command}=" $path | tr "\\0" "\\n" | sed -n "1s/^{command}=//p")
@@ -104,13 +104,13 @@ def command_line(command: str, user: User, run: str) -> str:
     return f"cd / && HOME=~postgres USER=postgres LOGNAME=postgres {mark} exec {_TO_POSTGRES} {login}"
 
 
-def follow_line(command: str) -> str:
+def build_follow_command(command: str) -> str:
     """Wrap `command` so that it is killed when the SSH session's stdin closes. It must `exec` its last program."""
     # sshd sends no signal to a command without a terminal, but it closes the input when the session ends.
     return f"exec 3<&0; {{ read -r _ <&3; kill $$; }} >/dev/null 2>&1 & {command}"
 
 
-def shell_line(user: User) -> str:
+def build_login_shell_command(user: User) -> str:
     """Return the command that starts an interactive login shell of `user`.
 
     As with `su -`, the shell of postgres gets a fresh environment without root's NODELIST, as lesson 7 describes.
@@ -121,12 +121,12 @@ def shell_line(user: User) -> str:
     return f"cd / && exec {_TO_POSTGRES} --reset-env /bin/bash -l"
 
 
-def runs_line(run: str) -> str:
+def build_is_running_command(run: str) -> str:
     """Return a shell command that succeeds if a run's main process is still running."""
-    return _RUNS.format(variable=RUN_VARIABLE, run=run, command=COMMAND_VARIABLE)
+    return _IS_RUNNING.format(variable=RUN_VARIABLE, run=run, command=COMMAND_VARIABLE)
 
 
-def end_line(run: str) -> str:
+def build_kill_command(run: str) -> str:
     """Return a shell command that kills a run's processes (SIGTERM, SIGKILL after 2 s), and fails if any remain."""
     return _END.format(variable=RUN_VARIABLE, run=run, script=END_RUN, clients="|".join(CLIENTS))
 
@@ -136,13 +136,15 @@ def controller_run_prefix(lab: str, token: str) -> str:
     return f"d.{lab}.{token}"
 
 
-def orphans_line(run_prefix: str) -> str:
+def build_list_orphans_command(run_prefix: str) -> str:
     """Return a shell command that prints the run ID and command line of each running command of an earlier console.
 
     `run_prefix` is this console's `controller_run_prefix`.
     """
     consoles = run_prefix[: run_prefix.rindex(".") + 1]
-    return _LEFT.format(variable=RUN_VARIABLE, command=COMMAND_VARIABLE, run_prefix=run_prefix, consoles=consoles)
+    return _LIST_ORPHANS.format(
+        variable=RUN_VARIABLE, command=COMMAND_VARIABLE, run_prefix=run_prefix, consoles=consoles
+    )
 
 
 class CommandSession:

@@ -18,7 +18,7 @@ import asyncssh
 from pghalab.lab.ssh.flow_control import FlowControl
 from pghalab.lab.ssh.node import SshNode
 from pghalab.lab.types import LabError, Listener, User
-from pghalab.out import descriptor, is_plain_terminal, say
+from pghalab.out import get_stdout_fd, is_plain_terminal, say
 
 LEAVE_KEY = b"\x1d"
 LEAVE_NAME = "Ctrl-]"
@@ -43,7 +43,7 @@ async def run_shell(node: SshNode, user: User = "root", observer: ShellObserver 
     gets a copy of the output and the input.
     """
     source = sys.stdin.fileno()
-    sink = descriptor()
+    sink = get_stdout_fd()
     if not os.isatty(source) or not os.isatty(sink):
         raise LabError(
             "a shell needs a terminal.",

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Literal
 from pghalab.course.audience_answers import ValueCount, compare_estimates
 from pghalab.course.conclusion import Conclusion
 from pghalab.course.events import CheckResult, Outcome, explain
-from pghalab.course.goals import list_goals, list_other_failures
+from pghalab.course.goals import list_failures_without_goal, list_goals
 from pghalab.course.models import Course, Step
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.steps.types import Unit
@@ -224,7 +224,7 @@ def add_results(
     )
 
 
-def keep_answer(entry: PageEntry, votes: tuple[int, ...], note: str) -> PageEntry:
+def withhold_answer(entry: PageEntry, votes: tuple[int, ...], note: str) -> PageEntry:
     """Return the entry of a prediction with its votes, and a note instead of its answer."""
     assert entry.question is not None
     return replace(entry, question=replace(entry.question, votes=votes, note=note))
@@ -258,14 +258,14 @@ def _list_checks(state: SessionState, step: Step, *, pending: bool) -> tuple[Pag
     if not goals:
         results = () if state.hides_checks(step) else status.results
         return tuple(_build_check(state, result, pending=pending) for result in results)
-    checks = [mark_goal(state.text(goal.text), reached=goal.reached) for goal in goals]
+    checks = [goal_to_check(state.text(goal.text), reached=goal.reached) for goal in goals]
     if not (pending or status.done or state.hides_checks(step)):
-        failures = [*(result for goal in goals for result in goal.failures), *list_other_failures(step, status)]
+        failures = [*(result for goal in goals for result in goal.failures), *list_failures_without_goal(step, status)]
         checks += dict.fromkeys(_build_check(state, result, pending=False) for result in failures)
     return tuple(checks)
 
 
-def mark_goal(text: str, *, reached: bool) -> PageCheck:
+def goal_to_check(text: str, *, reached: bool) -> PageCheck:
     """Return a goal as the page lists it."""
     return PageCheck(text, "holds" if reached else "pending")
 

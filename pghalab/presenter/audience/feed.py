@@ -18,13 +18,13 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from pghalab.cluster.models import ClusterState
-from pghalab.cluster.tables import format_cell, join_cells, list_statements
+from pghalab.cluster.tables import format_cell, join_cells, split_cells
 from pghalab.codec import STORED_NAME, from_json, to_json
 from pghalab.course.models import Step
 from pghalab.course.predictions import list_tested_questions
 from pghalab.course.steps import ReadStep, is_page
 from pghalab.lab.host.json_lines import JsonLines
-from pghalab.presenter.answers import describe_kept_answer, list_untested_questions
+from pghalab.presenter.answers import describe_withheld_answer, list_untested_questions
 from pghalab.presenter.audience.entries import (
     RECAP,
     TITLE_ENTRY,
@@ -34,10 +34,10 @@ from pghalab.presenter.audience.entries import (
     build_prediction,
     build_recap_entry,
     build_title_entry,
-    keep_answer,
-    mark_goal,
+    goal_to_check,
     open_question,
     redact_entry,
+    withhold_answer,
 )
 from pghalab.presenter.audience.page_map import PageMap, build_map
 from pghalab.presenter.audience.redaction import AudienceRedactor, machine_names
@@ -191,12 +191,12 @@ class PageFeed:
         """Return the predictions whose entry still hides an answer that is known by now."""
         kept = [step for step, entry in self._built.items() if entry.question is not None and entry.question.note]
         course = self._state.course
-        return [step for step in course.to_current_ids(kept) if not self._describe_kept_answer(course.step(step))]
+        return [step for step in course.to_current_ids(kept) if not self._describe_withheld_answer(course.step(step))]
 
-    def _describe_kept_answer(self, step: Step) -> str:
+    def _describe_withheld_answer(self, step: Step) -> str:
         """Return the text that replaces the answer to a question; empty if the audience may know it."""
         if self.presentation is not None:
-            return describe_kept_answer(self.presentation, step)
+            return describe_withheld_answer(self.presentation, step)
         return describe_hidden_answer(self._state, step)
 
     def _build_status(self) -> PageStatus:
@@ -207,7 +207,7 @@ class PageFeed:
         line = state.headline(trouble, has_name=page_map is None, cluster=hide_bootstrap_alarms(state.cluster))
         if page_map is not None:
             # The map has the rest, and a second row would push it down on a phone.
-            first, *others = list_statements(line)
+            first, *others = split_cells(line)
             line = join_cells([first, *(cell for cell in others if cell.tone == "bad")])
         return PageStatus(
             state.lab_name,
@@ -272,7 +272,7 @@ class PageFeed:
         command = StepCommand() if hidden else self._session.get_command(step)
         entry = build_entry(state, step, run, command, running, hides_failures=self.presentation is not None)
         if self.presentation is not None and (goals := list_shown_goals(self.presentation, step)):
-            entry = replace(entry, checks=tuple(mark_goal(goal.text, reached=goal.reached) for goal in goals))
+            entry = replace(entry, checks=tuple(goal_to_check(goal.text, reached=goal.reached) for goal in goals))
         if self.presentation is not None and step_id in self.presentation.player.left_out_steps:
             entry = replace(entry, output="", status=LEFT_OUT)
         if self._question is not None and self._question.step == step_id:
@@ -281,8 +281,8 @@ class PageFeed:
         if not self._shows_results(step):
             return entry
         votes = self._votes.get(step_id, ())
-        if note := self._describe_kept_answer(step):
-            return keep_answer(entry, votes, note)
+        if note := self._describe_withheld_answer(step):
+            return withhold_answer(entry, votes, note)
         entry = self._add_predictions(entry, list_tested_questions(state.course, step))
         return add_results(entry, state, step, votes, self._estimates)
 
@@ -290,7 +290,7 @@ class PageFeed:
         answered = (
             build_prediction(self._state, asked, self._votes.get(asked.id, ()))
             for asked in questions
-            if not self._describe_kept_answer(asked)
+            if not self._describe_withheld_answer(asked)
         )
         return replace(entry, predictions=(*entry.predictions, *answered))
 

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from pghalab.cluster.map import legend
-from pghalab.cluster.map.drawing import describe_missing, draw_map
-from pghalab.cluster.map.machines import list_links, list_rows
+from pghalab.cluster.map.drawing import draw_map, get_placeholder
+from pghalab.cluster.map.machines import list_links, list_machine_rows
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.tables import Cell, Line, format_cell
 from pghalab.cluster.write_status import describe_writes
@@ -37,7 +37,7 @@ class PageMap:
 
 def build_map(cluster: ClusterState, redactor: AudienceRedactor) -> PageMap | None:
     """Return the map without private data; None if there are no machines to draw."""
-    if describe_missing(cluster) is not None:
+    if get_placeholder(cluster) is not None:
         return None
     return PageMap(
         tuple(_cover(line, redactor) for line in draw_map(cluster, SMALL_COLUMNS)),
@@ -62,10 +62,10 @@ def _describe(cluster: ClusterState) -> Iterator[str]:
     if (writes := describe_writes(cluster)) is not None:
         yield writes.text
     links = {link.target: f"{_LINKS[link.state]} {link.source}" for link in list_links(cluster)}
-    for machine in (machine for row in list_rows(cluster) for machine in row):
+    for machine in (machine for row in list_machine_rows(cluster) for machine in row):
         facts = (machine.role.text, machine.database.text, links.get(machine.name, ""))
         yield f"{machine.name}: {', '.join(filter(None, facts))}"
     # At width 0, the leader key is drawn without its countdown bar.
-    for line in (legend.draw_etcd(cluster), legend.draw_key(cluster, 0), *legend.list_notes(cluster)):
+    for line in (legend.draw_etcd(cluster), legend.draw_leader_key(cluster, 0), *legend.list_notes(cluster)):
         if line:
             yield " ".join("".join(map(format_cell, line)).split())

@@ -59,7 +59,7 @@ class Ballot:
         self._answers[viewer] = answer
         return True
 
-    def own_answer(self, viewer: str) -> int | str | None:
+    def get_viewer_answer(self, viewer: str) -> int | str | None:
         """Return a viewer's answer to the open question: the index of an option, or an estimate with its unit."""
         answer = self._answers.get(viewer) if self.step else None
         if answer is None:

@@ -12,16 +12,16 @@ from pathlib import Path
 
 from aiohttp import web
 
-from pghalab.presenter.audience.code_server import (
+from pghalab.presenter.audience.page_state import AudiencePageState, Ballot
+from pghalab.presenter.audience.secret_code_server import (
     FOLDER,
     HEADERS,
     TYPES,
-    CodeServer,
-    GuessLimit,
-    is_from_page,
+    GuessRateLimiter,
+    SecretCodeServer,
     is_same_code,
+    is_same_origin,
 )
-from pghalab.presenter.audience.page_state import AudiencePageState, Ballot
 
 _log = logging.getLogger(__name__)
 
@@ -42,7 +42,7 @@ _FILES = {"": "index.html", **{name: name for name in ("page.css", "page.js", "m
 _ALIVE = b"event: alive\ndata: 1\n\n"
 
 
-class PageServer(CodeServer):
+class PageServer(SecretCodeServer):
     """Serves the audience's page under one secret code, with which each URL path begins."""
 
     def __init__(
@@ -50,7 +50,7 @@ class PageServer(CodeServer):
         page: AudiencePageState,
         ballot: Ballot,
         code: str,
-        guesses: GuessLimit | None = None,
+        guesses: GuessRateLimiter | None = None,
         old_codes: Collection[str] = (),
     ) -> None:
         """Tabs that still ask for one of `old_codes` are refused, but not counted as guesses."""
@@ -131,7 +131,7 @@ class PageServer(CodeServer):
         seen = 0
         try:
             with self._page.viewer():
-                await response.write(b"retry: 1000\n\n" + self._own_answer(viewer))
+                await response.write(b"retry: 1000\n\n" + self._build_answered_event(viewer))
                 while True:
                     seen, changes = self._page.changes_since(seen)
                     if not changes:
@@ -149,14 +149,14 @@ class PageServer(CodeServer):
 
     # Answers
 
-    def _own_answer(self, viewer: str) -> bytes:
-        answer = self._ballot.own_answer(viewer)
+    def _build_answered_event(self, viewer: str) -> bytes:
+        answer = self._ballot.get_viewer_answer(viewer)
         if answer is None:
             return b""
         return f"event: answered\ndata: {json.dumps({'step': self._ballot.step, 'answer': answer})}\n\n".encode()
 
     async def _answer(self, request: web.Request) -> web.StreamResponse:
-        if request.content_type != "application/json" or not is_from_page(request):
+        if request.content_type != "application/json" or not is_same_origin(request):
             raise web.HTTPForbidden
         viewer = self.find_viewer(request)
         if viewer is None or viewer not in self._streams:
@@ -179,4 +179,4 @@ class PageServer(CodeServer):
             raise web.HTTPBadRequest
         if not self._ballot.add(viewer, answer):
             raise web.HTTPConflict
-        return web.json_response({"answer": self._ballot.own_answer(viewer)})
+        return web.json_response({"answer": self._ballot.get_viewer_answer(viewer)})

@@ -104,7 +104,7 @@ class PresentingApp(BaseApp):
         # Until the child has set the terminal up, Ctrl+C is a signal for both processes.
         handler = signal.signal(signal.SIGINT, lambda *_: None)
         try:
-            with presentation.step_away(), self.suspend(), self.batch_update():
+            with presentation.lend_projector(), self.suspend(), self.batch_update():
                 # The audience would see the presenter's earlier commands.
                 clear()
                 say("What if?")

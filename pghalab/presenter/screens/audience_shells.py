@@ -33,10 +33,10 @@ class AudienceShells(ShellPane):
     """
     ALLOW_MAXIMIZE = False
     QUIET = True
-    PROMPT_LIMIT = None
+    PROMPT_TIMEOUT_SECONDS = None
     redactor: OutputRedactor | None = None
     """Removes private data from the output."""
-    _own_number = 0
+    _presenter_shell_number = 0
     """The number of the presenter's separate shell, into which the presentation never types."""
     _presented_number = 0
     """The number of the shell that the presentation types into."""
@@ -86,11 +86,15 @@ class AudienceShells(ShellPane):
 
     async def _close_idle(self) -> None:
         """Close shells in which nothing is running. Background processes continue."""
-        idle = [tab.shell for number, tab in self._tabs.items() if number != self._own_number and tab.shell.is_idle]
+        idle = [
+            tab.shell
+            for number, tab in self._tabs.items()
+            if number != self._presenter_shell_number and tab.shell.is_idle
+        ]
         await asyncio.gather(*(shell.close() for shell in idle))
 
     def _find_idle(self, node: str, user: User) -> Shell | None:
-        fits = (tab.shell for number, tab in self._tabs.items() if number != self._own_number)
+        fits = (tab.shell for number, tab in self._tabs.items() if number != self._presenter_shell_number)
         return next((shell for shell in fits if shell.location == (node, user) and shell.is_idle), None)
 
     def fit_command(self, command: str) -> str:
@@ -141,7 +145,7 @@ class AudienceShells(ShellPane):
 
     # Controlled by the presenter
 
-    async def lend_keys(self, node: str, user: User, *, own_shell: bool) -> None:
+    async def give_keyboard_to_shell(self, node: str, user: User, *, own_shell: bool) -> None:
         """Give the keyboard to the presenter's separate shell if `own_shell`, else to the presentation's shell.
 
         If that shell is not open, the separate shell is used, which is opened as `user` on `node` if necessary. Raises
@@ -151,12 +155,15 @@ class AudienceShells(ShellPane):
         if not own_shell and self._presented_number in self._tabs:
             self._views[self._presented_number].feed(_WRAP_LINES)
             self.select_shell(self._presented_number)
-        elif self._own_number in self._tabs and self._tabs[self._own_number].shell.state != "closed":
-            self.select_shell(self._own_number)
+        elif (
+            self._presenter_shell_number in self._tabs
+            and self._tabs[self._presenter_shell_number].shell.state != "closed"
+        ):
+            self.select_shell(self._presenter_shell_number)
         else:
-            self._own_number = (await self.open(node, user)).number
+            self._presenter_shell_number = (await self.open(node, user)).number
 
-    def return_keys(self) -> None:
+    def take_keyboard_back(self) -> None:
         """Return the keyboard to the presentation, and show its shell."""
         self._has_keys = False
         self.select_shell(self._presented_number if self._presented_number in self._tabs else self._selected)

@@ -27,7 +27,7 @@ from pghalab.theme import QUIET, WARN
 from pghalab.widgets.common import replace_children
 from pghalab.widgets.lesson.command import CommandView
 from pghalab.widgets.lesson.output import OutputView
-from pghalab.widgets.lesson.output_layout import OutputRow, OutputWords, lay_out
+from pghalab.widgets.lesson.output_layout import OutputRow, OutputSearchTerms, lay_out
 from pghalab.widgets.lesson.paging import find_page_starts, is_split, locate_diagrams
 from pghalab.widgets.lesson.step_card import TaskProgressBar
 from pghalab.widgets.text import plain
@@ -96,7 +96,7 @@ class ExplainedOutput(Widget):
     ExplainedOutput { background: $boost; padding: 0 1; margin: 0 0 1 0; text-wrap: nowrap; text-overflow: ellipsis; }
     """
 
-    def __init__(self, lines: Sequence[str], words: OutputWords, *, is_wide: bool = False) -> None:
+    def __init__(self, lines: Sequence[str], words: OutputSearchTerms, *, is_wide: bool = False) -> None:
         """`words` finds the lines that the step mentions. With `is_wide`, the output is as wide as the page."""
         super().__init__()
         self._lines = lines

@@ -32,7 +32,7 @@ class BottomLine(Horizontal):
         is_earlier = presentation.history.page is not None and not presentation.cluster
         state = presentation.shown_state if is_earlier else presentation.session.state
         stopped = presentation.phase == "stopped"
-        signs = " ".join([*keys, _render_signs(presentation)])
+        signs = " ".join([*keys, _render_indicators(presentation)])
         if presentation.own_shell:
             signs = f"{signs} {format_keys(self, '{shell.leave} leaves the shell')}".strip()
         lesson = presentation.playlist.course.lesson_of(step.id)
@@ -72,7 +72,7 @@ def _mark_earlier_page(presentation: Presentation) -> str:
     return "◂ EARLIER" if moment is None else f"◂ EARLIER {time.strftime('%H:%M', time.localtime(moment.at))}"
 
 
-def _render_signs(presentation: Presentation) -> str:
+def _render_indicators(presentation: Presentation) -> str:
     """Return the mark of an earlier page, and symbols that only the presenter understands."""
     signs = []
     if presentation.phase == "stopped":

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from textual.app import ComposeResult
 from textual.containers import Vertical
 
-from pghalab.cluster.map.machines import list_rows
+from pghalab.cluster.map.machines import list_machine_rows
 from pghalab.cluster.models import ClusterState
 from pghalab.presenter.pages import MAP
 from pghalab.presenter.screens.map_layout import (
@@ -158,7 +158,7 @@ class ClusterViews(Vertical):
             story.styles.height = story_rows
             story.show(cluster)
         # A strip with two rows of machines has no room for the leader key.
-        map_has_key = map_rows > STRIP_ROWS or (map_rows > 0 and len(list_rows(cluster)) == 1)
+        map_has_key = map_rows > STRIP_ROWS or (map_rows > 0 and len(list_machine_rows(cluster)) == 1)
         self.shows_countdown = map_has_key or "patroni" in tables
         panes = self.query_one(PaneColumn)
         panes.display = bool(tables)

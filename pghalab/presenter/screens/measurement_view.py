@@ -81,8 +81,8 @@ def format_guess(guess: Guess, text: Callable[[str], str]) -> Content:
     lines = [paragraph(text(guess.question)).stylize("bold")]
     if guess.estimates:
         lines.append(format_estimates(guess.estimates))
-    elif guess.own_estimate is not None:
-        lines.append(Content.assemble(("Your estimate: ", QUIET), format_value(guess.own_estimate, guess.unit)))
+    elif guess.user_estimate is not None:
+        lines.append(Content.assemble(("Your estimate: ", QUIET), format_value(guess.user_estimate, guess.unit)))
     if any(guess.votes):
         for index, (choice, count) in enumerate(zip(guess.choices, guess.votes, strict=False)):
             mark = "✓" if index == guess.right else " "

@@ -51,7 +51,7 @@ _PHASES: dict[Phase, tuple[str, str]] = {
 }
 
 
-def render_place(status: PresentationStatus) -> Content:
+def render_position(status: PresentationStatus) -> Content:
     """Return lesson, step and title."""
     if status.phase == "title":
         return plain(status.title, "bold")
@@ -62,7 +62,7 @@ def render_place(status: PresentationStatus) -> Content:
 def render_times(status: PresentationStatus) -> list[Content]:
     """Return the lines beside the clock: time left, comparison with the plan or the slot, and state."""
     lines = _compare_with_plan(status) if status.slot is None else _compare_with_slot(status, status.slot)
-    return [*lines, Content("  ").join(render_signs(status))]
+    return [*lines, Content("  ").join(render_indicators(status))]
 
 
 def _compare_with_slot(status: PresentationStatus, slot: SlotStatus) -> list[Content]:
@@ -101,7 +101,7 @@ def _compare_with_plan(status: PresentationStatus) -> list[Content]:
     return [left, fits]
 
 
-def render_signs(status: PresentationStatus) -> list[Content]:
+def render_indicators(status: PresentationStatus) -> list[Content]:
     """Return the phase of the step and unusual states."""
     label, style = _PHASES[status.phase]
     if status.wait is not None and status.phase in ("say", "typing", "ready"):
@@ -353,7 +353,7 @@ class NotesScreen(Screen[None]):
 
     def _show(self, status: PresentationStatus) -> None:
         self.query_one("#elapsed", Digits).update(format_duration(status.elapsed))
-        self._show_part("place", render_place(status))
+        self._show_part("place", render_position(status))
         self._show_part("times", Content("\n").join(render_times(status)))
         self._show_part("omissions", render_omissions(status.slot))
         self._show_part("cluster", plain(status.headline, QUIET))

@@ -24,7 +24,7 @@ from pghalab.presenter.answers import list_untested_questions
 from pghalab.presenter.audience.address import is_local_url
 from pghalab.presenter.measurements import build_answer
 from pghalab.presenter.opening import build_title_page
-from pghalab.presenter.page_capture import PageCapture, find_shown_moment
+from pghalab.presenter.page_capture import PageCapture, find_shown_capture
 from pghalab.presenter.pages import changes_cluster, get_caption, has_explanation_page, is_typed
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.presentation import Presentation
@@ -43,7 +43,7 @@ from pghalab.widgets.lesson.checks import ChecksView
 from pghalab.widgets.lesson.command import CommandView
 from pghalab.widgets.lesson.conclusion import ConclusionView
 from pghalab.widgets.lesson.lesson_text import LessonText
-from pghalab.widgets.lesson.output_layout import find_output_words
+from pghalab.widgets.lesson.output_layout import find_search_terms
 from pghalab.widgets.lesson.step_card import TaskProgressBar
 from pghalab.widgets.lesson.step_widgets import create_widget
 from pghalab.widgets.qr_code import render_qr_code
@@ -102,7 +102,7 @@ def build_result(presentation: Presentation, step: Step, *, with_correction: boo
     """Return what a step has measured or printed, the audience's guesses about that, and a short explanation."""
     state = presentation.shown_state
     course = presentation.playlist.course
-    moment = find_shown_moment(presentation, step)
+    moment = find_shown_capture(presentation, step)
     measurement = moment.measurement
     guesses = [Static(format_guess(guess, state.text), classes="head") for guess in measurement.guesses]
     parts: list[Widget] = [Static(format_step_title(step, state), classes="head")]
@@ -116,7 +116,7 @@ def build_result(presentation: Presentation, step: Step, *, with_correction: boo
         parts += _build_commands(state, step, moment)
         parts += guesses or _build_goals(state, step, moment)
     if not has_explanation_page(course, step, with_correction=with_correction):
-        parts += _build_after(step, state)
+        parts += _build_explanation_text(step, state)
     return parts
 
 
@@ -124,13 +124,17 @@ def build_explanation(presentation: Presentation, step: Step, *, with_correction
     """Return the output of a step with its long explanation and its correction."""
     state = presentation.shown_state
     title = Static(format_step_title(step, state), classes="head")
-    parts = [title, *_build_output(state, step, find_shown_moment(presentation, step)), *_build_after(step, state)]
+    parts = [
+        title,
+        *_build_output(state, step, find_shown_capture(presentation, step)),
+        *_build_explanation_text(step, state),
+    ]
     if with_correction and step.correction:
         parts.append(_build_correction(step, state))
     return parts
 
 
-def _build_after(step: Step, state: SessionState) -> list[Widget]:
+def _build_explanation_text(step: Step, state: SessionState) -> list[Widget]:
     after = split_text(step).after
     return [LessonText(state.text(after))] if after.strip() else []
 
@@ -148,7 +152,7 @@ def _build_commands(state: SessionState, step: Step, moment: PageCapture) -> lis
     is_excerpt = bool(step.mark) and changes_cluster(step)
     if not output or is_excerpt or len(texts) == 1 or len(moment.transcript) != len(texts):
         return [_build_command(command, texts, has_output=bool(output)), *output]
-    words = find_output_words(state.course.lesson_of(step.id), step, state.text)
+    words = find_search_terms(state.course.lesson_of(step.id), step, state.text)
     parts: list[Widget] = []
     for text, entry in zip(texts, moment.transcript, strict=True):
         parts.append(_build_command(command, [text], has_output=True))
@@ -188,7 +192,7 @@ def _build_output(state: SessionState, step: Step, moment: PageCapture) -> list[
     if step.silent or not printed.strip():
         return []
     lines = printed.split("\n")
-    words = find_output_words(course.lesson_of(step.id), step, state.text)
+    words = find_search_terms(course.lesson_of(step.id), step, state.text)
     marked = sorted({mention.line for mention in words.find(lines) if mention.is_marked})
     if marked and changes_cluster(step):
         # The rest describes the cluster before or during the change, and would contradict the map.

@@ -22,9 +22,9 @@ from pghalab.course.predictions import has_figures
 from pghalab.course.steps import QuestionStep
 from pghalab.keymap import format_key
 from pghalab.lab.types import LabError, User
-from pghalab.presenter.answers import describe_kept_answer
+from pghalab.presenter.answers import describe_withheld_answer
 from pghalab.presenter.confirmation import Confirmation
-from pghalab.presenter.notes_server import ORDERS
+from pghalab.presenter.notes_server import REMOTE_COMMANDS
 from pghalab.presenter.pages import (
     MAP,
     changes_cluster,
@@ -55,7 +55,7 @@ from pghalab.presenter.screens.page_parts import (
     build_waiting_page,
 )
 from pghalab.presenter.screens.redaction import OutputRedactor
-from pghalab.presenter.screens.work_area import MIN_PADDED_COLUMNS, Work, WorkArea, count_work_rows
+from pghalab.presenter.screens.work_area import MIN_PADDED_COLUMNS, WorkArea, WorkAreaContent, count_work_rows
 from pghalab.presenter.shown_cluster import find_shown_cluster
 from pghalab.presenter.status import Phase, PresentationChanged, describe_setup_step, describe_vote
 from pghalab.presenter.typing_simulator import TypingSpeed
@@ -207,8 +207,8 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     # Controls
 
     def action_order(self, order: str) -> None:
-        """Run a command of the presentation, one of `ORDERS`."""
-        getattr(self.presentation, ORDERS[order])()
+        """Run a command of the presentation, one of `REMOTE_COMMANDS`."""
+        getattr(self.presentation, REMOTE_COMMANDS[order])()
 
     def action_out(self) -> None:
         """Return to the current step, or from a detour. If it is shown already, ask whether to end the presentation."""
@@ -307,14 +307,14 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     def action_own_shell(self) -> None:
         """Open a shell for the presenter."""
-        self._lend_keys(own_shell=True)
+        self._give_keyboard_to_shell(own_shell=True)
 
     def action_take(self) -> None:
         """Give the presenter control of the presentation's shell."""
-        self._lend_keys(own_shell=False)
+        self._give_keyboard_to_shell(own_shell=False)
 
     @work(group="shell", exclusive=True, exit_on_error=False)
-    async def _lend_keys(self, *, own_shell: bool) -> None:
+    async def _give_keyboard_to_shell(self, *, own_shell: bool) -> None:
         session = self.console.session
         backend = session.state.backend
         if backend is None or session.state.read_only:
@@ -323,28 +323,28 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         target = session.state.get_target(self.presentation.step)
         has_node = target.node in backend.lab.nodes
         self._has_own_shell = own_shell
-        self.presentation.use_own_shell()
+        self.presentation.enter_shell()
         if not own_shell:
             self.presentation.player.yield_shell()
         try:
-            await self.shells.lend_keys(
+            await self.shells.give_keyboard_to_shell(
                 target.node if has_node else next(iter(backend.lab.nodes)),
                 target.user if has_node else "postgres",
                 own_shell=own_shell,
             )
         except LabError as error:
-            self._return_keys()
+            self._take_keyboard_back()
             self.presentation.notices.add(str(error))
 
-    def _return_keys(self) -> None:
-        self.shells.return_keys()
+    def _take_keyboard_back(self) -> None:
+        self.shells.take_keyboard_back()
         self.presentation.return_from_shell(touched=not self._has_own_shell)
 
     @on(ShellPane.Left)
-    def _left(self, event: ShellPane.Left) -> None:
+    def _handle_shell_left(self, event: ShellPane.Left) -> None:
         event.stop()
         if self.shells.has_keys:
-            self._return_keys()
+            self._take_keyboard_back()
 
     @on(TerminalView.Copied)
     def _copied(self, event: TerminalView.Copied) -> None:
@@ -360,7 +360,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         return self.presentation.page or self.presentation.step if page is None else page[0]
 
     @property
-    def _is_staging(self) -> bool:
+    def _waits_for_setup_step(self) -> bool:
         """Whether the page on the screen waits for a setup step."""
         presentation = self.presentation
         return presentation.history.page is None and bool(describe_setup_step(presentation))
@@ -376,7 +376,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         page = self.presentation.history.page
         if page is not None:
             return page[1]
-        return "say" if self._is_staging else self.presentation.phase
+        return "say" if self._waits_for_setup_step else self.presentation.phase
 
     @property
     def content(self) -> ContentKind:
@@ -395,7 +395,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             return "recap"
         if phase == "over":
             return "end"
-        if self._is_staging and presentation.page is None:
+        if self._waits_for_setup_step and presentation.page is None:
             return "waiting" if presentation.loop or self._next_page is not None else "end"
         if isinstance(self.step.kind, QuestionStep):
             return "question"
@@ -408,7 +408,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     def _is_begun(self) -> bool:
         """Whether the step on the screen is being checked before its command."""
         presentation = self.presentation
-        return presentation.player.preparing and presentation.history.page is None and not self._is_staging
+        return presentation.player.preparing and presentation.history.page is None and not self._waits_for_setup_step
 
     @property
     def _awaits_shell(self) -> bool:
@@ -452,29 +452,29 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         return self.step.id, self.phase
 
     @property
-    def _work(self) -> Work:
+    def _work(self) -> WorkAreaContent:
         """The step as the work area shows it."""
         presentation = self.presentation
         step = self.step
         phase = self.phase
         if presentation.own_shell:
-            return Work(step, phase, "shell")
+            return WorkAreaContent(step, phase, "shell")
         if presentation.history.page is not None:
-            return Work(step, phase, "card")
-        wait = "" if self._is_staging else self._wait
+            return WorkAreaContent(step, phase, "card")
+        wait = "" if self._waits_for_setup_step else self._wait
         if phase == "say":
             # A command that is about to be typed must not appear before.
-            is_due = is_typed(step) and (self._is_staging or presentation.player.preparing)
-            return Work(step, phase, "none" if is_due else "card", remark=self._remark, wait=wait)
+            is_due = is_typed(step) and (self._waits_for_setup_step or presentation.player.preparing)
+            return WorkAreaContent(step, phase, "none" if is_due else "card", remark=self._remark, wait=wait)
         if self._awaits_shell or self._is_refused:
-            return Work(step, phase, "none", wait=wait)
+            return WorkAreaContent(step, phase, "none", wait=wait)
         if phase == "ready" and presentation.player.has_following:
             # The next key runs them all, but the prompt has only the first one.
-            return Work(step, phase, "card", wait=wait)
+            return WorkAreaContent(step, phase, "card", wait=wait)
         recorded = presentation.recorded_playback.visible
         has_run = phase in ("running", "stopped")
         is_live = self._typed_step == step.id and recorded is None
-        return Work(step, phase, "shell" if is_live else "card", recorded, has_run=has_run, wait=wait)
+        return WorkAreaContent(step, phase, "shell" if is_live else "card", recorded, has_run=has_run, wait=wait)
 
     @property
     def _wait(self) -> str:
@@ -530,7 +530,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         return f"{remark} {describe_repair(self.presentation)}".rstrip()
 
     @on_session_event(PresentationChanged, StatesChanged, RunProgressed, OutputContinued, LabCommandProgressed)
-    def _moved(self, _: SessionMessage[SessionEvent]) -> None:
+    def _redraw_on_event(self, _: SessionMessage[SessionEvent]) -> None:
         self.draw()
 
     def draw(self) -> None:
@@ -588,7 +588,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     @work(exclusive=True, group="page", exit_on_error=False)
     async def _draw_page(self, key: object, parts: list[Widget], content: ContentKind) -> None:
         at_top = content in ("result", "explanation") and not self._has_figures
-        await self.page.show(key, parts, at_top=at_top, from_end=self._turned_back or self._shows_only_end)
+        await self.page.show(key, parts, at_top=at_top, from_end=self._turned_back or self._is_scrolled_to_answer)
         self.draw()
 
     @property
@@ -596,7 +596,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         return self.content == "question" and self.phase not in ("say", "moving")
 
     @property
-    def _shows_only_end(self) -> bool:
+    def _is_scrolled_to_answer(self) -> bool:
         """Whether the audience has read the beginning of the content, and now needs the answer at its end."""
         return self._is_vote_closed and not self._ends_lesson
 
@@ -604,12 +604,12 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         """Update the parts of the current page that change."""
         for question in self.page.query(AudienceQuestion):
             votes = self.presentation.votes_by_step.get(self.step.id, ())
-            note = describe_kept_answer(self.presentation, self.step)
+            note = describe_withheld_answer(self.presentation, self.step)
             question.show(votes, is_closed=self._is_vote_closed, note=note)
         for bar in self.page.query(TaskProgressBar):
             bar.show(self.console.session.task_runner.lab_wait.progress)
         for line in self.page.query(".wait").results(StableStatic):
-            line.set_text(plain("" if self._is_staging else self._wait, ACCENT))
+            line.set_text(plain("" if self._waits_for_setup_step else self._wait, ACCENT))
 
     def _draw_work(self) -> None:
         self.query_one(WorkArea).show(self.presentation, self._work, self._work_columns)
@@ -627,7 +627,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             return []
         if vote := describe_vote(presentation):
             return [plain(vote, ACCENT)]
-        if not self._is_staging:
+        if not self._waits_for_setup_step:
             return []
         lines = [plain(f"{describe_setup_step(presentation)} {self._wait.removeprefix('◐ ')}", ACCENT)]
         run = self.console.session.task_runner.runs.get(presentation.step.id)
@@ -762,7 +762,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         return self.content == "result" and is_explained
 
     def _turn(self, by: int) -> bool:
-        has_pages = self.content not in ("work", "live") and not self._shows_only_end
+        has_pages = self.content not in ("work", "live") and not self._is_scrolled_to_answer
         return has_pages and self.page.drawn == self._page_key and self.page.turn(by)
 
     def show_confirmation(self, confirmation: Confirmation | None) -> None:

@@ -49,7 +49,7 @@ MIN_PADDED_COLUMNS = 110
 
 
 @dataclass(frozen=True, slots=True)
-class Work:
+class WorkAreaContent:
     """A step as the work area shows it."""
 
     step: Step
@@ -83,7 +83,7 @@ class WorkArea(Vertical):
         yield ChecksView()
         yield StableStatic("", id="goals")
 
-    def show(self, presentation: Presentation, work: Work, width: int) -> None:
+    def show(self, presentation: Presentation, work: WorkAreaContent, width: int) -> None:
         """Show a step of a presentation, or only the shell in which the presenter is typing."""
         session = presentation.session
         step = work.step
@@ -117,7 +117,7 @@ class WorkArea(Vertical):
             checks.display = False
 
 
-def _draw_caption(presentation: Presentation, work: Work, width: int) -> list[Content]:
+def _draw_caption(presentation: Presentation, work: WorkAreaContent, width: int) -> list[Content]:
     """Return the text above a command, and an empty row. Once the command runs, the output and the map get its rows."""
     if work.has_run or presentation.own_shell:
         return []
@@ -125,12 +125,12 @@ def _draw_caption(presentation: Presentation, work: Work, width: int) -> list[Co
     return text.draw_prose(text.max_rows)
 
 
-def _find_run(presentation: Presentation, work: Work) -> LiveRun | None:
+def _find_run(presentation: Presentation, work: WorkAreaContent) -> LiveRun | None:
     """Return the run to show; None before the step has run, because the last run would be an earlier attempt."""
     return presentation.session.task_runner.runs.get(work.step.id) if work.has_run else None
 
 
-def count_work_rows(presentation: Presentation, work: Work, width: int) -> StepRows:
+def count_work_rows(presentation: Presentation, work: WorkAreaContent, width: int) -> StepRows:
     """Return the rows that the work area needs for a step."""
     step = work.step
     frame = _count_frame_rows(presentation, work, max(1, width - _SIDE_PADDING))
@@ -156,7 +156,7 @@ def count_work_rows(presentation: Presentation, work: Work, width: int) -> StepR
     return StepRows(total_rows, least, grows=is_unknown or not step.has_goals)
 
 
-def _count_frame_rows(presentation: Presentation, work: Work, width: int) -> int:
+def _count_frame_rows(presentation: Presentation, work: WorkAreaContent, width: int) -> int:
     """Return the rows of everything but the command and its output."""
     rows = _TITLE_ROWS + _RULE_ROWS + len(_draw_caption(presentation, work, width))
     if goals := list_shown_goals(presentation, work.step):
@@ -170,7 +170,7 @@ def _count_frame_rows(presentation: Presentation, work: Work, width: int) -> int
     return rows
 
 
-def _list_printed_lines(presentation: Presentation, work: Work) -> Sequence[str]:
+def _list_printed_lines(presentation: Presentation, work: WorkAreaContent) -> Sequence[str]:
     if work.recorded is not None:
         return work.recorded.lines[-_MAX_COUNTED_LINES:]
     run = _find_run(presentation, work)

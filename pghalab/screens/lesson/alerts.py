@@ -14,7 +14,7 @@ from pghalab.screens.lesson.controller import LessonController
 from pghalab.screens.lesson.shells import ShellArea
 from pghalab.session.steps.setup_steps import SetupProgress
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN, line_content
-from pghalab.widgets.banner import describe_problem, describe_way_back, offer_build
+from pghalab.widgets.banner import describe_problem, describe_return_key, offer_build
 from pghalab.widgets.key_links import add_leave_key, link_keys
 from pghalab.widgets.text import paragraph, plain
 
@@ -34,15 +34,15 @@ class AlertController(LessonController):
         state = self._session.state
         alerts = [
             self._describe_mode(),
-            self._describe_misplaced() or screen.query_one(ShellArea).describe_problem(),
-            self._describe_work(),
+            self._describe_misplaced_commands() or screen.query_one(ShellArea).describe_problem(),
+            self._describe_running_task(),
             self._describe_lab(),
         ]
         notice = self._describe_notice()
         if self._is_typing:
             first = next(filter(None, alerts), Content(""))
             return [add_leave_key(screen, alert) for alert in (notice, first) if alert]
-        offer = describe_way_back(screen, state) or offer_build(screen, state)
+        offer = describe_return_key(screen, state) or offer_build(screen, state)
         return [alert for alert in (notice, *alerts, offer) if alert]
 
     @property
@@ -65,7 +65,7 @@ class AlertController(LessonController):
             return plain("‖ READ-ONLY  ", f"bold {WARN}") + plain(state.read_only_reason, WARN)
         return Content("")
 
-    def _describe_misplaced(self) -> Content:
+    def _describe_misplaced_commands(self) -> Content:
         mistakes = self._session.command_tracker.find_misplaced(self._step.id)
         return Content("\n").join(plain(f"! {mistake.problem} ", WARN) + paragraph(mistake.fix) for mistake in mistakes)
 
@@ -83,7 +83,7 @@ class AlertController(LessonController):
             return plain(f"! {state.leader_change}", WARN)
         return warnings
 
-    def _describe_work(self) -> Content:
+    def _describe_running_task(self) -> Content:
         """Return an alert for a running command that the page does not show, or else for the page's setup steps."""
         task_runner = self._session.task_runner
         if task_runner.busy and not self._screen.shows_running_command:
@@ -98,7 +98,7 @@ class AlertController(LessonController):
     def _describe_setup_step(self, progress: SetupProgress) -> Content:
         title = self._session.state.text(progress.step.title)
         task_runner = self._session.task_runner
-        held_enter = self._session.setup_steps.has_held_enter(self._step)
+        held_enter = self._session.setup_steps.has_ignored_enter(self._step)
         match progress.state:
             case "due":
                 return self._add_key(plain(f"○ First: {title}", WARN), "{lesson.onward} lets pghalab do this")

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from pghalab.course.models import Step
 from pghalab.screens.lesson.controller import LessonController
-from pghalab.screens.text_viewer import LogScreen, TextPage, WideScreen
+from pghalab.screens.text_viewer import FullScreenTextViewer, LogScreen, TextPage
 from pghalab.session.session import Session
 from pghalab.text import clean
 from pghalab.widgets.lesson.output import format_comparison
 from pghalab.widgets.lesson.step import StepView
-from pghalab.widgets.lesson.why import find_reasons
+from pghalab.widgets.lesson.why import find_common_questions
 
 
 class DetailController(LessonController):
@@ -36,7 +36,7 @@ class DetailController(LessonController):
         self._screen.focus_manager.reveal_step()
         if self._screen.step_view.toggle_why():
             return
-        if not find_reasons(self._step.notes):
+        if not find_common_questions(self._step.notes):
             self._screen.show_notice("This step has no “Why?”.")
         elif self._session.state.in_exercise:
             self._screen.show_notice("“Why?” appears when the exercise is solved.")
@@ -65,7 +65,7 @@ class DetailController(LessonController):
         step = self._step
         pages = _build_pages(session, step, self._screen.step_view)
         if pages:
-            self._screen.console.push_screen(WideScreen(session.state.text(step.title), pages))
+            self._screen.console.push_screen(FullScreenTextViewer(session.state.text(step.title), pages))
         else:
             self._screen.show_notice("This step has no output.")
 

@@ -20,7 +20,7 @@ from textual.geometry import Size
 from pghalab.course.diagrams import Diagram, find_diagrams
 from pghalab.course.goals import list_goals
 from pghalab.course.pane_mentions import find_mentioned_panes, join_page_text
-from pghalab.course.progress.course_progress import describe_place
+from pghalab.course.progress.course_progress import describe_lesson_position
 from pghalab.course.steps import ReadStep
 from pghalab.screens.lesson.alerts import AlertController
 from pghalab.screens.lesson.controller import LessonController
@@ -33,10 +33,10 @@ from pghalab.screens.lesson.layout import (
     Panes,
     Rows,
     ScreenState,
+    allocate_rows,
     choose_panes,
     count_free_rows,
     count_spare_rows,
-    share_rows,
 )
 from pghalab.screens.lesson.shells import ShellArea
 from pghalab.theme import QUIET, state_symbol
@@ -61,7 +61,7 @@ MAX_ALERT_ROWS = 6
 MAX_WIDE_STORY_ROWS = 8
 MAX_STORY_ROWS = 5
 """The maximum height of the story in a narrow terminal. The map pane has the whole story."""
-MAX_TASK_STORY_ROWS = 3
+MAX_COMPACT_STORY_ROWS = 3
 """The height of the story above a shell: Patroni's last decision, its log line, and the present state."""
 
 
@@ -103,7 +103,7 @@ class DisplayController(LessonController):
             is_reading=focus.is_reading,
             has_program=screen.query_one(ShellArea).screen_command is not None,
             has_typed_output=screen.step_view.has_class("-typed"),
-            has_task=card is not None and card.copyable and not state.is_done(self._step.id),
+            has_pending_command=card is not None and card.copyable and not state.is_done(self._step.id),
             has_details=screen.step_view.has_details,
             has_cluster=state.cluster.nodes.value is not None and screen.query_one(PaneColumn).first is not None,
             has_outline="outline" not in screen.console.pane_layout.hidden,
@@ -138,7 +138,7 @@ class DisplayController(LessonController):
             return
         self._show_top_line(panes)
         self._show_title(panes)
-        self._share_rows(state, panes)
+        self._allocate_rows(state, panes)
         self._show_keys()
 
     @property
@@ -193,7 +193,7 @@ class DisplayController(LessonController):
         lesson = screen.lesson
         screen.query_one(TopLine).show(
             state.text(lesson.title),
-            describe_place(screen.course, state.route, lesson),
+            describe_lesson_position(screen.course, state.route, lesson),
             self._number_step(),
             # A participant of a class has only one lab, so its name is left out.
             lab="" if screen.console.policy.has_instructor else state.lab_name,
@@ -202,7 +202,7 @@ class DisplayController(LessonController):
 
     def _number_step(self) -> str:
         lesson = self._screen.lesson
-        return f"step {lesson.number_page(self._step)} of {len(lesson.pages)}"
+        return f"step {lesson.get_page_number(self._step)} of {len(lesson.pages)}"
 
     def _show_title(self, panes: Panes) -> None:
         screen = self._screen
@@ -229,16 +229,16 @@ class DisplayController(LessonController):
         links = Content("  ").join(link_keys(screen, name, "$secondary") for name in others)
         screen.query_one("#title", PaneTitle).show(title, links, has_focus=has_focus)
 
-    def _share_rows(self, state: ScreenState, panes: Panes) -> None:
+    def _allocate_rows(self, state: ScreenState, panes: Panes) -> None:
         screen = self._screen
         free = count_free_rows(state)
         changes = screen.query_one(ClusterChanges)
         needs = self._measure_cluster(state, panes)
         if panes.task:
             shell = USUAL_SHELL_ROWS - MIN_SHELL_ROWS if state.is_narrow else 0
-            rows, used = self._show_task(free, replace(needs, shell=shell), panes)
+            rows, used = self._show_compact_view(free, replace(needs, shell=shell), panes)
         else:
-            rows = self._share_page_rows(free, needs, panes)
+            rows = self._allocate_page_rows(free, needs, panes)
             used = free
         changes.set_rows(rows.changes, rows.story)
         if not state.is_narrow:
@@ -250,7 +250,7 @@ class DisplayController(LessonController):
         else:
             screen.query_one("#areas").styles.height = used if state.is_narrow else free
 
-    def _share_page_rows(self, free: int, needs: Rows, panes: Panes) -> Rows:
+    def _allocate_page_rows(self, free: int, needs: Rows, panes: Panes) -> Rows:
         """Show the watched panes below the page, and return the number of rows that each other part gets."""
         diagram_rows = max((len(diagram.rows) for diagram in self._list_diagrams()), default=0)
         parts = self._screen.step_view.displayed_children
@@ -267,7 +267,7 @@ class DisplayController(LessonController):
                 needs = replace(needs, values=kept_rows)
         free, needs = self._show_watched(free, needs, least, panes)
         usual_rows = min(MIN_PAGE_ROWS, page_rows, free * 2 // 3)
-        return share_rows(free, replace(needs, values=max(usual_rows, diagram_rows)))
+        return allocate_rows(free, replace(needs, values=max(usual_rows, diagram_rows)))
 
     def _list_watched(self) -> list[LivePane]:
         """Return the panes that the step watches, unless the user has hidden them."""
@@ -329,7 +329,7 @@ class DisplayController(LessonController):
             # Above a shell, the story would push the members out of the cluster's column.
             return Rows(title=1, story=min(story, MAX_WIDE_STORY_ROWS) if panes.shell else 0)
         # Only the step that causes a failure can spare rows for its story.
-        limit = MAX_TASK_STORY_ROWS if panes.shell else MAX_STORY_ROWS
+        limit = MAX_COMPACT_STORY_ROWS if panes.shell else MAX_STORY_ROWS
         story = min(story, limit) if self._step.disrupts else 0
         return Rows(title=1, changes=changes.show(screen.query_one(MapPane).cluster, self._width), story=story)
 
@@ -348,7 +348,7 @@ class DisplayController(LessonController):
             command = replace(command, who="")
         return CompactText(text(intro), text(step.prose), None if is_concealed else command, self._width)
 
-    def _show_task(self, free: int, needs: Rows, panes: Panes) -> tuple[Rows, int]:
+    def _show_compact_view(self, free: int, needs: Rows, panes: Panes) -> tuple[Rows, int]:
         """Show the compact step view. Return the rows allotted to each part, and the total number of rows in use."""
         view = self._screen.step_view
         text = self._create_text()
@@ -365,12 +365,12 @@ class DisplayController(LessonController):
         )
         least = replace(needs, changes=0, shell=0) if self._list_mentioned() else needs
         rest, needs = self._show_watched(free, needs, least, panes)
-        rows = share_rows(rest, needs)
+        rows = allocate_rows(rest, needs)
         lines = [*result.draw(rows.goals + rows.reason + rows.advice), *result.draw_hint(rows.hint)]
         used = self._screen.query_one(CompactStepView).show(text, rows.values + rows.prose + rows.spacing, lines)
         return rows, used + rows.title + rows.changes + rows.story + free - rest
 
-    def fits_whole_task(self) -> bool:
+    def fits_compact_view(self) -> bool:
         """Return whether the compact view of a new step has room for all its text and the panes that it mentions."""
         if self._list_diagrams():
             # The compact step view leaves a diagram out if it lacks the rows or the columns.
@@ -383,4 +383,4 @@ class DisplayController(LessonController):
         rows = needs.title + needs.changes + needs.story + self._create_text().whole_rows + goals
         if state.is_narrow:
             rows += sum(len(draw_pane(pane, self._width)) for pane in self._list_mentioned())
-        return state.has_task and step.has_goals and not step.widget and rows <= count_free_rows(state)
+        return state.has_pending_command and step.has_goals and not step.widget and rows <= count_free_rows(state)

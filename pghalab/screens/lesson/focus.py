@@ -85,7 +85,7 @@ class FocusManager:
         if area is not None and area != self.area:
             self._set_area(area)
 
-    def direct_key(self, key: str) -> None:
+    def route_key(self, key: str) -> None:
         """Before a key is dispatched, give the shell Textual's focus if the screen shows the shell as focused."""
         if self.area != "shell" or self._is_leaving_shell:
             return

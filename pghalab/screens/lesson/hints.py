@@ -24,7 +24,7 @@ from pghalab.session.steps.predictions import describe_hidden_answer
 if TYPE_CHECKING:
     from pghalab.screens.lesson.screen import LessonScreen
 
-DIAGNOSE_FROM = 2
+FIRST_DIAGNOSING_HINT = 2
 """The number of the hint that also starts a diagnosis. The first hint is a nudge, the last one is the command."""
 
 
@@ -53,7 +53,7 @@ class HintController(LessonController):
             screen.notify(describe_hidden_answer(state, screen.step), markup=False)
         elif view.show_hint():
             self._session.progress_actions.save_hints(screen.step.id, view.hints_shown)
-            is_due = view.hints_shown >= min(DIAGNOSE_FROM, len(screen.step.hints))
+            is_due = view.hints_shown >= min(FIRST_DIAGNOSING_HINT, len(screen.step.hints))
             # In an exercise, a diagnosis would name the fault before the hints do.
             if is_due and not state.get_concealment(screen.step).solution:
                 self.diagnose(asked=True)

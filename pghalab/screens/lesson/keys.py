@@ -41,7 +41,7 @@ class LessonPageState:
     is_optional: bool = False
     is_concealed: bool = False
     """The command is hidden, because it is the solution of an exercise."""
-    is_asked: bool = False
+    is_from_memory: bool = False
     """The command is hidden, so that the learner types it from memory."""
     is_command_visible: bool = True
     is_in_field: bool = False
@@ -83,7 +83,7 @@ def decide_enter(page: LessonPageState) -> EnterAction:
         return "scroll" if page.has_unseen_rows else "continue"
     if not page.is_command_visible:
         return "scroll to command"
-    return "reveal" if page.is_asked else "run"
+    return "reveal" if page.is_from_memory else "run"
 
 
 def list_page_keys(page: LessonPageState) -> list[str]:
@@ -147,7 +147,7 @@ def _name_action(action: EnterAction, page: LessonPageState) -> str:
     match action:
         case "show failure":
             return "show why"
-        case "scroll to command" if page.is_asked:
+        case "scroll to command" if page.is_from_memory:
             return "show the task"
         case "scroll to command" | "reveal":
             return "show the command"
@@ -162,9 +162,9 @@ def list_shell_keys(page: LessonPageState, shell: ShellState) -> list[str]:
     if shell.leave_keys:
         return [*shell.leave_keys, "{shell.leave}: lesson"]
     keys = []
-    if effect := _name_go_on(page, shell):
+    if effect := _label_continue_key(page, shell):
         keys.append(f"{{typing.go-on}}: {effect}")
-    if page.is_asked:
+    if page.is_from_memory:
         keys.append("{shell.leave}: lesson and command")
     elif page.has_hint:
         keys.append("{shell.leave}: lesson and hints")
@@ -175,7 +175,7 @@ def list_shell_keys(page: LessonPageState, shell: ShellState) -> list[str]:
     return keys
 
 
-def _name_go_on(page: LessonPageState, shell: ShellState) -> str:
+def _label_continue_key(page: LessonPageState, shell: ShellState) -> str:
     if not shell.is_ready:
         return ""
     if shell.is_wrong:

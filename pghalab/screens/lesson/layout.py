@@ -19,9 +19,9 @@ MIN_SHELL_ROWS = 8
 USUAL_SHELL_ROWS = 12
 PROMPT_ROWS = 2
 """The rows of a shell in which nothing is left to type, while the user reads the explanation."""
-PROGRAM_ROWS = 24
+EDITOR_ROWS = 24
 """The terminal height that editors and pagers are designed for."""
-MIN_TASK_ROWS = 4
+MIN_COMPACT_VIEW_ROWS = 4
 """The rows that the compact step view keeps above an editor, because it shows the values that the user must enter."""
 SHELL_TITLE_ROWS = 1
 MIN_CLUSTER_ROWS = 25
@@ -54,7 +54,7 @@ class ScreenState:
     """An editor or a pager fills the current shell."""
     has_typed_output: bool = False
     """The shell shows the output of the step, so the page leaves it out."""
-    has_task: bool = False
+    has_pending_command: bool = False
     """The step has a command or an exercise, and is not done."""
     has_details: bool = False
     """The user has opened a part that the compact step view lacks, such as the expected output."""
@@ -117,7 +117,7 @@ def choose_panes(state: ScreenState) -> Panes:
         page = state.area == "lesson" or (is_in_shell and state.is_reading)
         return Panes(page, is_typing, outline=state.area == "outline", cluster=state.area == "live", shell=is_in_shell)
     has_three = state.width >= THREE_PANES_COLUMNS
-    task = is_typing and state.has_task and not state.has_details
+    task = is_typing and state.has_pending_command and not state.has_details
     page = not task and (has_three or state.area != "outline")
     # A diagram cannot wrap, so the cluster gives way to it.
     is_crowded = page and _count_page_columns(state.width) < state.diagram_columns and not has_three
@@ -144,8 +144,8 @@ def count_free_rows(state: ScreenState) -> int:
         return max(0, rows)
     if state.has_program and state.area == "shell":
         usual = count_free_rows(replace(state, has_program=False))
-        return min(usual, max(MIN_TASK_ROWS, rows - SHELL_TITLE_ROWS - PROGRAM_ROWS))
-    is_explained = state.is_narrow and state.is_reading and not state.has_task
+        return min(usual, max(MIN_COMPACT_VIEW_ROWS, rows - SHELL_TITLE_ROWS - EDITOR_ROWS))
+    is_explained = state.is_narrow and state.is_reading and not state.has_pending_command
     rows -= SHELL_TITLE_ROWS + (PROMPT_ROWS if is_explained and not state.has_typed_output else MIN_SHELL_ROWS)
     if not state.is_narrow:
         rows = min(rows, max(MIN_CLUSTER_ROWS, state.cluster_rows, state.height * 3 // 5))
@@ -158,7 +158,7 @@ def count_spare_rows(free: int, needs: Rows) -> int:
     return max(0, free - needed)
 
 
-def share_rows(free: int, needs: Rows) -> Rows:
+def allocate_rows(free: int, needs: Rows) -> Rows:
     """Give each part the rows that it needs, in the order of their importance, until none are left."""
     # A long list of checks must not displace the command.
     needs = replace(needs, goals=min(needs.goals, max(free // 2, free - needs.values)))

@@ -22,7 +22,7 @@ class Navigator(LessonController):
         self._ask_for_route_before(self._show_next_page)
 
     def _show_next_page(self) -> None:
-        self._session.progress_actions.pass_page(self._step)
+        self._session.progress_actions.complete_page_on_leave(self._step)
         self._move_on_to(self._session.setup_steps.find_page(self._step, 1))
 
     def show_previous_page(self) -> None:
@@ -50,13 +50,13 @@ class Navigator(LessonController):
         if 0 <= index < len(lessons):
             self._screen.go_to(lessons[index].steps[0].id)
 
-    def return_to_place(self) -> None:
+    def return_to_position(self) -> None:
         """Return to the user's position from a lesson that they are only browsing."""
-        if (place := self._session.state.find_way_back(self._step.id)) is None:
+        if (place := self._session.state.find_return_position(self._step.id)) is None:
             self._screen.show_notice("You are already in your current lesson.")
             return
         _, step = place
-        self._session.progress_actions.set_place(step.id)
+        self._session.progress_actions.set_position(step.id)
         self._screen.go_to(step.id)
         self._screen.focus_manager.minimize_and_show("lesson")
 
@@ -65,7 +65,7 @@ class Navigator(LessonController):
         self._ask_for_route_before(self._go_on)
 
     def _go_on(self) -> None:
-        self._session.progress_actions.pass_page(self._step)
+        self._session.progress_actions.complete_page_on_leave(self._step)
         self._move_on_to(self._session.setup_steps.go_on(self._step, self._screen.console.prepare_lesson))
 
     def _ask_for_route_before(self, move: Callable[[], None]) -> None:

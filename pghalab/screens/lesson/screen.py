@@ -23,6 +23,7 @@ from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.steps import ReadStep, is_page
 from pghalab.course.templating import MEMBER_PLACEHOLDERS
 from pghalab.screens.base import SessionMessage, on_session_event
+from pghalab.screens.lesson.continue_key import ContinueKeyController
 from pghalab.screens.lesson.details import DetailController
 from pghalab.screens.lesson.display import DisplayController
 from pghalab.screens.lesson.focus import FocusManager
@@ -31,9 +32,8 @@ from pghalab.screens.lesson.layout import MIN_FRAMED_ROWS, THREE_PANES_COLUMNS, 
 from pghalab.screens.lesson.navigation import Navigator
 from pghalab.screens.lesson.shells import ShellArea
 from pghalab.screens.lesson.step import StepController
-from pghalab.screens.lesson.step_typing import TypingController
 from pghalab.screens.pane_screen import PaneScreen
-from pghalab.screens.rebuild_dialog import offer_own_cluster
+from pghalab.screens.rebuild_dialog import offer_lab_reset
 from pghalab.screens.resize_guard import ResizeGuard
 from pghalab.session.events import (
     ClusterUpdated,
@@ -54,9 +54,9 @@ from pghalab.session.events import (
     TaskStarted,
 )
 from pghalab.session.steps.conclusion import find_due_conclusion
-from pghalab.session.steps.exercise_log import list_own_commands
+from pghalab.session.steps.exercise_log import list_typed_commands
 from pghalab.session.steps.predictions import describe_hidden_answer, list_answered_predictions
-from pghalab.session.steps.recall import ask_for_known, save_typed
+from pghalab.session.steps.recall import hide_known_commands, save_typed
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.session.steps.story_visibility import is_failure_under_way
 from pghalab.widgets.common import StableStatic
@@ -111,7 +111,7 @@ class LessonScreen(PaneScreen):
         self.hint_controller = HintController(self)
         self.navigator = Navigator(self)
         self.step_controller = StepController(self)
-        self.typing_controller = TypingController(self)
+        self.typing_controller = ContinueKeyController(self)
         self._detail_controller = DetailController(self)
         self._is_composed = False
         self._names = ""
@@ -189,8 +189,8 @@ class LessonScreen(PaneScreen):
     async def _show_step(self, *, again: bool = False) -> None:
         session = self.console.session
         step = self.step
-        if self.is_active and not again and session.state.find_way_back(step.id) is None:
-            offer_own_cluster(self.console, step)
+        if self.is_active and not again and session.state.find_return_position(step.id) is None:
+            offer_lab_reset(self.console, step)
         self._names = self._render_names()
         self._prose = session.state.text(step.prose)
         self.query_one(PaneColumn).put_first(step.watch)
@@ -260,7 +260,7 @@ class LessonScreen(PaneScreen):
         self.step_view.show_answered_predictions(list_answered_predictions(state, step))
         self.step_view.show_conclusion(find_due_conclusion(state, step))
         self._show_run()
-        self.step_view.show_own_commands(list_own_commands(state, step))
+        self.step_view.show_learner_commands(list_typed_commands(state, step))
         self._update_display()
 
     def _show_run(self) -> None:
@@ -293,7 +293,7 @@ class LessonScreen(PaneScreen):
         step = self.step
         command = session.get_command(step)
         has_run = step.id in session.task_runner.runs or session.command_tracker.find_running(step) is not None
-        return command if has_run or step.id == self._revealed else ask_for_known(session.state, step, command)
+        return command if has_run or step.id == self._revealed else hide_known_commands(session.state, step, command)
 
     def reveal_command(self) -> None:
         """Show the whole command, including the parts that the user was to type from memory."""
@@ -338,10 +338,10 @@ class LessonScreen(PaneScreen):
 
     def note_key(self, event: Key) -> None:
         """Make sure that the key goes to the area that the screen shows as focused."""
-        self.focus_manager.direct_key(event.key)
+        self.focus_manager.route_key(event.key)
 
     @on_session_event(ClusterUpdated)
-    def _roles_seen(self) -> None:
+    def _update_role_names(self) -> None:
         """Name the current leader and replicas in the command, and after an unplanned failover in the text too."""
         self._show_command()
         state = self.console.session.state
@@ -413,7 +413,7 @@ class LessonScreen(PaneScreen):
         """Return whether a step is visible, also in the compact step view or as the progress line of a setup step."""
         setup_steps = self.console.session.setup_steps
         is_open = self._step_id == step_id and self.query_one("#lesson").is_on_screen
-        return is_open or setup_steps.leads_to(self.step, step_id)
+        return is_open or setup_steps.is_setup_for(self.step, step_id)
 
     @property
     def shows_running_command(self) -> bool:
@@ -453,7 +453,7 @@ class LessonScreen(PaneScreen):
 
     def action_return_to_place(self) -> None:
         """Return to the user's current lesson."""
-        self.navigator.return_to_place()
+        self.navigator.return_to_position()
 
     def action_go_on_typing(self) -> None:
         """Continue to the next text or page without leaving the shell."""

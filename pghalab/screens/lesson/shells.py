@@ -28,7 +28,7 @@ from pghalab.session.shells.member_table import MemberTableFilter
 from pghalab.session.shells.open_shells import Shell
 from pghalab.session.shells.screen_programs import identify_program
 from pghalab.session.shells.shell_commands import ShellCommand
-from pghalab.session.shells.step_shell import has_variables, needs_root_environment
+from pghalab.session.shells.step_environment import has_variables, needs_root_environment
 from pghalab.theme import BAD, WARN
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import format_keys
@@ -125,7 +125,7 @@ class ShellArea(ShellPane):
         if not _shows_command(step) or session.state.is_done(step.id):
             return ""
         needed = session.get_shell_location(step)
-        if needed is None or self._is_holding:
+        if needed is None or self._is_buffering_input:
             return ""
         node, user = needed
         if needed != shell.location:
@@ -321,7 +321,7 @@ class ShellArea(ShellPane):
             return
         self._show_shells()
         try:
-            with self.hold_input():
+            with self.buffer_input():
                 await self.become(user, await self._open_root_shell(node))
         except LabError as error:
             self._report_failure(error)

@@ -14,11 +14,11 @@ from pghalab.course.models import Lesson
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.steps import EVERY_NODE, ReadStep, is_page
 from pghalab.lab.types import LabError
-from pghalab.screens.dialogs import Confirm, ConfirmChange, EditCommand
+from pghalab.screens.dialogs import Confirm, ConfirmChange, EditCommandDialog
 from pghalab.screens.lesson.controller import LessonController
 from pghalab.screens.lesson.keys import EnterAction, LessonPageState, PageKind, decide_enter
 from pghalab.screens.lesson.shells import ShellArea
-from pghalab.screens.rebuild_dialog import offer_own_cluster
+from pghalab.screens.rebuild_dialog import offer_lab_reset
 from pghalab.session.live_run import LiveRun
 from pghalab.session.steps.run_decision import decide_run
 
@@ -58,9 +58,9 @@ class StepController(LessonController):
         state = self._session.state
         step = self._step
         console = screen.console
-        if screen.focus_manager.reveal_step() or self._catch_up():
+        if screen.focus_manager.reveal_step() or self._start_due_setup_steps():
             return
-        if state.statuses[step.id].prepared and offer_own_cluster(console, step, again=True):
+        if state.statuses[step.id].prepared and offer_lab_reset(console, step, again=True):
             return
         runs = self._session.task_runner.runs
         decision = decide_run(state, step, runs.get(step.id))
@@ -150,7 +150,7 @@ class StepController(LessonController):
             is_read_only=session.state.read_only,
             is_optional=step.optional and not status.done,
             is_concealed=view.concealed,
-            is_asked=view.is_asking,
+            is_from_memory=view.is_from_memory,
             is_command_visible=view.is_command_visible,
             is_in_field=view.is_in_field,
             needs_answer=run is not None and run.question(status) in ("change", "without"),
@@ -179,11 +179,11 @@ class StepController(LessonController):
         """Handle Enter: scroll, reveal or run the command, or continue to the next page."""
         screen = self._screen
         # The key can arrive before the page has shown its command.
-        page = replace(self.read_page(), is_asked=bool(screen.find_command().asked))
+        page = replace(self.read_page(), is_from_memory=bool(screen.find_command().asked))
         action = decide_enter(page)
         if action == "show page":
             screen.focus_manager.reveal_step()
-        elif action != "nothing" and not offer_own_cluster(screen.console, self._step):
+        elif action != "nothing" and not offer_lab_reset(screen.console, self._step):
             self._carry_out(action)
 
     def _carry_out(self, action: EnterAction) -> None:
@@ -209,7 +209,7 @@ class StepController(LessonController):
 
     def _waits_for_setup(self) -> bool:
         """Start the setup steps that are due, and return whether the step's command has to wait for them."""
-        return self._session.setup_steps.hold_enter(self._step) or self._catch_up()
+        return self._session.setup_steps.debounce_enter(self._step) or self._start_due_setup_steps()
 
     def edit_command(self) -> None:
         """Edit the command, then run it."""
@@ -220,11 +220,11 @@ class StepController(LessonController):
         if card is None or not card.editable:
             self._screen.show_notice("Only commands can be edited.")
             return
-        if self._catch_up():
+        if self._start_due_setup_steps():
             return
         self._screen.reveal_command()
         target = self._session.state.get_target(self._step)
-        edited = await self._screen.console.push_screen_wait(EditCommand(target.who, target.command))
+        edited = await self._screen.console.push_screen_wait(EditCommandDialog(target.who, target.command))
         if edited is not None and self._session.task_runner.run_step(self._step.id, RunOptions(command=edited)):
             self._screen.show_state()
 
@@ -257,16 +257,16 @@ class StepController(LessonController):
 
     def enter_shell(self) -> None:
         """Focus a shell on the node of the step."""
-        self._catch_up()
+        self._start_due_setup_steps()
         self._screen.query_one(ShellArea).enter()
 
     def insert_command(self) -> None:
         """Insert the step's command at the prompt of a shell."""
-        self._catch_up()
+        self._start_due_setup_steps()
         self._screen.reveal_command()
         self._screen.query_one(ShellArea).insert_command()
 
-    def _catch_up(self) -> bool:
+    def _start_due_setup_steps(self) -> bool:
         return self._session.setup_steps.catch_up(self._step, self._screen.console.prepare_lesson)
 
     def _start_worker(self, work: Callable[[], Awaitable[None]], name: str) -> None:

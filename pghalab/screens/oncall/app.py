@@ -85,7 +85,7 @@ class NightApp(ScratchLabApp):
             self._open_above(top, IncidentScreen(session, session.shell))
         elif phase == "awake" and isinstance(top, EndingScreen):
             self.close_screens_above(screens[-2])
-        elif phase not in ("evening", "awake") and isinstance(top, (NightPreparationScreen, IncidentScreen)):
+        elif phase not in ("preparing", "awake") and isinstance(top, (NightPreparationScreen, IncidentScreen)):
             self._open_above(top, EndingScreen(session))
         else:
             top.show()
@@ -104,7 +104,7 @@ class NightApp(ScratchLabApp):
 
         if self.is_leaving:
             return
-        if self.session.attempt.phase in ("evening", "over"):
+        if self.session.attempt.phase in ("preparing", "over"):
             leave()
         elif not isinstance(self.screen, Confirm):
             self.push_screen(Confirm("Leave the night? It ends without a result.", "Leave", danger=True), leave)

@@ -119,7 +119,7 @@ class GuessDialog(FormDialog[int]):
 class PlayHelp(HelpScreen):
     """The help, with an explanation of the three Patroni settings above the table of keys."""
 
-    def compose_first(self) -> ComposeResult:
+    def compose_introduction(self) -> ComposeResult:
         """Create a sentence for each setting."""
         for name, meaning in _MEANINGS_BY_SETTING.items():
             yield Static(plain(f"{name}: ", "bold") + plain(meaning))

@@ -19,12 +19,12 @@ from textual.content import Content
 from textual.screen import Screen
 
 from pghalab.cluster.map.overlay import Overlay
-from pghalab.cluster.primaries import find_writers
+from pghalab.cluster.primaries import find_writable_servers
 from pghalab.cluster.tables import Cell
 from pghalab.cluster.write_status import describe_writes
-from pghalab.play.jobs import Jobs
+from pghalab.play.history import find_answered_question
+from pghalab.play.jobs import JobQueue
 from pghalab.play.moves import MOVES, Move
-from pghalab.play.notebook import find_answered_question
 from pghalab.play.observation import find_leader
 from pghalab.play.playground import Playground
 from pghalab.play.results import describe_guess
@@ -52,7 +52,7 @@ class PlaygroundScreen(Screen[None]):
     BINDINGS: ClassVar[list[BindingType]] = bindings("play")
     AUTO_FOCUS = ""
 
-    def __init__(self, playground: Playground, jobs: Jobs, *, is_presenting: bool) -> None:
+    def __init__(self, playground: Playground, jobs: JobQueue, *, is_presenting: bool) -> None:
         super().__init__()
         self._playground = playground
         self._jobs = jobs
@@ -113,7 +113,7 @@ class PlaygroundScreen(Screen[None]):
             question = find_answered_question(experiment)
         title = plain("What if?" if question is None else question.text, "bold")
         writes = describe_writes(self._playground.cluster)
-        if len(find_writers(self._playground.cluster.nodes.value or ())) > 1:
+        if len(find_writable_servers(self._playground.cluster.nodes.value or ())) > 1:
             writes = Cell("split brain", "bad", "bad", bold=True)
         status = Content() if writes is None else cell_content(writes)
         gap = self.size.width - PADDING_COLUMNS - title.cell_length - status.cell_length

@@ -10,8 +10,8 @@ from itertools import chain, cycle
 
 from pghalab.cluster.tables import Cell, Line, measure_line
 from pghalab.play.experiment import Experiment
+from pghalab.play.history import ExperimentHistory, find_answered_question
 from pghalab.play.moves import LESSON_TITLES
-from pghalab.play.notebook import Notebook, find_answered_question
 from pghalab.play.results import (
     ExperimentResult,
     describe_cost,
@@ -28,7 +28,9 @@ MIN_BAR_COLUMNS = 12
 _SHADES = (Cell("█", "warn"), Cell("▓", "bad"), Cell("▒", "accent"), Cell("░"))
 
 
-def draw_result(experiment: Experiment, result: ExperimentResult, notebook: Notebook, width: int) -> list[Line]:
+def draw_result(
+    experiment: Experiment, result: ExperimentResult, notebook: ExperimentHistory, width: int
+) -> list[Line]:
     """Return the lines of a result. The first one can be longer than `width`."""
     question = find_answered_question(experiment)
     lesson = result.lesson

@@ -20,12 +20,12 @@ if TYPE_CHECKING:
     from pghalab.lab.snapshots.store import SnapshotInfo
 
 
-def is_built_beyond(state: SessionState, step: Step) -> bool:
+def is_prebuilt_from(state: SessionState, step: Step) -> bool:
     """Return whether pghalab has already run any building step from `step` on, which the user has yet to do.
 
     The result is False for a step outside the building lessons.
     """
-    if state.read_only or not (ahead := _list_ahead(state.course, step)):
+    if state.read_only or not (ahead := _list_building_steps_from(state.course, step)):
         return False
     lesson = state.course.lesson_of(step.id)
     own = state.steps
@@ -41,7 +41,7 @@ def is_built_beyond(state: SessionState, step: Step) -> bool:
 
 def find_snapshot(course: Course, lesson: Lesson, snapshots: Sequence[SnapshotInfo]) -> SnapshotInfo | None:
     """Return the newest snapshot from before a building lesson, in which no command from that lesson on has run."""
-    ahead = {step.id for step in _list_ahead(course, lesson.steps[0]) if step.kind.acts}
+    ahead = {step.id for step in _list_building_steps_from(course, lesson.steps[0]) if step.kind.acts}
     for snapshot in reversed(snapshots):
         done = snapshot.place.done
         if snapshot.before == lesson.id and done is not None and ahead.isdisjoint(course.update_saved_ids(done)):
@@ -49,12 +49,12 @@ def find_snapshot(course: Course, lesson: Lesson, snapshots: Sequence[SnapshotIn
     return None
 
 
-def list_lasting_steps(runner: Runner) -> set[str]:
+def list_steps_staying_done(runner: Runner) -> set[str]:
     """Return the steps that stay done when the cluster is replaced, because no other lesson relies on their effect."""
-    return lesson_progress.list_lasting_steps(runner.progress, runner.course)
+    return lesson_progress.list_surviving_steps(runner.progress, runner.course)
 
 
-def _list_ahead(course: Course, step: Step) -> list[Step]:
+def _list_building_steps_from(course: Course, step: Step) -> list[Step]:
     """Return `step` and all later steps of the building lessons; none if `step` is not in a building lesson."""
     steps = [other for lesson in find_building_lessons(course) for other in lesson.steps]
     return steps[steps.index(step) :] if step in steps else []

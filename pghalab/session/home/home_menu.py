@@ -118,7 +118,7 @@ class HomeMenu:
     ) -> list[list[HomeEntry]]:
         """Return the lines in sections. Without `has_routes`, no routes are offered."""
         course = self._course
-        ways = self._list_ways() if has_routes else []
+        ways = self._list_route_entries() if has_routes else []
         on_call = [_describe_nights(nights)] if nights else []
         # Its results refer to the built-in lessons.
         play = [_PLAY] if has_play and course.definition.id == BUILTIN else []
@@ -186,7 +186,7 @@ class HomeMenu:
             return HomeEntry(START, "Choose a route", summary=f"“{route.title}” is done")
         return HomeEntry(START, "Review", summary="All lessons are done")
 
-    def _list_ways(self) -> list[HomeEntry]:
+    def _list_route_entries(self) -> list[HomeEntry]:
         """Return lines for the first failure and each route, and for the whole course if the user is on a route."""
         course = self._course
         ways = []
@@ -195,12 +195,12 @@ class HomeMenu:
             summary = "Kill the leader, watch another take over"
             ways.append(replace(lesson, key="failure:", title="See a failover", summary=summary, number=None))
         for name, route in course.definition.routes.items():
-            ways.append(self._describe_way(name, route.title, route.summary, course.find_route(name)))
+            ways.append(self._describe_route_entry(name, route.title, route.summary, course.find_route(name)))
         if self._state.route in course.definition.routes:
-            ways.append(self._describe_way("", "Everything", "", course.find_route("")))
+            ways.append(self._describe_route_entry("", "Everything", "", course.find_route("")))
         return ways
 
-    def _describe_way(self, route: str, title: str, summary: str, lessons: Sequence[Lesson]) -> HomeEntry:
+    def _describe_route_entry(self, route: str, title: str, summary: str, lessons: Sequence[Lesson]) -> HomeEntry:
         entry = self._describe_lessons(f"route:{route}", title, lessons)
         return replace(entry, summary=summary or entry.summary, progress=None)
 
@@ -225,7 +225,7 @@ class HomeMenu:
         text = self._state.text
         state, label = lesson_state(lesson, self._steps, self._skipped)
         if state in ("unseen", "todo"):
-            summary = self._describe_option(lesson)
+            summary = self._get_optional_label(lesson)
         elif label == "done":
             summary = ""
         else:
@@ -244,7 +244,7 @@ class HomeMenu:
             contents=tuple(steps),
         )
 
-    def _describe_option(self, lesson: Lesson) -> str:
+    def _get_optional_label(self, lesson: Lesson) -> str:
         """Return the label `optional` for an optional lesson, or an empty string.
 
         A part with only optional lessons gets no labels, because it may still be what the user came for.

@@ -46,7 +46,7 @@ from pghalab.session.shells.shell_commands import ShellCommand, ShellCommandPars
 from pghalab.session.state import SessionState
 from pghalab.session.steps.exercise_log import ExerciseLog
 from pghalab.session.steps.step_watcher import OPEN_STEP_INTERVAL, StepWatcher
-from pghalab.session.task_runner import Background, TaskRunner, compare_output
+from pghalab.session.task_runner import BackgroundTasks, TaskRunner, compare_output
 
 if TYPE_CHECKING:
     from pghalab.course.journal import Journal
@@ -70,7 +70,7 @@ class CommandTracker:
         state: SessionState,
         task_runner: TaskRunner,
         step_watcher: StepWatcher,
-        background: Background,
+        background: BackgroundTasks,
         cluster_watcher: ClusterWatcher,
     ) -> None:
         self._state = state
@@ -139,7 +139,7 @@ class CommandTracker:
         self._expected[step_id] = target
         self._exercise_log.note_inserted(step_id)
 
-    def judge_unseen(self, step: Step) -> None:
+    def judge_untracked_command(self, step: Step) -> None:
         """Decide by its checks whether a step is done after a command that its shell did not report."""
         backend = self._state.backend
         if backend is None:
@@ -155,7 +155,7 @@ class CommandTracker:
         """Return the step's own command if it runs in a shell now."""
         for parser in self._terminals:
             command = parser.running
-            if command is not None and command.step == step.id and _is_own(step, command):
+            if command is not None and command.step == step.id and _matches_step_command(step, command):
                 return command
         return None
 
@@ -165,7 +165,7 @@ class CommandTracker:
             return True
         running = self.running_command()
         # The output of a dialogue is checked while it is open.
-        if running is None or running.is_dialogue or not step.reads_output:
+        if running is None or running.is_interactive or not step.reads_output:
             return False
         return running.command.partition(" ")[0] in step.kind.target.command.split()
 
@@ -188,9 +188,11 @@ class CommandTracker:
             target = state.get_target(open_step)
             complete_target = None if find_placeholders(target.node, target.command) else target
             command.step_target = self._expected.get(step, complete_target)
-            if not (command.is_navigation or _is_own(open_step, command) or _is_part(command, target.command)):
+            if not (
+                command.is_navigation or _matches_step_command(open_step, command) or _is_part(command, target.command)
+            ):
                 state.backend.runner.evaluator.manual_completion.command_typed(step)
-        if step and command.is_dialogue:
+        if step and command.is_interactive:
             self._background.spawn(self._follow_dialogue(step, command), "following a dialogue")
         if step and not state.is_done(step):
             candidates = [*self._candidates.get(step, []), command]
@@ -225,7 +227,7 @@ class CommandTracker:
         if command.step and command.step != step:
             # The user has opened another step while the command ran.
             with suppress(KeyError):
-                if _is_own(state.course.step(command.step), command):
+                if _matches_step_command(state.course.step(command.step), command):
                     step = command.step
             if step != command.step:
                 command.step_target = None
@@ -286,7 +288,7 @@ class CommandTracker:
         self._step_watcher.command_ended(step)
         whole = matching
         if whole is None and is_right_shell:
-            whole = self._find_own_command(step, command)
+            whole = self._find_step_command(step, command)
         if whole is None and self._find_refusal(step_id, command):
             whole = command
         # Before its fault exists, the checks of an exercise pass whatever was typed.
@@ -394,7 +396,7 @@ class CommandTracker:
         ]
         return before[: before.index(command)] if command in before else []
 
-    def _find_own_command(self, step: Step, command: ShellCommand) -> ShellCommand | None:
+    def _find_step_command(self, step: Step, command: ShellCommand) -> ShellCommand | None:
         """Return the command if it is the step's own, joined with the earlier lines that belong to it."""
         lines = [command]
         before = self._preceding(step, command)
@@ -492,14 +494,14 @@ class CommandTracker:
             command
             for command in self._candidates.pop(step_id, [])
             if now - command.until <= patience
-            and (command is matching or _is_own(step, command) or not command.is_navigation)
+            and (command is matching or _matches_step_command(step, command) or not command.is_navigation)
         ]
         if not candidates:
             _save_typed_command(backend.runner.progress, step_id, None)
             return
 
         def rank(command: ShellCommand) -> tuple[bool, bool, bool, float]:
-            return command is matching, _is_own(step, command), bool(command.ended), command.until
+            return command is matching, _matches_step_command(step, command), bool(command.ended), command.until
 
         completed_by = max(candidates, key=rank)
         _save_typed_command(backend.runner.progress, step_id, completed_by)
@@ -512,7 +514,7 @@ class CommandTracker:
         """Make a typed command the step's last run, and return it."""
         run = LiveRun.restore(replace(command, step=step.id), fails=step.kind.fails)
         # A different command may complete the step too.
-        is_own = _is_own(step, command)
+        is_own = _matches_step_command(step, command)
         run.is_own = is_own
         if is_own:
             _, run.command = describe_typed_command(step, command)
@@ -548,7 +550,7 @@ def _list_possible_outputs(step: Step, command: ShellCommand) -> list[str]:
     if command.may_have_echo:
         outputs.append(command.read_without_echo())
         # Text that was typed into another command, such as `cat`, must not complete the step.
-        if _is_own(step, command):
+        if _matches_step_command(step, command):
             outputs.append(command.read_with_echo())
     if paged := command.read_paged():
         outputs.append(paged)
@@ -562,7 +564,7 @@ def _stops_step(step: Step, command: ShellCommand) -> bool:
     return bool(command.status or find_patronictl_refusal(step, command.command, command.output))
 
 
-def _is_own(step: Step, command: ShellCommand) -> bool:
+def _matches_step_command(step: Step, command: ShellCommand) -> bool:
     """Return whether a command is the step's own, as it was when the command began."""
     return _is_step_command(step, command.step_target, command.command)
 

@@ -66,7 +66,7 @@ def is_misplaced(step: Step, target: CommandTarget, command: ShellCommand) -> bo
 
 def may_count_anywhere(step: Step, command: ShellCommand) -> bool:
     """Return whether a command may complete its step from another node, so that the checks have to decide first."""
-    return step.reads_output or step.kind.exercise or command.is_dialogue
+    return step.reads_output or step.kind.exercise or command.is_interactive
 
 
 def _list_words(command: str) -> set[str]:

@@ -10,12 +10,12 @@ from collections.abc import Awaitable, Callable
 from typing import Literal
 
 from pghalab.lab.types import LabError, Listener, Node, Terminal, User
-from pghalab.session.events import Bus, ShellClosed, ShellLost, ShellMarked, ShellOpened
+from pghalab.session.events import Bus, ShellClosed, ShellLost, ShellOpened, ShellTrackingChanged
 from pghalab.session.shells.command_tracker import CommandTracker
 from pghalab.session.shells.link_watcher import LinkWatcher
 from pghalab.session.shells.shell_commands import ShellCommand
 from pghalab.session.state import SessionState
-from pghalab.session.task_runner import Background
+from pghalab.session.task_runner import BackgroundTasks
 from pghalab.text import one_line
 
 ShellState = Literal["opening", "open", "lost", "closed"]
@@ -24,7 +24,7 @@ MAX_UNSENT_BYTES = 64 * 1024
 """Bytes that may be typed before a shell is open."""
 LINK_REPORT_SECONDS = 2.0
 """Seconds to wait for the report of a lost SSH connection after a shell ended without an exit status."""
-LEFT_BEHIND = (
+RESET_TERMINAL_MODES = (
     b"\x1b\\\x1b7\x1b[?1049l"
     b"\x1b[?1000l\x1b[?1002l\x1b[?1003l\x1b[?1004l\x1b[?1006l\x1b[?2004l\x1b[?25h\x1b[?1l\x1b>\x1b[0m"
 )
@@ -64,7 +64,7 @@ class Shell:
         self._bus = bus
         self._links = links
         self._terminal: Terminal | None = None
-        self._parser = command_tracker.create_parser(lambda reason: bus.publish(ShellMarked(number, reason)))
+        self._parser = command_tracker.create_parser(lambda reason: bus.publish(ShellTrackingChanged(number, reason)))
         self._task: asyncio.Task[None]
         self._unsent = b""
         self._unanswered = 0
@@ -120,7 +120,7 @@ class Shell:
         reason = self.reason or "the shell has ended."
         return reason if reason.startswith(f"{self.node}: ") else f"{self.node}: {reason}"
 
-    def start(self, node: Node, background: Background, on_closed: Callable[[], object]) -> None:
+    def start(self, node: Node, background: BackgroundTasks, on_closed: Callable[[], object]) -> None:
         """Open the shell in the background. `on_closed` is called before ShellClosed is published."""
         self._task = background.spawn(self._run_until_closed(node), f"a shell on {self.node}")
         self._task.add_done_callback(lambda _: self._finish(on_closed))
@@ -241,14 +241,14 @@ class Shell:
         message = f"\r\n[pghalab: connection to this shell lost: {one_line(self.reason)}]\r\n"
         if unconfirmed:
             message += f"[pghalab: the last {unconfirmed} bytes you typed may not have arrived]\r\n"
-        await _wait_if_needed(self._draw(LEFT_BEHIND + (b"" if self._quiet else message.encode())))
+        await _wait_if_needed(self._draw(RESET_TERMINAL_MODES + (b"" if self._quiet else message.encode())))
         return True
 
 
 class Shells:
     """All shells of the console."""
 
-    def __init__(self, state: SessionState, background: Background, command_tracker: CommandTracker) -> None:
+    def __init__(self, state: SessionState, background: BackgroundTasks, command_tracker: CommandTracker) -> None:
         self._state = state
         self._background = background
         self._command_tracker = command_tracker

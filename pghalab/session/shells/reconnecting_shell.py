@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from pghalab.lab.types import LabError, Listener, Node, Terminal
 from pghalab.session.shells.member_table import MemberTableFilter
-from pghalab.session.shells.open_shells import LEFT_BEHIND, MAX_UNSENT_BYTES
+from pghalab.session.shells.open_shells import MAX_UNSENT_BYTES, RESET_TERMINAL_MODES
 from pghalab.session.shells.shell_commands import ShellCommandParser
 from pghalab.text import one_line
 
@@ -100,7 +100,7 @@ class ReconnectingShell:
                 return await terminal.wait()
         finally:
             self._terminal = None
-            self._display.draw(self._tables.flush() + LEFT_BEHIND + b"\r\n")
+            self._display.draw(self._tables.flush() + RESET_TERMINAL_MODES + b"\r\n")
             await terminal.close()
 
     def _forward(self, data: bytes) -> Awaitable[object] | None:

@@ -85,7 +85,7 @@ class ShellCommand(Run):
     """The end of the output, which may be the start of a sequence that switches the screen."""
 
     @property
-    def is_dialogue(self) -> bool:
+    def is_interactive(self) -> bool:
         """Whether the command is interactive, as `psql` and `patronictl switchover` are."""
         return bool(_DIALOGUE.search(self.command))
 
@@ -114,7 +114,7 @@ class ShellCommand(Run):
 
         The middle of a long output is omitted, and so is the echo of input, except for an interactive command.
         """
-        return self.read_with_echo() if self.is_dialogue else self.read_without_echo()
+        return self.read_with_echo() if self.is_interactive else self.read_without_echo()
 
     def read_with_echo(self) -> str:
         """Return the cleaned output, including the echo of all input."""
@@ -252,7 +252,7 @@ class ShellCommandParser:
                     # The keys of an editor are neither echoed nor commands.
                     return
                 running.add_input(text[:MAX_TYPED_AHEAD_CHARACTERS])
-                if running.is_dialogue:
+                if running.is_interactive:
                     return
             if "\n" in text:
                 self._set_untracked(self._find_untracked_reason())

@@ -81,7 +81,7 @@ class ExerciseLog:
         progress.save()
 
 
-def list_own_commands(state: SessionState, step: Step) -> list[tuple[str, str]]:
+def list_typed_commands(state: SessionState, step: Step) -> list[tuple[str, str]]:
     """Return the shell and the text of the last commands that were typed for an exercise, once it is done."""
     if not state.is_done(step.id):
         return []

@@ -60,14 +60,14 @@ class ProgressActions:
         self._state.bus.publish(StepOpened(step_id))
 
     def _open_step(self, runner: Runner, step_id: str) -> None:
-        if self._state.is_at_place(step_id):
+        if self._state.is_in_working_lesson(step_id):
             runner.progress.last = step_id
         runner.show_step(step_id)
         self._task_runner.restore_run(runner, step_id, runner.get_recorded_run(step_id))
         if step_id not in self._task_runner.runs:
             self._task_runner.restore_run(runner, step_id, _find_interrupted_run(runner, step_id))
 
-    def set_place(self, step_id: str) -> None:
+    def set_position(self, step_id: str) -> None:
         """Save this step as the user's position."""
 
         def save(runner: Runner) -> None:
@@ -78,16 +78,16 @@ class ProgressActions:
     def work_on(self, step_id: str) -> None:
         """Move the user's position into a step's lesson: to the open step if it is there, else to `step_id`."""
         state = self._state
-        if state.is_at_place(step_id):
+        if state.is_in_working_lesson(step_id):
             return
         current = state.current_step
         is_open = bool(current) and state.course.lesson_of(current) is state.course.lesson_of(step_id)
-        self.set_place(current if is_open else step_id)
+        self.set_position(current if is_open else step_id)
 
     def move_on(self, step_id: str, page_id: str) -> None:
         """Advance the user's position from a step to the next page, unless they are only browsing that lesson."""
-        if self._state.find_way_back(step_id) is None:
-            self.set_place(page_id)
+        if self._state.find_return_position(step_id) is None:
+            self.set_position(page_id)
 
     def _on_event(self, event: SessionEvent) -> None:
         """Move the user's position to the open lesson once they run a step, type its command, or answer a question."""
@@ -118,14 +118,14 @@ class ProgressActions:
             next_open = next_step(state.course, state.steps, "", state.skipped, route)
             if next_open is not None:
                 _, step = next_open
-                self.set_place(step.id)
+                self.set_position(step.id)
 
     def mark_read(self, step_id: str) -> None:
         """Mark a step as read."""
         if not self._state.read_only and not self._state.is_done(step_id):
             self._save(step_id, lambda runner: runner.tracker.complete(step_id), done=True)
 
-    def pass_page(self, step: Step) -> None:
+    def complete_page_on_leave(self, step: Step) -> None:
         """Mark a page as done when the user leaves it, if it has nothing to do.
 
         That applies to a text, to a question that an earlier estimate has replaced, and to the image build if pghalab

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import replace
 
-from pghalab.course.by_heart import can_recall, find_listed, list_practised
+from pghalab.course.by_heart import can_recall, find_recallable_command, list_practised_forms
 from pghalab.course.command_lines import split_commands
 from pghalab.course.models import Step
 from pghalab.course.run import Run
@@ -22,11 +22,11 @@ def save_typed(state: SessionState, step: Step, run: Run) -> None:
         return
     progress = state.backend.runner.progress
     record = progress.record(step.id)
-    record.by_heart = sorted({*record.by_heart, *list_practised(state.course.definition.by_heart, run.command)})
+    record.by_heart = sorted({*record.by_heart, *list_practised_forms(state.course.definition.by_heart, run.command)})
     progress.save()
 
 
-def ask_for_known(state: SessionState, step: Step, command: StepCommand) -> StepCommand:
+def hide_known_commands(state: SessionState, step: Step, command: StepCommand) -> StepCommand:
     """Return a step's command with `asked` set to its parts that the user has already typed at another step.
 
     Typing them at this step does not count, or the command would vanish after an attempt on the wrong node.
@@ -36,7 +36,7 @@ def ask_for_known(state: SessionState, step: Step, command: StepCommand) -> Step
     by_heart = state.course.definition.by_heart
     asked = {}
     for part in split_commands(command.text):
-        listed = find_listed(by_heart, step, part)
+        listed = find_recallable_command(by_heart, step, part)
         if listed and can_recall(listed, part, _list_typed_elsewhere(state, step)):
             asked[part] = by_heart[listed]
     # One purpose cannot stand for two different commands.

@@ -163,11 +163,11 @@ class SetupStepQueue:
         is_done = bool(started) and all(self._state.is_done(step.id) for step in started)
         return SetupProgress(started[-1], "done") if is_done else None
 
-    def leads_to(self, page: Step, step_id: str) -> bool:
+    def is_setup_for(self, page: Step, step_id: str) -> bool:
         """Return whether a step was started as a setup step for a page."""
         return page.id == self._page_id and step_id in self._step_ids
 
-    def hold_enter(self, page: Step) -> bool:
+    def debounce_enter(self, page: Step) -> bool:
         """Note an Enter that would run a command, and return whether to ignore it.
 
         A user who waits for setup steps tends to press Enter again, and the next command may kill the leader.
@@ -178,7 +178,7 @@ class SetupStepQueue:
         self._enter_held_on = page.id if is_held else ""
         return is_held
 
-    def has_held_enter(self, page: Step) -> bool:
+    def has_ignored_enter(self, page: Step) -> bool:
         """Return whether the last Enter on a page was ignored."""
         return page.id == self._enter_held_on and not self._state.is_done(page.id)
 

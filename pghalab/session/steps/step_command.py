@@ -46,7 +46,7 @@ def find_command(state: SessionState, step: Step, run: LiveRun | None, running: 
     target = state.get_target(step)
     if not target.command:
         return StepCommand()
-    placeholders = (*PLACEHOLDERS, *state.course.keeping_steps)
+    placeholders = (*PLACEHOLDERS, *state.course.capturing_steps)
     unknown = sorted(find_placeholders(target.node, target.command).intersection(placeholders))
     setup_steps = list_due_setup_steps(state, state.course.lesson_of(step.id), step) if unknown else []
     coming = {name for work in setup_steps for name in work.keeps}

@@ -16,9 +16,9 @@ from pghalab.course.events import explain
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.running.evaluator import is_node_slow
-from pghalab.course.running.preparation import find_condition, needs_lab
+from pghalab.course.running.preparation import find_precondition, needs_lab
 from pghalab.course.steps import WaitStep
-from pghalab.lab.polling import Backoff, rest_after
+from pghalab.lab.polling import Backoff, sleep_after_attempt
 from pghalab.session.backend import Backend
 from pghalab.session.events import (
     ClusterUpdated,
@@ -191,7 +191,7 @@ class StepWatcher:
             await self.check_open_step(backend)
             await self.check_undecided_steps(backend)
             # A learner waits for the next check, so the pause is short.
-            await rest_after(began, 0, MAX_PAUSE_SECONDS, factor=1)
+            await sleep_after_attempt(began, 0, MAX_PAUSE_SECONDS, factor=1)
 
     def _expects_effect(self) -> bool:
         """Return whether the open step may finish by itself: its command has just ended, or it is a wait step."""
@@ -250,7 +250,7 @@ class StepWatcher:
             await backend.runner.recognise_cluster()
         if (unfinished := self._state.find_blocking_lesson(lesson)) is not None:
             return self._state.text(f"The lesson “{unfinished.title}” is unfinished")
-        condition = find_condition(self._state.course, lesson)
+        condition = find_precondition(self._state.course, lesson)
         if condition is None or has_begun(backend.runner.progress, lesson):
             return ""
         results = await backend.runner.check_condition(condition)

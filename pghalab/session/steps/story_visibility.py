@@ -27,10 +27,10 @@ def is_story_secret(state: SessionState) -> bool:
     if isinstance(step.kind, (QuestionStep, EstimateStep)) and not state.is_done(step.id):
         return True
     steps = state.course.lesson_of(step.id).steps
-    return any(_is_open_riddle(state, steps[index:]) for index in range(len(steps)))
+    return any(_has_unanswered_failure_question(state, steps[index:]) for index in range(len(steps)))
 
 
-def _is_open_riddle(state: SessionState, steps: Sequence[Step]) -> bool:
+def _has_unanswered_failure_question(state: SessionState, steps: Sequence[Step]) -> bool:
     """Return whether `steps[0]` is a hidden script that causes a failure, and a question about it is unanswered."""
     cause = steps[0]
     if not (cause.disrupts and cause.kind.is_setup):

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from textual.content import Content
 
 from pghalab.course.events import CheckResult
-from pghalab.course.goals import Goal, list_goals, list_other_failures
+from pghalab.course.goals import Goal, list_failures_without_goal, list_goals
 from pghalab.course.models import Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.running.failure_messages import MAX_EXPECTED_CHARACTERS
@@ -107,7 +107,7 @@ class ChecksView(StableStatic):
         if not status.done:
             is_due = all(goal.reached for goal in goals) or not (untried or running)
             sign = Content.styled("! ", WARN)
-            others = explain(list_other_failures(step, status), is_due=is_due)
+            others = explain(list_failures_without_goal(step, status), is_due=is_due)
             self.lines += [GoalLine(sign, reason) for reason in others]
         self.display = True
         self._wrap_rows()
@@ -130,25 +130,25 @@ class ChecksView(StableStatic):
         expected: int,
         running: bool = False,
         untried: bool = False,
-        why_none: str = "",
+        no_check_reason: str = "",
         brief: bool = False,
     ) -> None:
         """Show the last results of a step's checks; `expected` is the number of checks.
 
-        `untried`: the step was never run. `why_none`: the reason why the step has no checks. `brief`: show only how
-        many checks pass, and the custom messages of the others, because a finding could give away the solution.
+        `untried`: the step was never run. `no_check_reason`: the reason why the step has no checks. `brief`: show only
+        how many checks pass, and the custom messages of the others, because a finding could give away the solution.
         """
         self.lines = []
         self._shows_goals = False
         if not expected:
-            self.display = bool(why_none)
-            self.set_text(Content.assemble(("No check: ", QUIET), plain(why_none, QUIET)))
+            self.display = bool(no_check_reason)
+            self.set_text(Content.assemble(("No check: ", QUIET), plain(no_check_reason, QUIET)))
             return
         self.display = True
         text = _list_checks(status, expected, running=running, untried=untried)
         if brief:
             heading = text.split("\n")[0]
-            text = Content("\n").join([heading, *_list_own_words(status)])
+            text = Content("\n").join([heading, *_list_custom_messages(status)])
         self.lines = [GoalLine(Content(""), line) for line in text.split("\n")]
         self.set_text(text)
 
@@ -203,7 +203,7 @@ def _list_observations(same: Sequence[CheckResult]) -> list[Content]:
     ]
 
 
-def _list_own_words(status: StepStatus) -> list[Content]:
+def _list_custom_messages(status: StepStatus) -> list[Content]:
     texts = dict.fromkeys(result.actual for result in status.results if result.is_reworded)
     return [Content.assemble(("○ not yet  ", QUIET), plain(text)) for text in texts]
 

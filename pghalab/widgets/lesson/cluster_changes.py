@@ -9,7 +9,7 @@ from textual.app import ComposeResult
 from textual.containers import Vertical
 from textual.content import Content
 
-from pghalab.cluster.map.summary import draw_changes
+from pghalab.cluster.map.summary import draw_activity
 from pghalab.cluster.models import ClusterState
 from pghalab.theme import line_content
 from pghalab.widgets.common import StableStatic
@@ -31,7 +31,7 @@ class ClusterChanges(Vertical):
 
     def show(self, cluster: ClusterState, width: int) -> int:
         """Show the changes, and return the number of their rows."""
-        lines = draw_changes(cluster, width - self.styles.padding.width)
+        lines = draw_activity(cluster, width - self.styles.padding.width)
         self.query_one(StableStatic).set_text(Content("\n").join(map(line_content, lines)))
         return len(lines)
 

@@ -13,7 +13,7 @@ from textual.geometry import Size
 from textual.selection import Selection
 from textual.widgets import Static
 
-from pghalab.course.captured_values import name_value
+from pghalab.course.captured_values import describe_placeholder
 from pghalab.course.command_lines import split_commands
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.text import clean
@@ -28,16 +28,19 @@ _UNKNOWN = re.compile(r"<([a-z_]+)>")
 """The placeholder for a value that is not known yet, such as `<old_leader>`."""
 
 
-def name_unknown(text: str) -> str:
+def spell_out_placeholders(text: str) -> str:
     """Return a text with its placeholders spelled out: `postgres@<old_leader>` becomes `postgres on the old leader`."""
-    return _UNKNOWN.sub(lambda match: name_value(match[1]), text.replace("@<", " on <"))
+    return _UNKNOWN.sub(lambda match: describe_placeholder(match[1]), text.replace("@<", " on <"))
 
 
 def _format_command(text: str, *, has_unknown: bool) -> Content:
     """Return a command whose spelled-out placeholders are highlighted, because they must not be typed literally."""
     pieces = _UNKNOWN.split(text) if has_unknown else [text]
     return Content.assemble(
-        *((name_value(piece), f"italic underline {WARN}") if index % 2 else piece for index, piece in enumerate(pieces))
+        *(
+            (describe_placeholder(piece), f"italic underline {WARN}") if index % 2 else piece
+            for index, piece in enumerate(pieces)
+        )
     )
 
 
@@ -82,7 +85,7 @@ def _split(command: StepCommand, parts: Sequence[str] = ()) -> list[StepCommand]
 
 def _list_lines(command: StepCommand) -> list[Content]:
     sign = "#" if command.who.startswith("root") else "$"
-    prompt = clean(f"{name_unknown(command.who)} {sign} ") if command.who else ""
+    prompt = clean(f"{spell_out_placeholders(command.who)} {sign} ") if command.who else ""
     if command.text in command.asked:
         text = _format_purpose(command.asked[command.text])
     else:

@@ -22,7 +22,7 @@ from pghalab.widgets.common import TextField
 from pghalab.widgets.keys import bindings, format_keys, keys
 from pghalab.widgets.text import paragraph
 
-HOW = "Type a number and press Enter. No answer is wrong."
+INSTRUCTIONS = "Type a number and press Enter. No answer is wrong."
 _EXAMPLES = {"rows": "a whole number, such as 5 or 1200", "seconds": "a number, such as 5 or 2.5"}
 _MAX_INPUT_CHARACTERS = 20
 _LESSON_ACTIONS = ("lesson.hint", "lesson.skip", "lesson.notes", "lesson.why", "app.repair")
@@ -92,7 +92,7 @@ class EstimateCard(Vertical):
         with Horizontal():
             yield _NumberField(compact=True, max_length=_MAX_INPUT_CHARACTERS)
             yield Static(self.question.unit, classes="unit")
-        yield Static(Content.styled(HOW, QUIET), classes="explain")
+        yield Static(Content.styled(INSTRUCTIONS, QUIET), classes="explain")
 
     def show(self, prediction: Prediction) -> None:
         """Show the user's estimate, and the measured value beside it."""

@@ -18,9 +18,9 @@ from textual.selection import Selection
 from textual.strip import Strip
 
 from pghalab.course.output_diff.models import DiffRow, OutputComparison, RowVerdict, summarize
-from pghalab.widgets.common import Remeasured, ScrollKeys
+from pghalab.widgets.common import RemeasureMixin, ScrollKeys
 from pghalab.widgets.keys import bindings, key
-from pghalab.widgets.lesson.output_layout import Mention, OutputRow, OutputWords, lay_out
+from pghalab.widgets.lesson.output_layout import Mention, OutputRow, OutputSearchTerms, lay_out
 
 MIN_SIDE_BY_SIDE_COLUMNS = 120
 """The width from which expected and actual output are shown side by side."""
@@ -77,7 +77,7 @@ UNLIMITED_ROWS = 10_000
 END = -1
 
 
-class OutputView(ScrollView, ScrollKeys, Remeasured, can_focus=True):
+class OutputView(ScrollView, ScrollKeys, RemeasureMixin, can_focus=True):
     """Shows the lines of an OutputBuffer, and scrolls with new output while the user is at the end."""
 
     DEFAULT_CSS = """
@@ -94,14 +94,14 @@ class OutputView(ScrollView, ScrollKeys, Remeasured, can_focus=True):
         self,
         *,
         wraps: bool = True,
-        words: OutputWords | None = None,
+        words: OutputSearchTerms | None = None,
         id: str | None = None,  # noqa: A002
     ) -> None:
         """`words` select the lines and columns that the step refers to, which are never folded."""
         super().__init__(id=id)
         self._wraps = wraps
         """Whether long lines are wrapped. Otherwise the view scrolls sideways."""
-        self._words = words or OutputWords()
+        self._words = words or OutputSearchTerms()
         self._lines: Sequence[str] = ()
         self._mentions: Sequence[Mention] = ()
         self._rows: Sequence[OutputRow] = ()
@@ -151,7 +151,7 @@ class OutputView(ScrollView, ScrollKeys, Remeasured, can_focus=True):
         """Wrap the lines for another width, and keep the same line at the top."""
         if self._place is None and self._rows:
             self._place = self._top_line
-            self.call_after_refresh(self._restore_place)
+            self.call_after_refresh(self._restore_top_line)
         self._wrap(width)
 
     @property
@@ -163,7 +163,7 @@ class OutputView(ScrollView, ScrollKeys, Remeasured, can_focus=True):
             return END
         return sum(not row.continues for row in self._rows[: self.scroll_offset.y + 1]) - 1
 
-    def _restore_place(self) -> None:
+    def _restore_top_line(self) -> None:
         line = self._place
         self._place = None
         if line == END:
@@ -173,7 +173,7 @@ class OutputView(ScrollView, ScrollKeys, Remeasured, can_focus=True):
             self.scroll_to(y=begins[min(line, len(begins) - 1)], animate=False, immediate=True)
 
     @property
-    def first_named_row(self) -> int:
+    def first_mentioned_row(self) -> int:
         """The index of the first row that the step refers to; 0 if it refers to none."""
         named = {mention.line for mention in self._mentions}
         return next((at for at, row in enumerate(self._rows) if row.line in named), 0)

@@ -52,7 +52,7 @@ class Mention:
 
 
 @dataclass(frozen=True, slots=True)
-class OutputWords:
+class OutputSearchTerms:
     """The search terms with which a step refers to parts of its output."""
 
     words: tuple[str, ...] = ()
@@ -154,7 +154,7 @@ def _find_headings(lines: Sequence[str]) -> list[Mention]:
     return headings if len(headings) <= MAX_MENTIONS else []
 
 
-def find_output_words(lesson: Lesson, step: Step, text: Callable[[str], str] = str) -> OutputWords:
+def find_search_terms(lesson: Lesson, step: Step, text: Callable[[str], str] = str) -> OutputSearchTerms:
     """Return the search terms from a step's text, its `output` checks, and the lesson's estimate questions.
 
     `text` fills in the actual node names.
@@ -166,7 +166,7 @@ def find_output_words(lesson: Lesson, step: Step, text: Callable[[str], str] = s
     patterns = [str(params["matches"]) for params in specs if params.get("matches")]
     questions = [lesson_step.kind for lesson_step in lesson.steps if isinstance(lesson_step.kind, EstimateStep)]
     patterns += [question.pattern for question in questions if question.measured_by == step.id]
-    return OutputWords(
+    return OutputSearchTerms(
         tuple(sorted(words - {""})),
         tuple(text(pattern) for pattern in patterns),
         f" {' '.join(_WORD.findall(clean(prose).lower()))} ",

@@ -23,7 +23,7 @@ from pghalab.theme import BAD, OK, QUIET
 from pghalab.widgets.keys import bindings, label
 from pghalab.widgets.text import paragraph
 
-HOW = "Choose with ↑ ↓ and Enter, or a letter. A wrong answer costs nothing."
+INSTRUCTIONS = "Choose with ↑ ↓ and Enter, or a letter. A wrong answer costs nothing."
 GUESSED = "You estimated this in an earlier lesson."
 
 
@@ -63,7 +63,7 @@ class _Choices(OptionList):
     def action_select(self) -> None:
         """Select the highlighted choice; if there is none, show how to choose."""
         if self.highlighted is None:
-            self.notify(HOW, markup=False, timeout=3)
+            self.notify(INSTRUCTIONS, markup=False, timeout=3)
         super().action_select()
 
 
@@ -102,7 +102,7 @@ class QuestionCard(Vertical):
         yield Static(paragraph(self._text(self.question.text)), classes="question")
         yield _Choices(*(Option(self._choice(index)) for index in range(len(self.question.choices))))
         yield Static(
-            Content.styled(HOW, QUIET),
+            Content.styled(INSTRUCTIONS, QUIET),
             classes="explain",
         )
 
@@ -125,7 +125,11 @@ class QuestionCard(Vertical):
     def watch_earlier_guess(self, guess: Prediction | None) -> None:
         """Show either the estimate or the choices."""
         self.query_one(OptionList).display = guess is None
-        text = Content.styled(HOW, QUIET) if guess is None else paragraph(self._text(f"{GUESSED} {guess.describe()}"))
+        text = (
+            Content.styled(INSTRUCTIONS, QUIET)
+            if guess is None
+            else paragraph(self._text(f"{GUESSED} {guess.describe()}"))
+        )
         self.query_one(".explain", Static).update(text)
 
     def _explain(self, choice: int) -> None:

@@ -40,7 +40,7 @@ Role = Literal["leader", "replica", "dead"]
 
 
 @dataclass(frozen=True, slots=True)
-class FrameRoles:
+class FailoverFrame:
     """The role of each server in one frame."""
 
     roles: dict[str, Role]
@@ -53,7 +53,7 @@ class FrameRoles:
         return "leader" in self.roles.values()
 
 
-def find_moments(recorded: CourseRecording) -> Iterator[FrameRoles]:
+def build_frames(recorded: CourseRecording) -> Iterator[FailoverFrame]:
     """Yield each frame, from before the crash until after another server accepts writes."""
     match = _GAP.search(recorded.steps[STEP].output)
     if match is None:
@@ -61,15 +61,15 @@ def find_moments(recorded: CourseRecording) -> Iterator[FrameRoles]:
     old = match[1]
     new = match[2]
     replicas: dict[str, Role] = dict.fromkeys(recorded.node_names[:3], "replica")
-    yield from (FrameRoles({**replicas, old: "leader"}, cell) for cell in _ORDERS)
-    yield from (FrameRoles({**replicas, old: "dead"}, cell) for cell in _OUTAGE)
-    yield from (FrameRoles({**replicas, old: "dead", new: "leader"}, cell) for cell in _ORDERS)
+    yield from (FailoverFrame({**replicas, old: "leader"}, cell) for cell in _ORDERS)
+    yield from (FailoverFrame({**replicas, old: "dead"}, cell) for cell in _OUTAGE)
+    yield from (FailoverFrame({**replicas, old: "dead", new: "leader"}, cell) for cell in _ORDERS)
 
 
 _LOOKS: dict[Role, tuple[str, str]] = {"leader": ("leader", OK), "replica": ("replica", ""), "dead": ("crashed", BAD)}
 
 
-def draw(moments: list[FrameRoles]) -> Content:
+def draw(moments: list[FailoverFrame]) -> Content:
     """Draw the servers' roles in the last of these frames, and the strip of orders with one cell for each frame."""
     now = moments[-1]
     if not now.accepts_writes:
@@ -99,7 +99,7 @@ class RecordedFailover(Vertical):
 
     def __init__(self) -> None:
         super().__init__()
-        self._moments: list[FrameRoles] = []
+        self._frames: list[FailoverFrame] = []
         self._shown = 0
         self._timer: Timer | None = None
         self._picture = Static()
@@ -114,7 +114,7 @@ class RecordedFailover(Vertical):
     async def on_mount(self) -> None:
         """Read the recording and play it."""
         try:
-            self._moments = await asyncio.to_thread(lambda: list(find_moments(read_recording(SHIPPED))))
+            self._frames = await asyncio.to_thread(lambda: list(build_frames(read_recording(SHIPPED))))
         except LabError as error:
             self._picture.update(plain(str(error), BAD))
             return
@@ -134,12 +134,12 @@ class RecordedFailover(Vertical):
     def _play(self) -> None:
         if self._timer is not None:
             # The console always turns Textual's animations off, so read the user's preference from the environment.
-            self._shown = len(self._moments) - 1 if os.environ.get("TEXTUAL_ANIMATIONS") == "none" else 0
+            self._shown = len(self._frames) - 1 if os.environ.get("TEXTUAL_ANIMATIONS") == "none" else 0
             self._advance()
             self._timer.resume()
 
     def _advance(self) -> None:
         self._shown += 1
-        self._picture.update(draw(self._moments[: self._shown]), layout=False)
-        if self._shown >= len(self._moments) and self._timer is not None:
+        self._picture.update(draw(self._frames[: self._shown]), layout=False)
+        if self._shown >= len(self._frames) and self._timer is not None:
             self._timer.pause()

@@ -22,7 +22,7 @@ from textual.message import Message
 from textual.widget import Widget
 from textual.widgets import Collapsible, Static
 
-from pghalab.actions.console import PLACES
+from pghalab.actions.console import KEY_CONTEXTS
 from pghalab.course.conclusion import Conclusion
 from pghalab.course.diagnostics.typos import TYPO
 from pghalab.course.estimates import Prediction
@@ -44,12 +44,12 @@ from pghalab.widgets.lesson.conclusion import ConclusionView
 from pghalab.widgets.lesson.estimate import EstimateCard, format_predictions
 from pghalab.widgets.lesson.lesson_text import LessonText
 from pghalab.widgets.lesson.output import OutputView
-from pghalab.widgets.lesson.output_layout import find_output_words
+from pghalab.widgets.lesson.output_layout import find_search_terms
 from pghalab.widgets.lesson.paging import find_row, locate_diagrams, stop_at_diagram
 from pghalab.widgets.lesson.question import QuestionCard, QuorumTable, format_answers
 from pghalab.widgets.lesson.step_card import StepCard
 from pghalab.widgets.lesson.step_widgets import create_widget
-from pghalab.widgets.lesson.why import WhyView, find_reasons
+from pghalab.widgets.lesson.why import WhyView, find_common_questions
 from pghalab.widgets.text import paragraph, plain
 
 if TYPE_CHECKING:
@@ -117,7 +117,7 @@ class StepView(KeyScroll, can_focus=True):
         self.concealed = False
         """The command and the fixes are hidden, because they solve an exercise."""
         self._hides_checks = False
-        self.is_asking = False
+        self.is_from_memory = False
         """Whether the command is hidden, so that the learner types it from memory."""
         self.has_typed = False
         """Whether the user has typed a command during this step."""
@@ -213,7 +213,7 @@ class StepView(KeyScroll, can_focus=True):
         if isinstance(step.kind, EstimateStep):
             parts.append(EstimateCard(step.kind, self._text))
         if step.kind.card is not None:
-            named = find_output_words(lesson, step, self._text)
+            named = find_search_terms(lesson, step, self._text)
             parts += [StepCard(step.kind.card, named), ChecksView(), Static("", classes="diagnoses")]
         if step.expect and not step.kind.exercise:
             expected = OutputView(wraps=False)
@@ -228,7 +228,7 @@ class StepView(KeyScroll, can_focus=True):
             parts.append(StableStatic("", classes="answers"))
         if step.after:
             parts.append(LessonText(self._text(step.after), classes="after"))
-        if reasons := find_reasons(self._text(step.notes)):
+        if reasons := find_common_questions(self._text(step.notes)):
             parts.append(WhyView(reasons))
         if step.correction:
             head = ("The tutorial is wrong here\n", f"bold {WARN}")
@@ -283,13 +283,13 @@ class StepView(KeyScroll, can_focus=True):
         """Show the command that the step has run, or would run now."""
         for card in self._list_parts(StepCard):
             card.show_command(command)
-        self.is_asking = bool(command.asked)
+        self.is_from_memory = bool(command.asked)
         self._post_change()
 
-    def show_own_commands(self, commands: Sequence[tuple[str, str]]) -> None:
+    def show_learner_commands(self, commands: Sequence[tuple[str, str]]) -> None:
         """Show the commands that the user has typed for an exercise, as pairs of `user@node` and command."""
         for card in self._list_parts(StepCard):
-            card.show_own_commands(commands, ran_solution=self._run is not None and not self._run.typed)
+            card.show_learner_commands(commands, ran_solution=self._run is not None and not self._run.typed)
 
     def show_status(self, status: StepStatus) -> None:
         """Show the explanation of the step's output once it is done."""
@@ -386,7 +386,7 @@ class StepView(KeyScroll, can_focus=True):
                     expected=len(step.checks),
                     running=running,
                     untried=run is None and not status.done,
-                    why_none=self._text(step.kind.card.no_check) if step.kind.card else "",
+                    no_check_reason=self._text(step.kind.card.no_check) if step.kind.card else "",
                     brief=self._hides_checks,
                 )
             # The checks of a setup step test the lab's internals, which matter to the learner only if the step fails.
@@ -428,7 +428,7 @@ class StepView(KeyScroll, can_focus=True):
             view.show(conclusion)
 
     @property
-    def has_findings(self) -> bool:
+    def has_prediction_or_conclusion(self) -> bool:
         """Whether the page shows the result of a prediction, or the conclusion."""
         return self.ready and any(
             part.display for part in self.query_children(".predictions, .answers, ConclusionView")
@@ -628,7 +628,7 @@ class StepView(KeyScroll, can_focus=True):
         for output in self.query("StepCard OutputView.-some").results(OutputView):
             if output.display and output.size:
                 before = TABLE_HEAD_ROWS if " | " in output.text else 1
-                top = find_row(self, output) + max(0, output.first_named_row - before)
+                top = find_row(self, output) + max(0, output.first_mentioned_row - before)
                 self.scroll_to(y=min(self.scroll_y, top), animate=False, immediate=True)
 
     def show_next_rows(self) -> bool:
@@ -704,7 +704,7 @@ class StepView(KeyScroll, can_focus=True):
         cards = {"question": self._list_parts(QuestionCard) if is_open else (), "quorum": self._list_parts(QuorumTable)}
         for place, widgets in cards.items():
             for widget in widgets:
-                for action in PLACES[place].actions:
+                for action in KEY_CONTEXTS[place].actions:
                     if event.key == keys(self, f"{place}.{action.name}")[0]:
                         event.stop()
                         # A message that is created here would not pass this view on its way to the screen.
@@ -723,7 +723,7 @@ class StepView(KeyScroll, can_focus=True):
         self.call_after_refresh(self._post_change)
 
     @property
-    def keeps_place(self) -> bool:
+    def keeps_scroll_anchor(self) -> bool:
         """Whether to keep the scroll position on a resize: not while the view is following the results of a run."""
         return not self._follows_results
 

@@ -21,10 +21,10 @@ from pghalab.widgets.common import StableStatic
 from pghalab.widgets.key_links import add_leave_key, link_keys
 from pghalab.widgets.keys import format_keys, key, label
 from pghalab.widgets.lesson.checks import describe_status
-from pghalab.widgets.lesson.command import CommandView, name_unknown
+from pghalab.widgets.lesson.command import CommandView, spell_out_placeholders
 from pghalab.widgets.lesson.learner_commands import LearnerCommands
 from pghalab.widgets.lesson.output import OutputView
-from pghalab.widgets.lesson.output_layout import OutputWords
+from pghalab.widgets.lesson.output_layout import OutputSearchTerms
 from pghalab.widgets.text import plain
 
 
@@ -75,7 +75,7 @@ class StepCard(Vertical):
     StepCard.-typing .buttons, StepCard.-typing .log.-some { display: none; }
     """
 
-    def __init__(self, card: StepCardSpec, words: OutputWords | None = None) -> None:
+    def __init__(self, card: StepCardSpec, words: OutputSearchTerms | None = None) -> None:
         """`words` select the parts of the output that the step refers to, which stay visible when it is folded."""
         super().__init__()
         self.card = card
@@ -132,14 +132,14 @@ class StepCard(Vertical):
             view.show(None, plain(self.card.text))
         elif self.card.subject == "wait":
             view.show(None, Content.styled(self.card.text, QUIET))
-        elif reason := name_unknown(command.unknown):
+        elif reason := spell_out_placeholders(command.unknown):
             view.show(command, plain(f"{reason[0].upper()}{reason[1:]}.", WARN))
         elif command.asked:
             view.show(command, plain("A command that you have typed before is hidden.", QUIET))
         else:
             view.show(command)
 
-    def show_own_commands(self, commands: Sequence[tuple[str, str]], *, ran_solution: bool) -> None:
+    def show_learner_commands(self, commands: Sequence[tuple[str, str]], *, ran_solution: bool) -> None:
         """Show the user's commands beside the solution.
 
         Whichever ran last is placed directly above the status and output.

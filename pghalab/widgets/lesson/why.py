@@ -18,17 +18,17 @@ _PARAGRAPH_END = re.compile(r"\n\s*\n|\n(?=(?:Say|Asked|Point at|Next): )")
 _ASKED = re.compile(r"Asked: (.*?[?.])\s+(.+)", re.DOTALL)
 
 
-class Reason(NamedTuple):
+class CommonQuestion(NamedTuple):
     """A question that people often ask, and its answer."""
 
     question: str
     answer: str
 
 
-def find_reasons(notes: str) -> list[Reason]:
+def find_common_questions(notes: str) -> list[CommonQuestion]:
     """Return the `Asked:` paragraphs of a presenter's notes. The others are for the presenter only."""
     matches = (_ASKED.fullmatch(text.strip()) for text in _PARAGRAPH_END.split(notes))
-    return [Reason(match[1], match[2]) for match in matches if match is not None]
+    return [CommonQuestion(match[1], match[2]) for match in matches if match is not None]
 
 
 class WhyView(Static):
@@ -38,7 +38,7 @@ class WhyView(Static):
     WhyView { height: auto; width: 1fr; max-width: 96; margin: 1 0 0 0; display: none; link-style: none; }
     """
 
-    def __init__(self, reasons: Sequence[Reason]) -> None:
+    def __init__(self, reasons: Sequence[CommonQuestion]) -> None:
         super().__init__("")
         self._reasons = reasons
         self._is_open = False

@@ -18,7 +18,14 @@ from textual.widgets import Button
 
 from pghalab.course.steps import AS_POSTGRES
 from pghalab.lab.types import LabError, Listener, User
-from pghalab.session.events import SessionEvent, ShellClosed, ShellLost, ShellMarked, ShellOpened, StatesChanged
+from pghalab.session.events import (
+    SessionEvent,
+    ShellClosed,
+    ShellLost,
+    ShellOpened,
+    ShellTrackingChanged,
+    StatesChanged,
+)
 from pghalab.session.session import Session
 from pghalab.session.shells.open_shells import Shell
 from pghalab.theme import BAD, QUIET, WARN
@@ -86,7 +93,7 @@ class ShellPane(Vertical):
     ALLOW_MAXIMIZE = True
     QUIET: ClassVar[bool] = False
     """Whether messages about a lost connection are kept out of the shell's terminal."""
-    PROMPT_LIMIT: ClassVar[float | None] = 10.0
+    PROMPT_TIMEOUT_SECONDS: ClassVar[float | None] = 10.0
     """The timeout in seconds for a prompt; None waits as long as the shell is connected."""
 
     @dataclass
@@ -106,7 +113,7 @@ class ShellPane(Vertical):
         """The number of the current shell; 0 if there is none yet."""
         self._typed_ahead = b""
         """Keys that were typed before the shell was ready."""
-        self._is_holding = False
+        self._is_buffering_input = False
         self._replaced_placeholder: TerminalView | None = None
         """The last placeholder terminal that a shell has replaced. A key may still be in its message queue."""
 
@@ -127,7 +134,7 @@ class ShellPane(Vertical):
     def _handle_event(self, event: SessionEvent) -> None:
         if isinstance(event, ShellClosed):
             self.call_later(self._shell_closed, event)
-        elif isinstance(event, (ShellOpened, ShellLost, ShellMarked, StatesChanged)):
+        elif isinstance(event, (ShellOpened, ShellLost, ShellTrackingChanged, StatesChanged)):
             self.call_later(self._update_tabs)
 
     @property
@@ -170,23 +177,23 @@ class ShellPane(Vertical):
         return shell.is_idle and (not shell.has_input or self._views[shell.number].shows_empty_prompt)
 
     @contextmanager
-    def hold_input(self) -> Iterator[None]:
+    def buffer_input(self) -> Iterator[None]:
         """Buffer the user's keys during a `with` block, and then send them to the current shell.
 
         If the block raises, the keys are dropped, because they would reach the wrong shell.
         """
-        self._is_holding = True
+        self._is_buffering_input = True
         try:
             yield
-            self._is_holding = False
+            self._is_buffering_input = False
             if (shell := self.shell) is not None:
                 self._send_typed_ahead(shell)
         finally:
-            self._is_holding = False
+            self._is_buffering_input = False
             self._typed_ahead = b""
 
     def _send_typed_ahead(self, shell: Shell) -> None:
-        if self._typed_ahead and not self._is_holding:
+        if self._typed_ahead and not self._is_buffering_input:
             shell.write(self._typed_ahead)
             self._typed_ahead = b""
 
@@ -282,12 +289,12 @@ class ShellPane(Vertical):
     async def wait_until(self, shell: Shell, view: TerminalView, holds: Callable[[], bool]) -> None:
         """Poll until `holds()` is true.
 
-        Raises LabError if the shell ends first, and TimeoutError after `PROMPT_LIMIT`.
+        Raises LabError if the shell ends first, and TimeoutError after `PROMPT_TIMEOUT_SECONDS`.
         """
-        async with asyncio.timeout(self.PROMPT_LIMIT):
+        async with asyncio.timeout(self.PROMPT_TIMEOUT_SECONDS):
             while not holds():
-                if view.missing:
-                    raise LabError(view.missing, node=shell.node)
+                if view.engine_error:
+                    raise LabError(view.engine_error, node=shell.node)
                 if shell.problem:
                     raise LabError(shell.problem)
                 # The end of a shell or of its connection draws nothing, so no single event covers all causes.
@@ -347,7 +354,7 @@ class ShellPane(Vertical):
     def _send_input(self, view: TerminalView, data: bytes) -> None:
         if view is self._replaced_placeholder and self.view is not None:
             view = self.view
-        if view is self._views.get(PLACEHOLDER) or (self._is_holding and view is self.view):
+        if view is self._views.get(PLACEHOLDER) or (self._is_buffering_input and view is self.view):
             self._typed_ahead += data
         elif (tab := self._tabs.get(self._get_number(view))) is not None:
             tab.shell.write(data)

@@ -29,7 +29,7 @@ from pghalab.terminal import TerminalEmulator, warm_up
 from pghalab.terminal.engine import NoEngineError
 from pghalab.terminal.screen import MIN_SIZE_CELLS
 from pghalab.widgets.keys import keys
-from pghalab.widgets.shell.terminal_input import Mouse, SearchLine, key_name
+from pghalab.widgets.shell.terminal_input import MouseHandler, SearchLine, key_name
 from pghalab.widgets.shell.terminal_render import render_row
 
 _log = logging.getLogger(__name__)
@@ -55,7 +55,7 @@ MAX_BACKLOG_BYTES = 256 * 1024
 COMPRESS_AFTER_SECONDS = 2.0
 """Seconds without output after which the scrollback is compressed."""
 
-MAX_REPLIES = 4096
+MAX_REPLY_BYTES = 4096
 """The maximum bytes of replies, such as cursor reports, sent to the program in one frame. Further ones are dropped."""
 
 
@@ -125,7 +125,7 @@ class OutputThrottle:
             size += len(piece)
             self.terminal.screen.feed(piece)
         if self._replies:
-            self._answer(bytes(self._replies[:MAX_REPLIES]))
+            self._answer(bytes(self._replies[:MAX_REPLY_BYTES]))
             self._replies.clear()
         self._paint()
         self._next_frame = (
@@ -140,7 +140,7 @@ class OutputThrottle:
         self._compression = asyncio.get_running_loop().call_later(COMPRESS_AFTER_SECONDS, self._compress)
 
     def _reply(self, data: bytes) -> None:
-        if len(self._replies) < MAX_REPLIES:
+        if len(self._replies) < MAX_REPLY_BYTES:
             self._replies += data
 
     def _compress(self) -> None:
@@ -162,7 +162,7 @@ class OutputThrottle:
 
 _EMPTY_PROMPT = re.compile(r"(?:^|\n)\S+@\S+[$#]\Z")
 
-OWN_KEYS = ("shell.page-up", "shell.page-down", "shell.search", "shell.copy")
+WIDGET_ACTIONS = ("shell.page-up", "shell.page-down", "shell.search", "shell.copy")
 """Actions whose keys the widget handles itself, besides those that leave the shell."""
 
 
@@ -224,10 +224,10 @@ class TerminalView(Widget, can_focus=True):
         self._send = send
         self.watched = False
         """Whether an audience is watching a presentation type here. Then the cursor is drawn as if it had the focus."""
-        self.missing = ""
+        self.engine_error = ""
         """Why this machine has no terminal engine; empty if it has one."""
         self._throttle = OutputThrottle(self.show, self.send_input)
-        self._mouse = Mouse(self)
+        self._mouse = MouseHandler(self)
         self._waiting_input: list[events.Key | events.Paste] = []
         """Keys and pastes that arrived before the engine was loaded."""
         self._below = 0
@@ -253,7 +253,7 @@ class TerminalView(Widget, can_focus=True):
             self._throttle.start(TerminalEmulator(*self.available_size))
         except NoEngineError as error:
             _log.warning("shells open on the whole screen: %s", error)
-            self.missing = "Shells beside the lesson do not work on this machine."
+            self.engine_error = "Shells beside the lesson do not work on this machine."
             self.refresh()
             return
         for event in self._waiting_input:
@@ -326,7 +326,7 @@ class TerminalView(Widget, can_focus=True):
         if self.terminal is not None:
             return render_row(self.terminal.screen, y, width, base, hollow=not (self.has_focus or self.watched))
         # Without a terminal, show the reason.
-        reason = f"{self.missing} Press Enter for a shell on the whole screen." if self.missing else ""
+        reason = f"{self.engine_error} Press Enter for a shell on the whole screen." if self.engine_error else ""
         lines = textwrap.wrap(reason, max(1, width))
         line = lines[y] if y < len(lines) else ""
         return [Segment(set_cell_size(line, width), base)]
@@ -379,7 +379,7 @@ class TerminalView(Widget, can_focus=True):
             # The next key belongs to the console, even if `Left` is not handled yet.
             self.screen.set_focus(None)
             self.post_message(self.Left(self, to))
-        elif self.missing:
+        elif self.engine_error:
             if event.key == "enter":
                 self.post_message(self.FullScreenRequested(self))
         elif self.terminal is None:
@@ -395,7 +395,7 @@ class TerminalView(Widget, can_focus=True):
         event.prevent_default()
         if self.terminal is not None:
             self._handle_input(event)
-        elif not self.missing:
+        elif not self.engine_error:
             self._waiting_input.append(event)
 
     def _handle_input(self, event: events.Key | events.Paste) -> None:
@@ -406,7 +406,7 @@ class TerminalView(Widget, can_focus=True):
             self.post_message(self.Typed(self))
             return
         page = self.terminal.screen.rows - 1
-        match next((name for name in OWN_KEYS if event.key in keys(self, name)), ""):
+        match next((name for name in WIDGET_ACTIONS if event.key in keys(self, name)), ""):
             case "shell.page-up":
                 self.scroll(-page)
             case "shell.page-down":

@@ -16,8 +16,8 @@ from textual.message import Message
 from textual.widgets import Input, Static
 
 from pghalab.terminal import TerminalEmulator
-from pghalab.terminal.keys import NAMED, NO_MODIFIERS, Modifiers
-from pghalab.terminal.selection import MAX_NEEDLE_CHARACTERS, Unit
+from pghalab.terminal.keys import NAMED_KEYS, NO_MODIFIERS, Modifiers
+from pghalab.terminal.selection import MAX_NEEDLE_CHARACTERS, SelectionUnit
 from pghalab.widgets.common import TextField
 from pghalab.widgets.keys import bindings
 
@@ -47,7 +47,7 @@ def key_name(event: events.Key) -> tuple[str, Modifiers]:
     pressed = Modifiers("shift" in modifiers, "ctrl" in modifiers, "alt" in modifiers)
     if not {"super", "hyper", "meta"}.isdisjoint(modifiers):
         return "", pressed
-    if base in NAMED:
+    if base in NAMED_KEYS:
         return base, pressed
     if base == "space":
         return " ", pressed
@@ -62,7 +62,7 @@ def get_modifiers(event: events.MouseEvent) -> Modifiers:
     return Modifiers(event.shift, event.ctrl, event.meta)
 
 
-class Mouse:
+class MouseHandler:
     """Sends mouse events to the program or selects text. With Shift, it always selects text."""
 
     def __init__(self, view: TerminalView) -> None:
@@ -89,12 +89,12 @@ class Mouse:
             terminal.selection.start(at.x, at.y, self._unit(at))
             self._view.show()
 
-    def _unit(self, at: Offset) -> Unit:
+    def _unit(self, at: Offset) -> SelectionUnit:
         when, where, clicks = self._clicks
         now = time.monotonic()
-        clicks = clicks % len(Unit) + 1 if where == at and now - when < MULTI_CLICK_SECONDS else 1
+        clicks = clicks % len(SelectionUnit) + 1 if where == at and now - when < MULTI_CLICK_SECONDS else 1
         self._clicks = (now, at, clicks)
-        return Unit(clicks)
+        return SelectionUnit(clicks)
 
     def move(self, event: events.MouseMove, terminal: TerminalEmulator) -> None:
         """Handle a mouse movement."""

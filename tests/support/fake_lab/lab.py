@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from pghalab.lab.settings import AuthMethod, LabSettings, default_settings
-from pghalab.lab.snapshots.store import NOWHERE, CoursePosition, SnapshotInfo
+from pghalab.lab.snapshots.store import NO_POSITION, CoursePosition, SnapshotInfo
 from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.types import (
     Container,
@@ -221,7 +221,7 @@ class FakeLab:
         report: Report = report_nothing,
         *,
         remove: bool = False,
-        place: CoursePosition = NOWHERE,
+        place: CoursePosition = NO_POSITION,
     ) -> None:
         """Save or remove a snapshot."""
         if not remove and self.states and all(each.state == "absent" for each in self.states.values()):

@@ -93,8 +93,8 @@ class RecordingSources(ProbeSources):
         self.dcs = {key.removeprefix(prefix): value for key, value in found.items()}
         return found
 
-    async def own_keys(self, node: Node, prefix: str) -> Mapping[str, str]:
-        found = await super().own_keys(node, prefix)
+    async def local_keys(self, node: Node, prefix: str) -> Mapping[str, str]:
+        found = await super().local_keys(node, prefix)
         self.own.setdefault(node.name, {}).update(found)
         return found
 

@@ -68,7 +68,7 @@ class Recording:
     members: Mapping[str, tuple[EtcdMember, ...]]
     dcs: Mapping[str, str]
     """Patroni's keys without their prefix."""
-    own_keys: Mapping[str, Mapping[str, str]]
+    local_keys: Mapping[str, Mapping[str, str]]
     """The keys of each etcd member that are not Patroni's."""
     patroni: Mapping[str, Mapping[str, Any]]
     rows: Mapping[tuple[str, str, str], Sequence[tuple[Any, ...]]]
@@ -102,7 +102,7 @@ def recording(name: str) -> Recording:
         endpoints={node: EtcdEndpoint(**one) for node, one in kept["endpoints"].items()},
         members={node: tuple(map(_member, found)) for node, found in kept["members"].items()},
         dcs=kept["dcs"],
-        own_keys=kept["own_keys"],
+        local_keys=kept["own_keys"],
         patroni=kept["patroni"],
         rows={(node, database, sql): list(map(tuple, rows)) for node, database, sql, rows in kept["rows"]},
         logins={Login(*given): (accepted, said) for *given, accepted, said in kept["logins"]},

@@ -89,7 +89,7 @@ class FakeSources:
         self.asked.append(f"keys {node.name}")
         return {f"{prefix}{key}": value for key, value in self.dcs.items()}
 
-    async def own_keys(self, node: Node, prefix: str) -> Mapping[str, str]:
+    async def local_keys(self, node: Node, prefix: str) -> Mapping[str, str]:
         """Return the keys of one member; like the real client, it refuses an empty prefix."""
         if not prefix or node.name not in self.own:
             raise LabError(f"etcd on {node.name} refused: no such answer")
@@ -134,4 +134,4 @@ def cluster_of_three(lab: FakeLab, sources: FakeSources) -> None:
         node.recorded = MOMENT.commands[name]
     sources.patronis = {name: dict(truth) for name, truth in MOMENT.patroni.items()}
     sources.dcs = dict(MOMENT.dcs)
-    sources.own = {name: dict(keys) for name, keys in MOMENT.own_keys.items()}
+    sources.own = {name: dict(keys) for name, keys in MOMENT.local_keys.items()}

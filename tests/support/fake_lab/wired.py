@@ -22,7 +22,7 @@ class Wired:
             "fetch_endpoint",
             "fetch_members",
             "fetch_waiting_member",
-            "is_unformed",
+            "has_never_had_quorum",
             "get_prefix",
             "follow_prefix",
             "fetch_lease_ttl",
@@ -63,7 +63,7 @@ class Wired:
     async def fetch_waiting_member(self, node):
         raise ServiceNotRunning(f"etcd is not running on {node.name}")
 
-    async def is_unformed(self, node):
+    async def has_never_had_quorum(self, node):
         raise ServiceNotRunning(f"etcd is not running on {node.name}")
 
     async def get_prefix(self, node, prefix):
@@ -103,7 +103,7 @@ class Wired:
         self._runs(node, "postgres", "PostgreSQL")
 
     async def try_login(self, client, target):
-        return login.Login("admitted")
+        return login.LoginResult("admitted")
 
     async def try_api(self, peer, member, url):
         return Connectivity("open")

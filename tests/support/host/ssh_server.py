@@ -15,7 +15,7 @@ from pathlib import Path
 import asyncssh
 
 from pghalab.lab.speed import SpeedMeter
-from pghalab.lab.ssh.connection import Cause, ConnectionTimeouts, SilenceCheck
+from pghalab.lab.ssh.connection import ConnectionTimeouts, LoginFailureCause, SilenceCheck
 from pghalab.lab.ssh.keys import KEY_NAME, ensure_console_key
 from pghalab.lab.ssh.node import SshNode
 from pghalab.lab.types import LinkChanged
@@ -294,7 +294,7 @@ class World:
         seen: Callable[[LinkChanged], None] | None = None,
         timeouts: ConnectionTimeouts | None = None,
         key: Path | None = None,
-        repair_login: Callable[[Cause], Awaitable[bool]] | None = None,
+        repair_login: Callable[[LoginFailureCause], Awaitable[bool]] | None = None,
         pin: Callable[[], str] | None = None,
         run_prefix: str = "l",
         speed: SpeedMeter | None = None,

@@ -4,7 +4,7 @@ import asyncio
 import time
 
 from pghalab.cluster import postgres
-from pghalab.lab.polling import rest_after
+from pghalab.lab.polling import sleep_after_attempt
 from pghalab.lab.types import LabError
 
 START_ETCD = "nohup etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 &"
@@ -19,7 +19,7 @@ async def wait_on_node(node, condition, limit=120.0):
             began = time.monotonic()
             if not (await node.run(condition, user="postgres")).exit_status:
                 return
-            await rest_after(began, 0.3)
+            await sleep_after_attempt(began, 0.3)
 
 
 async def start_etcd(lab):

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from pghalab.lab.docker.resources import LAB_LABEL
 from pghalab.lab.image.base_image import LABEL
-from pghalab.lab.image.build import CA_PLACE, ca_bundle
+from pghalab.lab.image.build import CA_BUNDLE_PATH, ca_bundle
 from pghalab.lab.image.builder import build
 from pghalab.lab.image.sources import IMAGE_FOLDER
 from tests.support.live.readme import Follower
@@ -84,7 +84,7 @@ class Machines(Follower):
         files = {
             **{path.name: path.read_bytes() for path in IMAGE_FOLDER.glob("requirements*.txt")},
             # Docker copies no missing folder.
-            CA_PLACE: bundle.read_bytes() if bundle else b"",
+            CA_BUNDLE_PATH: bundle.read_bytes() if bundle else b"",
             "Dockerfile": DOCKERFILE.encode(),
             "systemctl3.py": (source / "systemctl3.py").read_bytes(),
             "systemctl": SYSTEMCTL.encode(),

@@ -8,7 +8,7 @@ from typing import get_args
 
 from pghalab.classroom.labs import clones
 from pghalab.lab.deploy import lifecycle, planning, subnets
-from pghalab.lab.lab_lock import RIGHT_LABEL, Right
+from pghalab.lab.lab_lock import LOCK_LABEL, LockKind
 from pghalab.lab.settings import default_settings, load_settings, save_settings
 from tests.support.live.course_lab import CourseLab
 from tests.support.live.setup_retry import retry_set_up
@@ -53,8 +53,8 @@ async def restore_cluster(engine, settings, snapshot):
 
 def _remove_claims(engine, lab):
     # The next console would remove the locks of a killed one, but there is no next one.
-    for right in get_args(Right):
-        found = engine.api.volumes(filters={"label": f"{RIGHT_LABEL}={lab}/{right}"})["Volumes"] or []
+    for right in get_args(LockKind):
+        found = engine.api.volumes(filters={"label": f"{LOCK_LABEL}={lab}/{right}"})["Volumes"] or []
         for volume in found:
             engine.api.remove_volume(volume["Name"])
 

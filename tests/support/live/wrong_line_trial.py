@@ -17,7 +17,7 @@ from pghalab.course.diagnostics.config_drift import FILE_DIFFERS
 from pghalab.course.diagnostics.lab_diagnosis import to_findings
 from pghalab.course.running.reporting import TextReporter, run_step
 from pghalab.course.running.stall_diagnosis import SILENT_SECONDS
-from pghalab.lab.polling import rest_after
+from pghalab.lab.polling import sleep_after_attempt
 from pghalab.redact import MARK
 from tests.support.course.wrong_lines import WrongLine, list_wrong_lines
 
@@ -163,7 +163,7 @@ class WrongLineTrial:
                 return ""
             if began > until or any(mistake.has_drift for mistake in diagnosis.diagnoses):
                 return "\n".join(f"{finding.found}\n{finding.fix}" for finding in findings)
-            await rest_after(began, 2)
+            await sleep_after_attempt(began, 2)
 
     async def finish(self):
         problem = await self.build(is_patient=True) or await self.ask_doctor(RECOVERY_SECONDS)

@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager, suppress
 import pytest
 
 from pghalab.presenter.confirmation import Confirmations
-from pghalab.presenter.notes_server import NAME, ORDERS, NotesServer
+from pghalab.presenter.notes_server import NAME, REMOTE_COMMANDS, NotesServer
 from pghalab.presenter.status import PresentationChanged
 from pghalab.session.events import Bus
 from pghalab.session.shells.ipc_server import IpcServer
@@ -23,7 +23,7 @@ class FakePresentation:
         self.confirmations = Confirmations(lambda confirmation: None)
 
     def __getattr__(self, name):
-        if name not in ORDERS.values():
+        if name not in REMOTE_COMMANDS.values():
             raise AttributeError(name)
         return lambda: self.done.append(name)
 

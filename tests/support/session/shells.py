@@ -4,10 +4,10 @@ import asyncio
 from contextlib import asynccontextmanager
 
 from pghalab.lab.types import LinkChanged
-from pghalab.session.events import CommandTyped, ShellClosed, ShellLost, ShellMarked, ShellOpened
+from pghalab.session.events import CommandTyped, ShellClosed, ShellLost, ShellOpened, ShellTrackingChanged
 from tests.support.session.lifecycle import opened
 
-SHELL = (ShellOpened, ShellLost, ShellClosed, ShellMarked)
+SHELL = (ShellOpened, ShellLost, ShellClosed, ShellTrackingChanged)
 
 
 class ShellTester:

@@ -14,7 +14,7 @@ from rich.style import Style
 
 from pghalab.terminal import TerminalEmulator
 from pghalab.terminal.keys import Modifiers
-from pghalab.terminal.selection import Unit
+from pghalab.terminal.selection import SelectionUnit
 from pghalab.widgets.shell.terminal_render import render_row
 from tests.support.terminal.recordings import NAMES, recording
 
@@ -43,7 +43,7 @@ class Noise:
             (5, lambda: self._screen.resize(self._to(300), self._to(80))),
             (5, lambda: self._screen.feed(b"".join(b"%d line\r\n" % number for number in range(self._to(2000))))),
             (10, lambda: self._screen.scroll(self._to(6000) - 3000)),
-            (5, lambda: self._terminal.selection.start(*self._at(), self._random.choice(list(Unit)))),
+            (5, lambda: self._terminal.selection.start(*self._at(), self._random.choice(list(SelectionUnit)))),
             (8, self._mark),
             (
                 4,

@@ -34,7 +34,7 @@ class Console(SessionHarness):
 
         async def close():
             # The end of a test closes the console as a user does.
-            if not self.app._on_the_way_out:
+            if not self.app._is_exiting:
                 await self.app.session.close()
             await shutdown()
 

@@ -67,7 +67,7 @@ async def open_terminal(
         app.view.styles.padding = (0, 1)
     async with app.run_test(size=size) as pilot:
         app.view.focus()
-        await until(pilot, lambda: app.view.terminal or app.view.missing)
+        await until(pilot, lambda: app.view.terminal or app.view.engine_error)
         await pilot.pause()
         yield app, pilot
 

@@ -10,7 +10,7 @@ from pghalab.classroom.board import (
 )
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.screens.board_widgets import Columns, render_details, render_row
-from pghalab.classroom.status.messages import ParticipantAnswer, ParticipantStatus, UndoneStep
+from pghalab.classroom.status.messages import IncompleteStep, ParticipantAnswer, ParticipantStatus
 from pghalab.course.audience_answers import AudienceAnswers, ValueCount
 from pghalab.course.steps import EstimateStep, QuestionStep
 from tests.support.course.shipped import shipped_course
@@ -48,7 +48,7 @@ def test_those_who_need_help_come_first():
 
 
 def test_participant_with_undone_steps_is_marked():
-    undone = UndoneStep("a", "14 Restart", failed=True), UndoneStep("b", "14 Switch over")
+    undone = IncompleteStep("a", "14 Restart", failed=True), IncompleteStep("b", "14 Switch over")
     statuses = {"class-a1": in_step_for(1), "class-a2": in_step_for(1, undone=undone)}
     zoe, ada = rows = build_rows(classroom("Ada", "Zoe"), statuses, {}, NOW)
     assert (zoe.name, zoe.failed_steps, zoe.skipped_steps) == ("Zoe", ("14 Restart",), ("14 Switch over",))

@@ -9,7 +9,7 @@ import pytest
 from pghalab.classroom.board import Board
 from pghalab.classroom.board_server import BoardCommand
 from pghalab.presenter.audience.address import new_code
-from pghalab.presenter.audience.code_server import MAX_WRONG_CODES
+from pghalab.presenter.audience.secret_code_server import MAX_WRONG_CODES
 from tests.support.web.recorded_class import BOARD, JOIN, RecordedClass
 
 

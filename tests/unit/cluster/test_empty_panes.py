@@ -125,7 +125,7 @@ async def test_stopped_cluster_is_found_by_its_data(at):
 
 async def test_stopped_server_of_another_cluster_is_found_by_its_data(at, monkeypatch):
     other = OtherCluster("billing", "7", (PatroniMember("pgha5", "pgha5", "Replica", "running"),))
-    monkeypatch.setattr(patroni, "_build_others", lambda *_: (other,))
+    monkeypatch.setattr(patroni, "_build_other_clusters", lambda *_: (other,))
     at.set_paths("pgha4", ETCD_MEMBER_DIR, "scope: billing")
     cluster = await Monitor(at.lab).poll_once()
     lines = [" ".join(line.split()) for line in status.format_tables(cluster).splitlines()]

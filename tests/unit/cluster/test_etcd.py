@@ -103,7 +103,7 @@ async def test_waiting_member_is_asked_over_its_peer_port():
     for version, unformed in (("not_decided", True), ("3.5.0", False)):
         body = json.dumps({"etcdserver": "3.5.16", "etcdcluster": version}).encode()
         with http_server({"/version": (200, body)}) as port:
-            assert await etcd.is_unformed(FakeNode("pgha1", ports={2380: port})) is unformed
+            assert await etcd.has_never_had_quorum(FakeNode("pgha1", ports={2380: port})) is unformed
 
 
 async def test_member_list_comes_from_the_peer_port_if_clients_get_no_answer(monkeypatch):

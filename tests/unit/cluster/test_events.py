@@ -44,7 +44,7 @@ def server(name, writes, postgres="running", container="running", **more):
 
 
 def servers(*rows):
-    return events.writer_facts(rows)
+    return events.write_acceptance_facts(rows)
 
 
 def writing(numbers):

@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.cluster.health import assess_cluster, judge_health
 from pghalab.cluster.map.legend import draw_etcd
-from pghalab.cluster.map.machines import list_rows
+from pghalab.cluster.map.machines import list_machine_rows
 from pghalab.cluster.models import Connectivity, FailoverObstacle, OtherCluster, Reading, Receiver, build_etcd_view
 from pghalab.cluster.tables import format_cell
 from tests.support.cluster import views
@@ -170,7 +170,7 @@ def test_silent_nodes_are_neither_down_nor_empty():
 
 def test_map_has_the_servers_of_the_course():
     cluster = with_nodes("pgha3", replace(HEALTHY, data_nodes=2), patroni="none", postgres="none")
-    assert [[machine.name for machine in row] for row in list_rows(cluster)] == [["pgha1", "pgha2"]]
+    assert [[machine.name for machine in row] for row in list_machine_rows(cluster)] == [["pgha1", "pgha2"]]
 
 
 @pytest.mark.parametrize("scope", ["${SCOPE}", "{}", "{"])

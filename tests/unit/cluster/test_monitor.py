@@ -8,7 +8,7 @@ from pghalab.cluster import etcd, monitor, polling, postgres
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
 from pghalab.cluster.health import judge_health
-from pghalab.cluster.http import NoAnswer, ServiceNotRunning, require_link
+from pghalab.cluster.http import NoAnswer, ServiceNotRunning, require_ssh_connection
 from pghalab.cluster.models import ClusterState, EtcdEndpoint
 from pghalab.cluster.patroni import PREFIX
 from pghalab.cluster.server_role import ServerRole
@@ -44,7 +44,7 @@ async def test_member_without_a_first_answer_is_not_missing(monitored, monkeypat
             late.link = "up"
             others_repeated.set()
         if node is late:
-            require_link(node)
+            require_ssh_connection(node)
             await others_repeated.wait()
         return await fetch_endpoint(node)
 
@@ -345,7 +345,7 @@ async def test_waiting_member_is_found_over_its_peer_port(monitored, monkeypatch
         return node.name == "pgha1"
 
     monkeypatch.setattr(etcd, "fetch_endpoint", silent)
-    monkeypatch.setattr(etcd, "is_unformed", is_new)
+    monkeypatch.setattr(etcd, "has_never_had_quorum", is_new)
     monkeypatch.setattr(etcd, "fetch_waiting_member", waiting)
     one = monitor.Monitor(monitored.lab, monitored.publish)
     task = asyncio.create_task(one.run())
@@ -374,7 +374,7 @@ async def test_slow_member_does_not_count_as_waiting(monitored, monkeypatch):
         return EtcdEndpoint(node.name, f"{node.name}:2379", errors=etcd.WAITING_TEXT, waits=True), listed(3)
 
     monkeypatch.setattr(etcd, "fetch_endpoint", slow)
-    monkeypatch.setattr(etcd, "is_unformed", is_new)
+    monkeypatch.setattr(etcd, "has_never_had_quorum", is_new)
     monkeypatch.setattr(etcd, "fetch_waiting_member", waiting)
     async with monitored.watched():
         polls = monitored.polls

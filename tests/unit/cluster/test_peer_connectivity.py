@@ -62,7 +62,9 @@ class Cluster:
         for reader in (self._members, self._roles, self.configs, self.probe):
             for name in SERVERS:
                 await reader.poll(name)
-        return " ".join(access.state if access else "untried" for access in map(self.probe.get_logins, SERVERS))
+        return " ".join(
+            access.state if access else "untried" for access in map(self.probe.get_login_connectivity, SERVERS)
+        )
 
     async def _fetch_role(self, lab, name, **options):
         return ServerRole(name == "pgha1", "7", access_version=str(self.passwords))
@@ -70,8 +72,8 @@ class Cluster:
     async def _log_in(self, client, target):
         self.attempts.append(target)
         if target.sends_password and target.password != self.passwords[target.user]:
-            return login.Login("rejected", f'password authentication failed for user "{target.user}"')
-        return login.Login("admitted")
+            return login.LoginResult("rejected", f'password authentication failed for user "{target.user}"')
+        return login.LoginResult("admitted")
 
 
 @pytest.fixture
@@ -116,15 +118,15 @@ async def test_replica_uses_its_password_file_until_the_reload(cluster):
 async def test_rewind_is_tried_only_if_it_is_enabled(cluster):
     cluster.write_file("pgha1", RELOADED, rewind="wrong")
     assert await cluster.poll() == "open open open"
-    assert cluster.probe.get_rewind("pgha1").state == "closed"
+    assert cluster.probe.get_rewind_connectivity("pgha1").state == "closed"
     cluster.config = {}
     await cluster.poll()
-    assert cluster.probe.get_rewind("pgha1") is None
+    assert cluster.probe.get_rewind_connectivity("pgha1") is None
 
 
 @pytest.mark.parametrize(("message", "state"), [("timeout expired", "unknown"), ("Connection refused", "closed")])
 async def test_late_login_is_not_a_failed_one(cluster, monkeypatch, message, state):
-    monkeypatch.setattr(login, "attempt", AsyncMock(return_value=login.Login("unreachable", message)))
+    monkeypatch.setattr(login, "attempt", AsyncMock(return_value=login.LoginResult("unreachable", message)))
     assert await cluster.poll() == f"{state} {state} {state}"
 
 
@@ -162,7 +164,7 @@ async def test_advertised_url_must_lead_to_the_member(cluster, scheme, exit_stat
     for node in cluster.lab.nodes.values():
         node.answers["curl"] = CommandOutput(exit_status, printed, "", 0.0)
     await cluster.poll()
-    assert cluster.probe.get_etcd("pgha1").state == state
+    assert cluster.probe.get_etcd_connectivity("pgha1").state == state
 
 
 async def test_outdated_member_list_raises_no_alarm(cluster):
@@ -170,8 +172,8 @@ async def test_outdated_member_list_raises_no_alarm(cluster):
         cluster.etcd.get_working_member.return_value = EtcdMember("a", "pgha1", (url,), (url,))
 
     list_member("http://pgha1:2380")
-    cluster.etcd.expire_list.side_effect = lambda: list_member("https://pgha1:2380")
+    cluster.etcd.invalidate_member_list.side_effect = lambda: list_member("https://pgha1:2380")
     for node in cluster.lab.nodes.values():
         node.answers["curl"] = CommandOutput(56, "1 000 192.168.50.10", "", 0.0)
     await cluster.poll()
-    assert cluster.probe.get_etcd("pgha1").state == "unknown"
+    assert cluster.probe.get_etcd_connectivity("pgha1").state == "unknown"

@@ -19,7 +19,7 @@ from pghalab.cluster.models import (
     Reading,
     build_etcd_view,
 )
-from pghalab.cluster.primaries import find_writers
+from pghalab.cluster.primaries import find_writable_servers
 from pghalab.cluster.render.etcd import build_etcd_table
 from pghalab.cluster.render.headline import build_headline
 from pghalab.cluster.render.nodes import build_node_table
@@ -96,11 +96,11 @@ def test_writable_server_of_another_cluster_is_no_second_writer():
         _node("pgha2", writes=True, system_id="8"),
         _node("pgha3", writes=False, system_id="7"),
     )
-    assert find_writers(rows) == ["pgha1"]
+    assert find_writable_servers(rows) == ["pgha1"]
     (trouble,) = find_alerts(ClusterState(nodes=_reading(rows)))
     assert (trouble.severity, trouble.text) == ("warning", "pgha2 accepts writes in a separate cluster")
     unknown = (*rows[:1], _node("pgha2", writes=True), *rows[2:])
-    assert find_writers(unknown) == ["pgha1", "pgha2"], "one whose identifier is not known counts"
+    assert find_writable_servers(unknown) == ["pgha1", "pgha2"], "one whose identifier is not known counts"
 
 
 def test_no_writer_is_reported_only_if_every_server_was_asked():

@@ -73,8 +73,8 @@ async def test_timeout_of_curl_counts_only_with_the_longer_limit(lab):
     lab.slowdown = 10
     node = lab.nodes["pgha1"]
     node.answers["curl"] = CURL_TIMEOUT
-    assert await curl.post(node, "http://pgha2:2379", curl.Identity()) is None
-    assert await curl.post(node, "http://pgha2:2379", curl.Identity()) == curl.Response()
+    assert await curl.post(node, "http://pgha2:2379", curl.ClientCredentials()) is None
+    assert await curl.post(node, "http://pgha2:2379", curl.ClientCredentials()) == curl.Response()
     assert "--max-time 4 " in node.ran[0] and "--max-time 20 " in node.ran[1]
 
 
@@ -82,4 +82,4 @@ async def test_timeout_on_a_fast_machine_counts_at_once(lab):
     node = lab.nodes["pgha1"]
     node.answers = {"psql": PSQL_TIMEOUT, "curl": CURL_TIMEOUT}
     assert (await login.attempt(node, login.LoginTarget("pgha2"))).result == "unreachable"
-    assert await curl.post(node, "http://pgha2:2379", curl.Identity()) == curl.Response()
+    assert await curl.post(node, "http://pgha2:2379", curl.ClientCredentials()) == curl.Response()

@@ -20,7 +20,7 @@ from pghalab.classroom.board import Board, BoardRow
 from pghalab.classroom.labs import engine_labs
 from pghalab.classroom.labs.capacity import Capacity, Resource
 from pghalab.classroom.labs.isolation import describe_missing_isolation
-from pghalab.classroom.labs.lesson_snapshots import find_start
+from pghalab.classroom.labs.lesson_snapshots import find_earlier_snapshot
 from pghalab.classroom.models import Classroom, Participant, SwarmMachine
 from pghalab.classroom.store import load_classroom, save_classroom
 from pghalab.commands import classroom as verb
@@ -113,7 +113,7 @@ def engine_info(monkeypatch):
     monkeypatch.setattr(verb, "measure_capacity", lambda info: fits_four)
     monkeypatch.setattr(verb, "ensure_server", server)
     monkeypatch.setattr(verb, "_follow_start", follow)
-    monkeypatch.setattr(verb, "_create_own_lab", follow)
+    monkeypatch.setattr(verb, "_set_up_instructor_lab", follow)
     return fields
 
 
@@ -233,7 +233,7 @@ def test_stop_deletes_labs_that_were_created_meanwhile(capsys, monkeypatch):
     save_classroom(CLASSROOM)
     monkeypatch.setattr(verb, "list_class_labs", list_labs)
     monkeypatch.setattr(engine_labs.EngineLabs, "remove", remove)
-    monkeypatch.setattr(handouts, "_read_work", read)
+    monkeypatch.setattr(handouts, "_read_journal", read)
     assert run("stop", "--yes", "--force") == 0
     assert sorted(removed) == ["class-a1", "class-lesson-etcd-start"] and load_classroom() is None
     assert "The handout of Ada was not saved. The journal is damaged." in capsys.readouterr().err
@@ -309,5 +309,5 @@ def test_preparation_begins_with_the_nearest_earlier_lesson():
     course = shipped_course()
     ids = [lesson.id for lesson in course.lessons]
     prepared = {ids[index]: index for index in (2, 5, 9)}
-    assert find_start(course, ids[8], prepared) == 5
-    assert find_start(course, ids[2], prepared) is None
+    assert find_earlier_snapshot(course, ids[8], prepared) == 5
+    assert find_earlier_snapshot(course, ids[2], prepared) is None

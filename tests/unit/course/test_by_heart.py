@@ -2,7 +2,7 @@
 
 import pytest
 
-from pghalab.course.by_heart import find_listed, list_named
+from pghalab.course.by_heart import find_recallable_command, list_used_commands
 from pghalab.course.captured_values import find_values
 from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.loader import load_course
@@ -31,7 +31,7 @@ DEFINITION = "id: acme\ntitle: Ours\ncredit: Acme\n"
     ],
 )
 def test_command_is_recognised_with_other_options(text, named):
-    assert list_named(LISTED, text) == named
+    assert list_used_commands(LISTED, text) == named
 
 
 @pytest.mark.parametrize(
@@ -48,12 +48,15 @@ def test_command_is_recognised_with_other_options(text, named):
     ],
 )
 def test_step_asks_only_for_a_command_that_its_purpose_describes(tmp_path, command, listed):
-    assert find_listed((*LISTED, "patronictl list -e"), write_course(tmp_path, STEP).step("some"), command) == listed
+    assert (
+        find_recallable_command((*LISTED, "patronictl list -e"), write_course(tmp_path, STEP).step("some"), command)
+        == listed
+    )
 
 
 @pytest.mark.parametrize("step", ["lost-all-etcd", "first-shop", "faults-2-repair"])
 def test_step_for_all_nodes_setup_step_and_exercise_ask_for_nothing(step):
-    assert find_listed(LISTED, shipped_course().step(step), LIST) == ""
+    assert find_recallable_command(LISTED, shipped_course().step(step), LIST) == ""
 
 
 def list_problems(folder, definition, prose="Prose."):

@@ -10,7 +10,7 @@ from pghalab.course.estimates import (
     find_repeated_estimate,
     format_value,
     list_predictions,
-    measure,
+    parse_measurement,
     read_estimate,
 )
 from pghalab.course.journal.reader import GivenEstimate, read_journal
@@ -92,7 +92,7 @@ def test_values_have_their_unit():
     ],
 )
 def test_value_is_measured(pattern, value):
-    assert measure(pattern, f"\x1b[1mlost\x1b[0m   703\r\n 01:01:30.5 |\n{'a' * 5000}!\n") == value
+    assert parse_measurement(pattern, f"\x1b[1mlost\x1b[0m   703\r\n 01:01:30.5 |\n{'a' * 5000}!\n") == value
 
 
 async def test_estimate_is_shown_with_the_measured_value(make, lab, tmp_path):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pghalab.codec import from_json
 from pghalab.course.events import CheckResult
-from pghalab.course.goals import Goal, list_goals, list_other_failures
+from pghalab.course.goals import Goal, list_failures_without_goal, list_goals
 from pghalab.course.progress.step_status import StepStatus
 from tests.support.course.goals import DEAD, LEADS, STEP, results
 
@@ -16,7 +16,7 @@ def test_goals_are_open_before_the_first_check():
 def test_goal_needs_all_checks_with_its_sentence():
     status = StepStatus(results=results(True, False, True, False))
     assert list_goals(STEP, status) == (Goal(DEAD, False, (status.results[3],)), Goal(LEADS, True))
-    assert list_other_failures(STEP, status) == (status.results[1],)
+    assert list_failures_without_goal(STEP, status) == (status.results[1],)
 
 
 def test_goal_needs_every_node_of_a_check():

@@ -22,7 +22,7 @@ from pghalab.course.recording import (
     VERSION,
     RecordingHeader,
     read_recording,
-    to_played,
+    serialize_run,
     write_recording,
 )
 from pghalab.course.run import Run
@@ -220,7 +220,7 @@ def test_invalid_lines_are_skipped(tmp_path):
     file = tmp_path / "x.gz"
     played = Run("a", 1.0, "pgha1", "root", "ls", output="x", how="exited", status=0, seconds=1.0, ended=2.0)
     played.outcome = "done"
-    step = {**to_played(played), "from the future": [1]}
+    step = {**serialize_run(played), "from the future": [1]}
     happened = {"at": 1.5, "event": "Happened", "kind": "etcd", "text": "well", "good": True}
     lines = [
         json.dumps(step).encode(),

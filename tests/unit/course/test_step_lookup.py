@@ -4,7 +4,7 @@ import pytest
 
 from pghalab import cli
 from pghalab.course.models import Lesson
-from pghalab.course.step_lookup import find_lesson, find_place
+from pghalab.course.step_lookup import find_lesson, find_lesson_or_step
 from pghalab.lab.types import LabError
 from pghalab.presenter.playlist import create_playlist
 from tests.support.course.shipped import shipped_course
@@ -14,12 +14,12 @@ COURSE = shipped_course()
 
 @pytest.mark.parametrize("name", ["9", "09", "patroni-config", "09-patroni-config", "9-patroni-config"])
 def test_lesson_is_found_by_number_and_id(name):
-    found = find_place(COURSE, name)
+    found = find_lesson_or_step(COURSE, name)
     assert isinstance(found, Lesson) and found.id == "patroni-config"
 
 
 def test_step_id_selects_its_lesson():
-    assert find_place(COURSE, "patroni-roles-copy") is COURSE.step("patroni-roles-copy")
+    assert find_lesson_or_step(COURSE, "patroni-roles-copy") is COURSE.step("patroni-roles-copy")
     assert find_lesson(COURSE, "patroni-roles-copy").number == 9
     assert [lesson.number for lesson in create_playlist(COURSE, ["patroni-roles-copy", "08"]).lessons] == [8, 9]
 

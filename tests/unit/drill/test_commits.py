@@ -30,8 +30,8 @@ def test_outage_is_the_longest_gap_since_the_failure(times, outage):
 
 
 def test_commit_that_waited_for_a_replica_does_not_end_an_outage():
-    beats = [f"{node} beat {at} 1 1" for node, at in (("a", 9), ("a", 10), ("c", 50), ("c", 51))]
-    log = read(*beats, *(f"a commit {at} 1 1" for at in (10.2, 35, 49.8)))
+    heartbeats = [f"{node} beat {at} 1 1" for node, at in (("a", 9), ("a", 10), ("c", 50), ("c", 51))]
+    log = read(*heartbeats, *(f"a commit {at} 1 1" for at in (10.2, 35, 49.8)))
     assert [commit.at for commit in log.list_writes()] == [10.2, 49.8] and log.leader == "c"
 
 
@@ -46,7 +46,7 @@ async def test_end_of_the_watcher_is_an_error_and_no_outage():
     node.script = lambda node, command: [*pieces, CommandResult("exited", 1, 0.1)]
     with pytest.raises(LabError, match="pgha1: The writes cannot be measured: OSError"):
         await log.follow(node, 16384)
-    assert [beat.lsn for beat in log.beats] == [5, 6]
+    assert [beat.lsn for beat in log.heartbeats] == [5, 6]
 
 
 def test_strip_has_a_cell_for_each_second_that_fits():

@@ -11,7 +11,7 @@ from pghalab.drill import recovery, startup, supervisor, trial
 from pghalab.drill.commits import CommitLog
 from pghalab.drill.models import ConnectionTarget, DrillResult, Limits, Plan, Probe, Socket
 from pghalab.drill.report_notes import list_notes
-from pghalab.drill.supervisor import Setup
+from pghalab.drill.supervisor import DrillContext
 from pghalab.drill.trial import Trial
 from pghalab.drill.verdict import list_faults
 from pghalab.lab.types import LabError
@@ -132,7 +132,7 @@ def prepare(monkeypatch):
         monkeypatch.setattr(trial, "TRIGGERS", {"power-cut": world.fail})
         target = ConnectionTarget(tuple(node.address for node in NODES), 5432, "drill", "drill", "secret")
         world.tick()
-        return Setup(Plan(**plan), world, world, target, (), synchronous)
+        return DrillContext(Plan(**plan), world, world, target, (), synchronous)
 
     return prepare
 

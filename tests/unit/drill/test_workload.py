@@ -28,7 +28,7 @@ def learn(tables, answers=()):
 def find_missing(workload, tables, answers=()):
     """Return the work that is not back when the time is over. The times count from the cluster's return."""
     tables = {name: [BACK + at for at in times] for name, times in tables.items()}
-    for now in every(0.5, BACK + 1, BACK + 15 + workload.patience):
+    for now in every(0.5, BACK + 1, BACK + 15 + workload.comparison_timeout):
         rates = compare_work(workload, observe(now, tables, [BACK + at for at in answers]), BACK, now)
         if not (missing := [rate.work for rate in rates if not rate.is_back]):
             break

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from pghalab.lab.background import run_beside
+from pghalab.lab.background import run_in_background
 from pghalab.lab.types import LabError
 
 
@@ -19,7 +19,7 @@ async def test_work_ends_with_the_block():
         finally:
             ended.append(True)
 
-    async with run_beside(work()):
+    async with run_in_background(work()):
         await began.wait()
     assert ended
 
@@ -29,5 +29,5 @@ async def test_error_of_the_work_ends_the_block():
         raise LabError("It failed.")
 
     with pytest.raises(LabError, match="It failed"):
-        async with run_beside(fail()):
+        async with run_in_background(fail()):
             await asyncio.Event().wait()

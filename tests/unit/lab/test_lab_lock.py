@@ -59,7 +59,7 @@ def lock_as(docker):
     """Create the volume lock of another process."""
 
     def lock(identity, right="driver", lab="pgha"):
-        labels = {lab_lock.RIGHT_LABEL: f"{lab}/{right}", lab_lock.HOLDER_LABEL: identity.to_json()}
+        labels = {lab_lock.LOCK_LABEL: f"{lab}/{right}", lab_lock.HOLDER_LABEL: identity.to_json()}
         docker.create_volume(f"pghalab.{lab}.{right}.{len(docker.vols)}", labels=labels)
 
     return lock

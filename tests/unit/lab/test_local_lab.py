@@ -11,7 +11,7 @@ import pytest
 from pghalab.course.running.step_execution import stream_lab_command
 from pghalab.lab.deploy import planning
 from pghalab.lab.docker.client import Engine
-from pghalab.lab.lab_lock import RIGHT_LABEL
+from pghalab.lab.lab_lock import LOCK_LABEL
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import default_settings, load_settings
 from pghalab.lab.types import Container, LabError, Output
@@ -48,7 +48,7 @@ def fails(change):
 
 
 def rights(docker):
-    return [name for name, labels in docker.vols.items() if RIGHT_LABEL in labels]
+    return [name for name, labels in docker.vols.items() if LOCK_LABEL in labels]
 
 
 async def test_commands_report_their_progress(lab, docker):

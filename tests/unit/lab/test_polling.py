@@ -16,5 +16,5 @@ async def test_pause_grows_with_the_attempt_within_limits(monkeypatch, attempt, 
 
     monkeypatch.setattr(polling, "asyncio", SimpleNamespace(sleep=sleep))
     monkeypatch.setattr(polling, "time", SimpleNamespace(monotonic=lambda: attempt))
-    await polling.rest_after(0, 0.2)
+    await polling.sleep_after_attempt(0, 0.2)
     assert pauses == [pause]

@@ -6,7 +6,14 @@ from dataclasses import replace
 import pytest
 
 from pghalab.lab.host.paths import state_dir
-from pghalab.lab.settings import NodeLimits, checked, default_settings, load_settings, save_settings, settings_file
+from pghalab.lab.settings import (
+    NodeLimits,
+    default_settings,
+    load_settings,
+    save_settings,
+    settings_file,
+    validate_settings,
+)
 from pghalab.lab.types import LabError
 
 
@@ -130,7 +137,7 @@ def test_corrupt_file_is_renamed_and_reported(content):
 )
 def test_invalid_settings_are_errors_with_advice(change):
     with pytest.raises(LabError) as caught:
-        checked(replace(default_settings("pgha"), **change))
+        validate_settings(replace(default_settings("pgha"), **change))
     assert caught.value.fix
 
 

@@ -4,7 +4,7 @@ import pytest
 
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.progress import Progress
-from pghalab.course.running.preparation import find_goal
+from pghalab.course.running.preparation import find_target_step
 from pghalab.course.running.reporting import select_steps
 from pghalab.course.steps import QuestionStep
 from tests.support.fake_lab.backend import runner_on
@@ -28,7 +28,7 @@ def test_released_step_ids_still_resolve(course):
     for line in RELEASED.read_text(encoding="utf-8").splitlines():
         name, _, digest = line.partition(" ")
         step = course.step(name)
-        assert find_goal(course, name) == step
+        assert find_target_step(course, name) == step
         assert select_steps(course, to=name)[-1] == step
         if digest and step.id == name:
             assert isinstance(step.kind, QuestionStep)

@@ -63,7 +63,7 @@ async def test_replica_can_come_back_after_the_ending(game, monkeypatch):
     async def come_back(*arguments):
         game.sources.patronis["pgha3"] = streaming
 
-    monkeypatch.setattr(inspection, "rest_after", come_back)
+    monkeypatch.setattr(inspection, "sleep_after_attempt", come_back)
     assert (await play(game, lambda: game.sources.patronis.update(pgha3=STARTING), patience=3600.0)).is_clean
 
 

@@ -7,7 +7,7 @@ from pghalab import cli
 from pghalab.course.parsing.discovery import NIGHTS_FOLDER
 from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.loader import load_course
-from pghalab.oncall.night import draw_night, list_nights
+from pghalab.oncall.night import list_nights, pick_random_night
 from pghalab.oncall.results import save_results
 
 COURSE = load_course(NIGHTS_FOLDER)
@@ -31,9 +31,9 @@ def test_alert_asks_for_the_clean_win_and_comes_at_night():
 
 
 def test_random_night_is_short_or_one_of_the_shortest():
-    assert all(draw_night([GITLAB, GOCARDLESS, night]) is night for night in SHORT)
+    assert all(pick_random_night([GITLAB, GOCARDLESS, night]) is night for night in SHORT)
     assert len({night.lesson.minutes for night in SHORT}) == 1, "each of them can be drawn"
-    assert draw_night([replace(GITLAB, lesson=replace(GITLAB.lesson, minutes=60)), GITLAB]) is GITLAB
+    assert pick_random_night([replace(GITLAB, lesson=replace(GITLAB.lesson, minutes=60)), GITLAB]) is GITLAB
 
 
 def test_nights_are_listed_with_the_best_result(capsys, monkeypatch, tmp_path):

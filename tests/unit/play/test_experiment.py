@@ -8,8 +8,8 @@ from pghalab.cluster.models import Reading, WriterStatus
 from pghalab.cluster.tables import format_cell, measure_line
 from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.play.experiment import Experiment
+from pghalab.play.history import ExperimentHistory, find_answered_question
 from pghalab.play.moves import LESSON_TITLES, MOVES, find_obstacle
-from pghalab.play.notebook import Notebook, find_answered_question
 from pghalab.play.observation import Observation, observe
 from pghalab.play.questions import QUESTIONS
 from pghalab.play.results import describe_cost, describe_leader
@@ -18,10 +18,10 @@ from pghalab.play.shop import WriteGap, WriterMeasurement
 from pghalab.screens.play.result import draw_bar, draw_result
 from tests.support.cluster.map_states import load_state
 
-HEALTHY = Observation("a", ("a",), is_selling=True)
-EXPIRING = Observation("a", (), is_selling=False, is_key_expiring=True)
-VACANT = Observation("", (), is_selling=False)
-REPLACED = Observation("b", ("b",), is_selling=True)
+HEALTHY = Observation("a", ("a",), is_taking_orders=True)
+EXPIRING = Observation("a", (), is_taking_orders=False, is_key_expiring=True)
+VACANT = Observation("", (), is_taking_orders=False)
+REPLACED = Observation("b", ("b",), is_taking_orders=True)
 
 
 def run(move, *changes, **settings):
@@ -113,7 +113,7 @@ def test_no_outage_no_successor_and_two_writers_are_results():
 
 
 def test_orders_on_a_replaced_primary_do_not_count_as_safe():
-    orphan = Observation("", ("a",), is_selling=True)
+    orphan = Observation("", ("a",), is_taking_orders=True)
     assert run("cut-etcd", (29, orphan), failsafe=True).survivor == "a"
     assert "without the leader key" in describe(run("kill-patroni", (29, orphan)), 0)
     experiment = run("kill-patroni", (29, REPLACED), (70, orphan))
@@ -135,7 +135,9 @@ def test_deeper_lessons_have_the_titles_of_the_course():
 
 def draw(experiment, *gaps):
     result = experiment.build_result(WriterMeasurement(gaps, 0, 1, 200))
-    return "".join(format_cell(cell) for line in draw_result(experiment, result, Notebook(), 500) for cell in line)
+    return "".join(
+        format_cell(cell) for line in draw_result(experiment, result, ExperimentHistory(), 500) for cell in line
+    )
 
 
 @pytest.mark.parametrize("move", ["stop-etcd", "power-cut"])
@@ -173,7 +175,7 @@ def test_successor_with_a_failure_of_its_own_gets_the_full_time():
     [
         (replace(HEALTHY, leader=None, primaries=("a",), managed=("a", "b")), {"failsafe": True}, "a to step down"),
         (VACANT, {"failsafe": True}, "failsafe call"),
-        (replace(HEALTHY, is_selling=False, primaries=("a",)), {"synchronous": True}, "drop a silent replica"),
+        (replace(HEALTHY, is_taking_orders=False, primaries=("a",)), {"synchronous": True}, "drop a silent replica"),
         (replace(HEALTHY, protection="unknown"), {}, "drop a silent replica"),
         (replace(VACANT, candidates=("b", "c")), {}, "b or c to take the free key"),
         (replace(VACANT, leader="b", managed=("b",)), {}, "b to accept writes"),
@@ -203,7 +205,7 @@ def test_protection_is_observed(name, protection):
 
 
 def test_old_primary_that_blocks_the_shop_is_a_split_brain():
-    state = replace(REPLACED, is_selling=False, primaries=("a", "b"), replicas=("c",))
+    state = replace(REPLACED, is_taking_orders=False, primaries=("a", "b"), replicas=("c",))
     experiment = run("kill-patroni", (21, state), synchronous=True)
     assert experiment.find_timer(50) is None
     text = draw(experiment, WriteGap(23, 50, ""))

@@ -14,7 +14,7 @@ from pghalab.presenter.notes_server import (
     MAX_CLIENTS,
     MAX_TEXT_CHARACTERS,
     NAME,
-    ORDERS,
+    REMOTE_COMMANDS,
     NotesClient,
     NotesServer,
     NotesUpdate,
@@ -120,14 +120,14 @@ async def test_commands_reach_the_presentation(tmp_path):
             await gone(early)
         host.shows(STATUS)
         await until(lambda: heard[-1].console == "shows")
-        for order in ORDERS:
+        for order in REMOTE_COMMANDS:
             assert reader.order(order)
         await until(lambda: host.presentation.done[-1:] == ["toggle_recorded"])
-        assert host.presentation.done == list(ORDERS.values())
+        assert host.presentation.done == list(REMOTE_COMMANDS.values())
 
 
 def test_every_command_is_a_method():
-    assert all(callable(getattr(Presentation, method)) for method in ORDERS.values())
+    assert all(callable(getattr(Presentation, method)) for method in REMOTE_COMMANDS.values())
 
 
 @pytest.mark.parametrize(

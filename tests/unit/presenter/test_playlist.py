@@ -57,7 +57,7 @@ def test_route_keeps_its_order_with_another_lesson():
 def test_optional_steps_are_left_out_with_their_time():
     playlist = create_playlist(COURSE, ["7-15"], has_optional=False)
     assert not any(step.optional for step in playlist.steps)
-    assert playlist.planned_from(0) < create_playlist(COURSE, ["7-15"]).planned_from(0)
+    assert playlist.planned_seconds_from(0) < create_playlist(COURSE, ["7-15"]).planned_seconds_from(0)
     assert all(map(playlist.is_consecutive, range(1, len(playlist.steps)))), "a gap needs no preparation"
     assert playlist.steps[playlist.locate(COURSE.step("etcd-conf-plain"))].id == "etcd-yaml-pgha1"
 

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from pghalab.course.journal.journal import Versions
-from pghalab.course.recording import RecordingHeader, to_played, write_recording
+from pghalab.course.recording import RecordingHeader, serialize_run, write_recording
 from pghalab.course.run import Run
 from pghalab.presenter import recorded_playback
 from pghalab.presenter.notices import Notices
@@ -35,7 +35,7 @@ class Room:
             ended=head.made + seconds,
             outcome="done",
         )
-        path.write_bytes(write_recording(head, [json.dumps(to_played(played)).encode()]))
+        path.write_bytes(write_recording(head, [json.dumps(serialize_run(played)).encode()]))
         self.recorded_playback = RecordedPlayback(lambda: self.now, self.notices)
 
     @property

@@ -8,7 +8,7 @@ import pytest
 
 from pghalab.course.running import runner as runner_module
 from pghalab.presenter.presentation import CONTINUED
-from pghalab.presenter.saved_places import NAME, SavedPlace, SavedPlaces
+from pghalab.presenter.saved_positions import NAME, SavedPosition, SavedPositions
 from pghalab.presenter.status import PresentationChanged
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
@@ -125,4 +125,4 @@ async def test_healthy_lab_has_no_repair(stage):
 def test_place_of_an_earlier_release_opens(tmp_path):
     places = {"welcome": {"step": "a", "elapsed": 3.0}}
     (tmp_path / NAME).write_text(json.dumps({"version": 1, "places": places}))
-    assert SavedPlaces(tmp_path).get(shipped_course().lessons[:1]) == SavedPlace("a", 3.0)
+    assert SavedPositions(tmp_path).get(shipped_course().lessons[:1]) == SavedPosition("a", 3.0)

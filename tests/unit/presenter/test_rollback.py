@@ -2,7 +2,7 @@
 
 import pytest
 
-from pghalab.presenter.rollback import SNAPSHOT, find_first_on_nodes, is_past_start
+from pghalab.presenter.rollback import SNAPSHOT, find_first_lesson_using_nodes, is_past_start
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import runner_on
@@ -86,4 +86,4 @@ async def test_built_cluster_is_found_without_any_progress(lab, sources, tmp_pat
 
 
 def test_image_is_no_reason_to_go_back():
-    assert find_first_on_nodes(shipped_course().lessons).id == "deploy"
+    assert find_first_lesson_using_nodes(shipped_course().lessons).id == "deploy"

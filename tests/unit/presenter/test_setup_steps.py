@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from pghalab.lab.types import CommandResult, Output
-from pghalab.presenter.pages import only_reports
+from pghalab.presenter.pages import is_report_only_setup_step
 from pghalab.presenter.status import describe_setup_step
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.session.session import Session
@@ -124,4 +124,4 @@ async def test_audience_page_has_a_line_and_no_entry_for_a_setup_step(harness):
     [("failover-measure", True), ("lost-count", True), ("sites-takeover", False), ("clients-dead", False)],
 )
 def test_only_a_setup_step_that_breaks_nothing_runs_without_a_key(step, expected):
-    assert only_reports(shipped_course().step(step)) is expected
+    assert is_report_only_setup_step(shipped_course().step(step)) is expected

@@ -17,9 +17,9 @@ COMMAND = LessonPageState("command", is_due=True)
     [
         ({}, "run", "run"),
         ({"kind": "wait"}, "run", "wait"),
-        ({"is_asked": True}, "reveal", "show the command"),
+        ({"is_from_memory": True}, "reveal", "show the command"),
         ({"is_command_visible": False}, "scroll to command", "show the command"),
-        ({"is_command_visible": False, "is_asked": True}, "scroll to command", "show the task"),
+        ({"is_command_visible": False, "is_from_memory": True}, "scroll to command", "show the task"),
         ({"has_failed_setup": True}, "show failure", "show why"),
         ({"is_due": False}, "continue", "continue"),
         ({"is_due": False, "has_unseen_rows": True}, "scroll", "continue"),
@@ -42,8 +42,10 @@ def test_run_is_not_offered_while_it_would_be_refused(fact):
 
 
 def test_shell_offers_only_keys_that_it_does_not_get():
-    for is_due, is_asked, is_visible, *facts in product((False, True), repeat=7):
-        page = LessonPageState("command", "shell", is_visible, is_due=is_due, is_asked=is_asked, is_optional=True)
+    for is_due, is_from_memory, is_visible, *facts in product((False, True), repeat=7):
+        page = LessonPageState(
+            "command", "shell", is_visible, is_due=is_due, is_from_memory=is_from_memory, is_optional=True
+        )
         shell = ShellState(*facts)
         names = find_named_actions(" ".join(list_shell_keys(page, shell)))
         assert "shell.leave" in names

@@ -4,9 +4,9 @@ from dataclasses import asdict, astuple
 
 import pytest
 
-from pghalab.screens.lesson.layout import Rows, ScreenState, choose_panes, count_free_rows, share_rows
+from pghalab.screens.lesson.layout import Rows, ScreenState, allocate_rows, choose_panes, count_free_rows
 
-TYPING = {"area": "shell", "has_shell": True, "has_task": True}
+TYPING = {"area": "shell", "has_shell": True, "has_pending_command": True}
 
 
 @pytest.mark.parametrize(
@@ -15,12 +15,12 @@ TYPING = {"area": "shell", "has_shell": True, "has_task": True}
         (80, {"has_shell": True}, "page"),
         (80, {"area": "live"}, "cluster"),
         (80, TYPING, "task shell"),
-        (80, {**TYPING, "has_task": False}, "task shell"),
+        (80, {**TYPING, "has_pending_command": False}, "task shell"),
         (80, {**TYPING, "is_reading": True}, "page shell"),
         (120, {"has_shell": True}, "page cluster shell"),
         (120, {"area": "outline", "has_cluster": False}, "outline"),
         (120, TYPING, "task cluster shell"),
-        (120, {**TYPING, "has_task": False}, "page cluster shell"),
+        (120, {**TYPING, "has_pending_command": False}, "page cluster shell"),
         (120, {**TYPING, "has_details": True}, "page cluster shell"),
         (200, TYPING, "task outline cluster shell"),
         (200, {"has_outline": False}, "page cluster"),
@@ -45,12 +45,12 @@ def test_explanation_of_a_done_step_gets_the_rows_of_the_shell():
 
 def test_values_and_goals_come_before_everything_else():
     needs = Rows(goals=3, values=9, reason=2, title=1, changes=3, story=3, prose=4)
-    assert share_rows(13, needs) == Rows(goals=3, values=9, reason=1)
-    assert share_rows(19, needs) == Rows(goals=3, values=9, reason=2, title=1, changes=3, story=1)
-    assert share_rows(40, needs) == needs
-    assert all(sum(astuple(share_rows(free, needs))) == free for free in range(26))
+    assert allocate_rows(13, needs) == Rows(goals=3, values=9, reason=1)
+    assert allocate_rows(19, needs) == Rows(goals=3, values=9, reason=2, title=1, changes=3, story=1)
+    assert allocate_rows(40, needs) == needs
+    assert all(sum(astuple(allocate_rows(free, needs))) == free for free in range(26))
 
 
 def test_neither_values_nor_goals_displace_the_other():
-    assert share_rows(13, Rows(goals=3, values=30)) == Rows(goals=3, values=10)
-    assert share_rows(13, Rows(goals=30, values=2)) == Rows(goals=11, values=2)
+    assert allocate_rows(13, Rows(goals=3, values=30)) == Rows(goals=3, values=10)
+    assert allocate_rows(13, Rows(goals=30, values=2)) == Rows(goals=11, values=2)

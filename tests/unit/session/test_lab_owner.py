@@ -22,7 +22,7 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.node_pool import NodePool
 from pghalab.lab.settings import DEFAULT_IMAGE, default_settings, load_settings, save_settings
 from pghalab.lab.snapshots import scripts
-from pghalab.lab.snapshots.store import ABOUT_LABEL, RESTORE_LABEL, CoursePosition, about_volume, restore_volume
+from pghalab.lab.snapshots.store import METADATA_LABEL, RESTORE_LABEL, CoursePosition, metadata_volume, restore_volume
 from pghalab.lab.types import LabError
 from pghalab.oncall.lab import NIGHT_OWNER
 from pghalab.session.scratch_lab import PLAY
@@ -135,10 +135,10 @@ async def create_lab(docker, purpose, name):
 
 def forget_purpose(docker, name, snapshot):
     """Make a snapshot look like one of pghalab 0.7."""
-    labels = docker.vols[about_volume(name, snapshot)]
-    about = json.loads(labels[ABOUT_LABEL])
+    labels = docker.vols[metadata_volume(name, snapshot)]
+    about = json.loads(labels[METADATA_LABEL])
     about.pop("purpose", None)
-    labels[ABOUT_LABEL] = json.dumps(about)
+    labels[METADATA_LABEL] = json.dumps(about)
 
 
 @pytest.mark.parametrize("is_earlier", [False, True])

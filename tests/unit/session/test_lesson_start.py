@@ -13,7 +13,7 @@ from pghalab.course.running import stall_diagnosis
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.snapshots.store import require_name
-from pghalab.lab.types import CauseLine, CommandResult, LabError, ProgressLine
+from pghalab.lab.types import CommandResult, LabError, ProgressLine, StallReason
 from pghalab.oncall import lab as night_lab
 from pghalab.oncall.night import list_nights
 from pghalab.session import lesson_start
@@ -229,13 +229,13 @@ async def test_cause_is_reported_while_a_start_waits(folder, lab, monkeypatch):
     lines = []
 
     async def wait_for_cause(*arguments):
-        await until(lambda: CauseLine("The lock file is empty.\n") in lines)
+        await until(lambda: StallReason("The lock file is empty.\n") in lines)
 
     monkeypatch.setattr(stall_diagnosis, "STALL_SECONDS", 0.0)
     monkeypatch.setattr(Runner, "diagnose_lab", AsyncMock(return_value=LabDiagnosis((cause,))))
     monkeypatch.setattr(lesson_start, "run_prerequisites", wait_for_cause)
     await go(lab, load_start(folder), report=lines.append)
-    assert [line.text for line in lines if isinstance(line, CauseLine)] == ["The lock file is empty.\n", ""]
+    assert [line.text for line in lines if isinstance(line, StallReason)] == ["The lock file is empty.\n", ""]
 
 
 def test_bar_of_a_night_never_goes_back():

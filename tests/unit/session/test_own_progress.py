@@ -1,6 +1,6 @@
 """Only the user's own work counts as their progress, and only their work moves their place."""
 
-from pghalab.course.progress.course_progress import find_own_states, lesson_state
+from pghalab.course.progress.course_progress import exclude_prepared_steps, lesson_state
 from pghalab.course.running.preparation import find_building_steps
 from pghalab.course.running.reporting import SilentReporter, run_steps
 from pghalab.course.steps import ActionStep
@@ -82,7 +82,7 @@ def test_lesson_that_creates_the_nodes_can_be_finished_after_a_preparation():
     lesson = course.lesson_of(built[1].id)
     assert isinstance(built[1].kind, ActionStep)
     states = dict.fromkeys((step.id for step in (*built, *lesson.steps)), "done")
-    own = find_own_states(course, states, {step.id for step in built} - {"deploy-versions"})
+    own = exclude_prepared_steps(course, states, {step.id for step in built} - {"deploy-versions"})
     assert [step for step, word in own.items() if word == "done"] == ["deploy-up", "deploy-versions"]
 
 
@@ -91,7 +91,7 @@ async def test_place_moves_to_another_lesson_only_with_work(harness):
         state = learner.state
         actions = learner.session.progress_actions
         learner.show("two-history")
-        assert state.place == "" and state.find_way_back("two-history") is None
+        assert state.place == "" and state.find_return_position("two-history") is None
         await learner.take("one-kill", "one-repair")
         learner.show("one-history")
         learner.show("two-look-back")
@@ -99,11 +99,13 @@ async def test_place_moves_to_another_lesson_only_with_work(harness):
         actions.move_on("two-look-back", "two-history")
         learner.show("two-history")
         await learner.type(learner.terminal, "ls")
-        assert state.place == state.next_step()[1].id == state.find_way_back("two-history")[1].id == "one-history"
+        assert (
+            state.place == state.next_step()[1].id == state.find_return_position("two-history")[1].id == "one-history"
+        )
         state.shown = ""
         assert state.current_step == "two-history", "a menu acts on the step that it covers"
         await learner.type_step("two-history")
-        assert state.place == "two-history" and state.find_way_back("two-begin") is None
+        assert state.place == "two-history" and state.find_return_position("two-begin") is None
 
 
 async def test_preparation_keeps_the_place_in_its_lesson(harness):

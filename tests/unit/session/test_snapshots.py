@@ -354,7 +354,7 @@ async def test_snapshot_when_a_shell_is_entered(saving_harness):
 @pytest.fixture
 def needs_cluster(monkeypatch):
     """The lesson begins with a cluster. The tests check it themselves."""
-    monkeypatch.setattr(step_watcher, "find_condition", lambda course, lesson: "cluster")
+    monkeypatch.setattr(step_watcher, "find_precondition", lambda course, lesson: "cluster")
     monkeypatch.setattr(step_watcher, "needs_lab", lambda lesson: True, raising=False)
     monkeypatch.setattr(step_watcher.StepWatcher, "run", AsyncMock())
 
@@ -367,7 +367,7 @@ async def read_first_page(session):
 
 async def test_snapshot_is_saved_as_soon_as_the_lab_is_ready(saving_harness, needs_cluster):
     async with opened(saving_harness, *STEPS) as (session, published):
-        session.progress_actions.set_place("read")
+        session.progress_actions.set_position("read")
         await read_first_page(session)
         assert session.state.obstacle and saving_harness.lab.acted == []
         cluster_of_three(saving_harness.lab, saving_harness.sources)
@@ -382,7 +382,7 @@ async def test_no_early_snapshot(saving_harness, needs_cluster, reason):
     cluster_of_three(saving_harness.lab, saving_harness.sources)
     async with opened(saving_harness, *STEPS) as (session, _):
         if reason != "browsing":
-            session.progress_actions.set_place("read")
+            session.progress_actions.set_position("read")
         if reason == "begun":
             session.state.backend.runner.progress.record("pgha1").exit_status = 1
         elif reason == "task":

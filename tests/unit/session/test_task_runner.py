@@ -26,7 +26,7 @@ from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from pghalab.session.steps import step_watcher
 from pghalab.session.steps.step_watcher import StepWatcher
-from pghalab.session.task_runner import Background
+from pghalab.session.task_runner import BackgroundTasks
 from tests.support.course.sample_steps import READ, START
 from tests.support.fake_lab.course import write_course
 from tests.support.session.lifecycle import opened
@@ -35,7 +35,7 @@ from tests.support.waiting import until
 
 @pytest.mark.usefixtures("no_garbage")
 async def test_task_cancelled_before_its_start_gives_no_warning():
-    background = Background(Bus())
+    background = BackgroundTasks(Bus())
 
     async def never():
         raise AssertionError("it was ended before it began")
@@ -64,7 +64,7 @@ async def test_error_is_reported(error, words):
     async def fails():
         raise error
 
-    await Background(bus).spawn(fails(), "watch")
+    await BackgroundTasks(bus).spawn(fails(), "watch")
     (notice,) = told
     assert isinstance(notice, NoticePosted) and notice.severity == "error" and notice.text.startswith(words)
 

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from pghalab.terminal import engine
-from pghalab.terminal.engine import InputFilter
+from pghalab.terminal.engine import CrashingModeFilter
 
 
 @pytest.fixture
@@ -91,7 +91,7 @@ DEADLY = b"\x1b[;3r\x1b[99;304H" + "\U0001f8e9\u200d\U0001f4bb".encode()
 def test_only_the_crashing_mode_is_removed(data, passed):
     for seed in range(10):
         cut = random.Random(seed)
-        guard = InputFilter()
+        guard = CrashingModeFilter()
         out = b""
         start = 0
         while start < len(data):

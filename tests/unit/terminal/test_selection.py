@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from pghalab.terminal.screen import Screen
-from pghalab.terminal.selection import MAX_NEEDLE_CHARACTERS, Selection, Unit
+from pghalab.terminal.selection import MAX_NEEDLE_CHARACTERS, Selection, SelectionUnit
 
 
 @pytest.fixture
@@ -45,14 +45,14 @@ def test_selection_of_cells(screen, selection):
 
 
 def test_selection_of_words_and_lines(selection):
-    selection.start(5, 0, Unit.WORD)
+    selection.start(5, 0, SelectionUnit.WORD)
     assert selection.text == "two-three"
     selection.extend(1, 1)
     assert selection.text == "two-three four\nfive"
-    selection.start(8, 1, Unit.WORD)
+    selection.start(8, 1, SelectionUnit.WORD)
     selection.extend(0, 0)
     assert selection.text == "one two-three four\nfive   six"
-    selection.start(2, 3, Unit.LINE)
+    selection.start(2, 3, SelectionUnit.LINE)
     assert selection.text == "long" * 11 + " folded", "a folded line is one"
 
 
@@ -82,7 +82,7 @@ def test_selection_ends_with_the_scrollback(screen, selection):
 
 @pytest.mark.parametrize("between", ["resize", "own screen"])
 def test_selection_is_limited_to_one_screen(screen, selection, between):
-    selection.start(0, 0, Unit.WORD)
+    selection.start(0, 0, SelectionUnit.WORD)
     assert selection.text == "one"
     if between == "resize":
         screen.resize(7, 3)
@@ -127,5 +127,5 @@ def test_search_without_a_match(selection):
 
 def test_selected_text_has_no_control_characters(screen, selection):
     screen.feed("\x1b[2J\x1b[Ha\u202eb\u200bc\x1b]52;c;eA==\x07d".encode())
-    selection.start(0, 0, Unit.LINE)
+    selection.start(0, 0, SelectionUnit.LINE)
     assert selection.text == "abcd"

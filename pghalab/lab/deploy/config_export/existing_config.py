@@ -16,7 +16,7 @@ from pghalab.lab.deploy.config_export.machines import Machine
 _ADDRESS = r"\d+(?:\.\d+){3}"
 
 
-def find_configured_store(folder: Path, digests: Digests) -> Machine | None:
+def find_configured_backup_host(folder: Path, digests: Digests) -> Machine | None:
     """Return the pgBackRest repository host in the servers' pgbackrest.conf; None if they name none, or several."""
     stores = set()
     for text in _read_all(folder, "pgbackrest.conf", digests):

@@ -11,7 +11,7 @@ from pghalab.lab.deploy.config_export.machines import Machine, parse_networks
 from pghalab.lab.deploy.config_export.options import OPTIONS_FILE, ExportOptions, encode_options
 from pghalab.lab.deploy.config_export.passwords import make_passwords, quote_passwords
 from pghalab.lab.deploy.config_export.readme import make_readme
-from pghalab.lab.deploy.config_export.templates import fill
+from pghalab.lab.deploy.config_export.templates import render_template
 from pghalab.lab.image.sources import IMAGE_FOLDER
 
 _ALL = ("pgha.sh", "pgha.nft")
@@ -53,16 +53,16 @@ def make_files(
         if machine.backups:
             names += _BACKUPS
         for name in names:
-            files[f"{machine.name}/{name}"] = fill(name, machine_values)
+            files[f"{machine.name}/{name}"] = render_template(name, machine_values)
         if machine.database:
             files |= {f"{machine.name}/{name}": text for name, text in patroni.items()}
         if machine.database or machine.backups:
-            files[f"{machine.name}/pgbackrest.conf"] = fill(
+            files[f"{machine.name}/pgbackrest.conf"] = render_template(
                 "pgbackrest.conf", machine_values | _backup_values(machine, machines)
             )
     first = next(machine.name for machine in machines if machine.database)
-    files |= {f"{first}/{name}": fill(name, values) for name in ("shop.sql", "takeover.sql")}
-    files["application/pg_service.conf"] = fill("pg_service.conf", values)
+    files |= {f"{first}/{name}": render_template(name, values) for name in ("shop.sql", "takeover.sql")}
+    files["application/pg_service.conf"] = render_template("pg_service.conf", values)
     return files
 
 
@@ -137,7 +137,7 @@ def _backup_values(machine: Machine, machines: Sequence[Machine]) -> dict[str, s
         servers += [f"pg{number}-host-{option}" for option in _TLS]
     return {
         "purpose": "it stores the backups of all database servers.",
-        "repository": fill("repository.conf", {}).rstrip(),
+        "repository": render_template("repository.conf", {}).rstrip(),
         "clients": _lines("tls-server-auth=", (f"{server.name}=pgha" for server in others)),
         "servers": _lines("", servers),
     }

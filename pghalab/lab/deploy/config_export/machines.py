@@ -140,7 +140,7 @@ def _bad_value(what: str, fix: str) -> LabError:
     return LabError(what, fix=fix, kind="bad-value")
 
 
-def find_remark(machines: list[Machine]) -> str:
+def warn_about_even_members(machines: list[Machine]) -> str:
     """Return a remark about an even number of etcd members, or an empty string."""
     count = sum(machine.etcd for machine in machines)
     if count % 2:

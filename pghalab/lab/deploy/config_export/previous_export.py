@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pghalab.lab.deploy.config_export.existing_config import (
+    find_configured_backup_host,
     find_configured_etcd_hosts,
     find_configured_networks,
-    find_configured_store,
 )
 from pghalab.lab.deploy.config_export.folder import MAX_FILE_BYTES, Digests, read_digests, read_versions
 from pghalab.lab.deploy.config_export.machines import Machine, parse_hosts, parse_machines
@@ -193,7 +193,7 @@ def read_earlier_export(folder: Path) -> PreviousExport:
         options,
         problem,
         interrupted=bool(digests.unfinished),
-        configured_store=find_configured_store(folder, digests),
+        configured_store=find_configured_backup_host(folder, digests),
         configured_networks=sorted(find_configured_networks(folder, digests)),
         configured_etcd_hosts=find_configured_etcd_hosts(folder, digests),
     )
@@ -247,7 +247,7 @@ def _matches_configuration(options: ExportOptions, folder: Path, digests: Digest
     members = {machine.name for machine in options.machines if machine.etcd}
     if not members or not members <= {path.parent.name for path in folder.glob("*/etcd.yaml")}:
         return False
-    store = find_configured_store(folder, digests)
+    store = find_configured_backup_host(folder, digests)
     configured_pairs = [store.pair] if store else []
     if [machine.pair for machine in options.machines if machine.backups] != configured_pairs:
         return False

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from ipaddress import IPv4Network
 
 from pghalab.lab.deploy.config_export.machines import Machine
-from pghalab.lab.deploy.config_export.templates import fill
+from pghalab.lab.deploy.config_export.templates import render_template
 
 
 def make_readme(machines: Sequence[Machine], networks: Sequence[IPv4Network], requirements: str, *, named: bool) -> str:
@@ -20,7 +20,7 @@ def make_readme(machines: Sequence[Machine], networks: Sequence[IPv4Network], re
     members = [machine for machine in machines if machine.etcd]
     store = next(machine for machine in machines if machine.backups)
     shared = _SHARED_STORE if store.database else ""
-    return fill(
+    return render_template(
         "README.md",
         {
             "table": "\n".join(

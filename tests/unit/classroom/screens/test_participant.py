@@ -3,12 +3,12 @@
 import pytest
 
 from pghalab.actions import ACTIONS
-from pghalab.actions.night import PLACES as NIGHT_PLACES
-from pghalab.actions.play import PLACES as PLAY_PLACES
+from pghalab.actions.night import KEY_CONTEXTS as NIGHT_CONTEXTS
+from pghalab.actions.play import KEY_CONTEXTS as PLAY_CONTEXTS
 from pghalab.classroom.screens.participant import PARTICIPANT
 from pghalab.policy import UNRESTRICTED
 from pghalab.screens.menu_entries import MENU_ENTRIES
-from pghalab.suggested_commands import CONSOLE_PLACES, complete_commands, use_lab
+from pghalab.suggested_commands import MENU_EQUIVALENTS, complete_commands, use_lab
 
 KNOWN_PLACES = (
     "class",
@@ -20,8 +20,8 @@ KNOWN_PLACES = (
     "demo-start",
     "notes",
     "settings",
-    *NIGHT_PLACES,
-    *PLAY_PLACES,
+    *NIGHT_CONTEXTS,
+    *PLAY_CONTEXTS,
 )
 """Places that a participant cannot open: the instructor's, presentations, and the settings of a new lab."""
 KNOWN_ACTIONS = {
@@ -47,7 +47,7 @@ def test_menu_entry_is_listed_or_known_as_not_allowed():
 
 
 def test_advice_names_entries_that_a_participant_has():
-    assert all(map(PARTICIPANT.allows_entry, CONSOLE_PLACES.values()))
+    assert all(map(PARTICIPANT.allows_entry, MENU_EQUIVALENTS.values()))
     with use_lab("class-a1", has_program=False):
         assert complete_commands("Run `pghalab start`.") == "Run “Start nodes” in the lab menu (L)."
         assert complete_commands("`pghalab up --auto` takes the next") == (

@@ -9,7 +9,7 @@ import pytest
 
 from pghalab.classroom.status import reporter
 from pghalab.classroom.status.client import StatusClient
-from pghalab.classroom.status.messages import LabProblem, ParticipantAnswer, ParticipantStatus, UndoneStep
+from pghalab.classroom.status.messages import IncompleteStep, LabProblem, ParticipantAnswer, ParticipantStatus
 from pghalab.lab.host import json_lines
 from pghalab.lab.types import CommandResult, LabError
 from pghalab.session.events import NoticePosted
@@ -67,7 +67,7 @@ async def test_skipped_and_failed_steps_are_reported_until_they_are_done(harness
         assert reporter.build_status().undone == (), "the open step has its own count"
         session.progress_actions.open_step("read")
         last = reporter.build_status()
-        assert last.undone == (UndoneStep("start", "1 Step 1", failed=True), UndoneStep("passed", "1 Step 2"))
+        assert last.undone == (IncompleteStep("start", "1 Step 1", failed=True), IncompleteStep("passed", "1 Step 2"))
     async with opened(harness, *steps) as (session, published):
         reporting(session)
         async with followed(session, harness, last) as server:

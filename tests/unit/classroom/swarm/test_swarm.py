@@ -24,7 +24,7 @@ from pghalab.classroom.swarm.global_service import SwarmNode
 from pghalab.classroom.swarm.swarm_service import SwarmService
 from pghalab.classroom.web_server import ClassServer
 from pghalab.codec import to_json
-from pghalab.lab.lab_lock import RIGHT_LABEL
+from pghalab.lab.lab_lock import LOCK_LABEL
 from pghalab.lab.types import LabError
 from pghalab.presenter.audience.address import open_socket
 from tests.support.course.shipped import shipped_course
@@ -140,7 +140,7 @@ async def test_machine_pages_need_their_own_code(plan, browser):
 
 def test_places_go_to_the_machines_with_the_most_room():
     places = tuple(map(create_participant, range(1, 7)))
-    shares = global_service.share_places(places, (1, 5, 2))
+    shares = global_service.distribute_places(places, (1, 5, 2))
     assert [len(share) for share in shares] == [1, 4, 1] and {*places} == {*shares[0], *shares[1], *shares[2]}
 
 
@@ -277,9 +277,9 @@ async def test_service_has_the_codes_in_a_secret_only(plan):
 async def test_locks_of_a_killed_server_are_removed():
     known = FakeSwarm()
     names = ("class-a2/driver", "class-lesson-welcome/change", "pgha/driver")
-    found = [{"Name": name, "Labels": {RIGHT_LABEL: name}} for name in names]
+    found = [{"Name": name, "Labels": {LOCK_LABEL: name}} for name in names]
     known.volumes = lambda filters: {"Volumes": found}
-    await global_service.release_labs(FakeEngine(api=known))
+    await global_service.remove_stale_locks(FakeEngine(api=known))
     assert known.removed == ["class-a2/driver", "class-lesson-welcome/change"]
 
 

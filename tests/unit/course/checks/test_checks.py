@@ -634,7 +634,7 @@ async def test_failover_needs_stopped_and_new_leader(lab, sources, monkeypatch, 
     async def situation(facts):
         return StartContext((old, MemberData("pgha2", "primary", 2, patroni_runs=True)), leads)
 
-    monkeypatch.setattr(patroni, "read_situation", situation)
+    monkeypatch.setattr(patroni, "read_start_context", situation)
     (result,) = await run_check(lab, sources, "failover")
     assert (result.ok, result.known) == (ok, old.data != "unknown"), result.actual
 

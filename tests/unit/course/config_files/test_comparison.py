@@ -25,9 +25,9 @@ def load(text):
 def correct(text, differences):
     lines = text.splitlines()
     for difference in reversed(differences):
-        start = difference.line - bool(difference.own)
-        assert tuple(lines[start : start + len(difference.own)]) == difference.own
-        lines[start : start + len(difference.own)] = difference.expected
+        start = difference.line - bool(difference.actual)
+        assert tuple(lines[start : start + len(difference.actual)]) == difference.actual
+        lines[start : start + len(difference.actual)] = difference.expected
     return "\n".join(lines)
 
 
@@ -45,7 +45,7 @@ def test_each_generated_mistake_is_one_difference_that_corrects_it(lab, path):
         assert [difference.expected for difference in differences] == [(mistake.right,)], mistake
         assert differences[0].key[-1].removeprefix("- ") == mistake.key[-1], mistake
         if mistake.wrong is not None:
-            assert (differences[0].line, differences[0].own) == (mistake.number, (mistake.wrong,)), mistake
+            assert (differences[0].line, differences[0].actual) == (mistake.number, (mistake.wrong,)), mistake
         assert load(correct(text, differences)) == load(right), mistake
 
 
@@ -90,7 +90,7 @@ def test_large_file_and_broken_reference_are_not_compared(reference):
 
 
 @pytest.mark.parametrize(
-    ("own", "reference", "differs"),
+    ("actual", "reference", "differs"),
     [
         ("tags: {nofailover: 'false'}", "tags: {nofailover: false}", True),
         ("tags: {nofailover: no}", "tags: {nofailover: false}", False),
@@ -99,5 +99,5 @@ def test_large_file_and_broken_reference_are_not_compared(reference):
         ("ttl: !!bool x", "ttl: 30", True),
     ],
 )
-def test_quotes_count_where_they_change_the_value(own, reference, differs):
-    assert bool(compare("patroni.yaml", own, reference)) is differs
+def test_quotes_count_where_they_change_the_value(actual, reference, differs):
+    assert bool(compare("patroni.yaml", actual, reference)) is differs

@@ -114,10 +114,10 @@ async def test_passwords_stay_hidden(lab, sources, line):
 async def test_cluster_is_created_again_only_if_the_file_made_it_and_no_server_joined(
     lab, sources, monkeypatch, other, is_newer, starts_over
 ):
-    async def read_situation(probe):
+    async def read_start_context(probe):
         return StartContext((MemberData("pgha1", "primary"), MemberData("pgha2", "empty"), MemberData("pgha3", other)))
 
-    monkeypatch.setattr(file_repair, "read_situation", read_situation)
+    monkeypatch.setattr(file_repair, "read_start_context", read_start_context)
     edit_patroni_yaml(lab, "pgha1", "username: replicator", "username: copier")
     node = lab.nodes["pgha1"]
     put_file(node, "/pgdata/17/data/PG_VERSION", "17")

@@ -280,7 +280,7 @@ async def test_unfinished_cluster_without_key(lab, sources):
 @pytest.mark.parametrize(("others", "deletes"), [("empty", True), ("replica", False), ("unknown", False)])
 async def test_keys_are_deleted_only_for_unfinished_cluster(lab, sources, monkeypatch, others, deletes):
     members = (MemberData("pgha1", others), MemberData("pgha2", "primary"), MemberData("pgha3", "empty"))
-    monkeypatch.setattr(data_repair, "read_situation", AsyncMock(return_value=StartContext(members)))
+    monkeypatch.setattr(data_repair, "read_start_context", AsyncMock(return_value=StartContext(members)))
     sources.patronis["pgha2"] |= {"replication_state": "in archive recovery"}
     lab.nodes["pgha2"].answers["tail -q"] = 'DETAIL:  User "postgres" has no password assigned.\n'
     (words,) = await problems(lab, sources, "patroni-no-password")
@@ -505,7 +505,7 @@ async def test_last_leader_starts_first(lab, sources, monkeypatch):
         async def situation(_):
             return StartContext(members[:2], leads, etcd, "7")
 
-        monkeypatch.setattr(patroni, "read_situation", situation)
+        monkeypatch.setattr(patroni, "read_start_context", situation)
 
     is_so()
     (words,) = await problems(lab, sources, "patroni-led-last")

@@ -13,7 +13,7 @@ from pghalab.cluster.models import ClusterAlert
 from pghalab.course.checks.probe import MAX_FILE_BYTES, ClusterProbe
 from pghalab.course.config_files.reference import ETCD_YAML, PATRONI_VARS
 from pghalab.course.diagnostics import lab_diagnosis as module
-from pghalab.course.diagnostics.base import TRACES, Diagnosis, detect_mistake
+from pghalab.course.diagnostics.base import TRACE_PATHS, Diagnosis, detect_mistake
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab, to_findings
 from pghalab.course.diagnostics.nodes import ETCD_CONF, FOLDERS
 from pghalab.course.journal import Journal
@@ -69,7 +69,7 @@ def cluster(lab, sources):
 
 
 async def test_healthy_lab_has_no_diagnoses(lab, sources):
-    there(lab, *TRACES)
+    there(lab, *TRACE_PATHS)
     found = await seen(lab, sources)
     assert found == LabDiagnosis((), (), tuple(lab.nodes))
     (fact,) = to_findings(found, ())
@@ -109,7 +109,7 @@ async def test_later_lessons_are_not_missed(lab, sources):
 
 
 async def test_diagnoses_are_sorted_by_severity(lab, sources):
-    there(lab, *TRACES)
+    there(lab, *TRACE_PATHS)
     lab.nodes["pgha2"].processes["etcd"] = "root"
     sources.dcs["config"] = json.dumps({"pause": True, "postgresql": {"pg_hba": ["local all all peer"]}})
     lab.nodes["pgha1"].answers["pg_hba.conf"] = "regular file|postgres|600\n0\nlocal all all peer\n"
@@ -121,7 +121,7 @@ async def test_diagnoses_are_sorted_by_severity(lab, sources):
 
 
 async def test_doctor_repeats_problems_of_status_by_severity(lab, sources):
-    there(lab, *TRACES)
+    there(lab, *TRACE_PATHS)
     lab.nodes["pgha2"].processes["etcd"] = "root"
     problems = [
         ClusterAlert("writers", "critical", "two servers accept writes"),
@@ -134,7 +134,7 @@ async def test_doctor_repeats_problems_of_status_by_severity(lab, sources):
 
 
 async def test_unchecked_parts_are_listed(lab, sources):
-    there(lab, *TRACES)
+    there(lab, *TRACE_PATHS)
     lab.put("exited", "pgha4")
     lab.nodes["pgha5"].link = "down"
     lab.nodes["pgha5"].link_reason = "no answer"
@@ -168,7 +168,7 @@ async def test_slow_checks_are_listed_as_unchecked(lab, sources, monkeypatch):
     async def never(*_):
         await asyncio.Event().wait()
 
-    there(lab, *TRACES)
+    there(lab, *TRACE_PATHS)
     lab.nodes["pgha2"].processes["etcd"] = "root"
     monkeypatch.setattr(sources, "query", never)
     # The quick one of two needs much less than the limit, also on a busy machine.
@@ -264,7 +264,7 @@ async def test_effects_are_not_reported_beside_their_cause(lab, sources, monkeyp
             raise LabError('FATAL:  password authentication failed for user "postgres"')
         return await ask(lab, node, *query)
 
-    there(lab, *TRACES)
+    there(lab, *TRACE_PATHS)
     node = lab.nodes["pgha2"]
     node.processes["postgres"] = "postgres"
     node.lines["postgres"] = "postgres -D /var/lib/postgresql/17/main"
@@ -282,7 +282,7 @@ async def test_effects_are_not_reported_beside_their_cause(lab, sources, monkeyp
 
 
 async def test_settings_of_an_unfinished_lesson_are_notices(lab, sources):
-    there(lab, *TRACES)
+    there(lab, *TRACE_PATHS)
     parameters = {"max_connections": 150}
     sources.dcs["config"] = json.dumps({"synchronous_mode": True, "postgresql": {"parameters": parameters}})
     findings = to_findings(await seen(lab, sources), ())
@@ -296,7 +296,7 @@ async def test_settings_of_an_unfinished_lesson_are_notices(lab, sources):
 
 
 async def test_unfinished_lesson_may_change_settings(lab, sources, tmp_path):
-    there(lab, *TRACES)
+    there(lab, *TRACE_PATHS)
     sources.dcs["config"] = json.dumps({"synchronous_mode": True, "failsafe_mode": True})
     runner = Runner(shipped_course(), lab, Progress(tmp_path / "progress.json"), Journal(tmp_path / "journal"), sources)
     names = {"synchronous-mode", "failsafe-mode"}
@@ -308,7 +308,7 @@ async def test_unfinished_lesson_may_change_settings(lab, sources, tmp_path):
 
 
 async def test_stopped_services_are_one_finding(lab, sources):
-    there(lab, *TRACES)
+    there(lab, *TRACE_PATHS)
     for node in lab.nodes.values():
         node.processes.clear()
         node.answers |= {
@@ -342,7 +342,7 @@ def fail_on_pgha2(sources, monkeypatch, request, error):
 
 
 async def list_problems(lab, sources):
-    there(lab, *TRACES)
+    there(lab, *TRACE_PATHS)
     findings = to_findings(await seen(lab, sources), ())
     assert not any(finding.ok for finding in findings)
     return [finding.found for finding in findings]

@@ -13,8 +13,8 @@ from pghalab.cluster.models import NOT_READ, SOURCES, ClusterEvent, Etcd, EtcdVi
 from pghalab.course.journal import Journal
 from pghalab.course.journal.cluster_history import (
     COMPLETE_EVERY,
-    FIGURES_EVERY,
     REPEAT_EVERY,
+    VOLATILE_EVERY,
     ClusterStateReader,
     ClusterStateRecorder,
     ClusterTimeline,
@@ -79,7 +79,7 @@ def test_figures_are_recorded_less_often():
         entry = recorder.record("etcd", etcd(second), float(second))
         if entry:
             kept.append(second)
-    assert kept == list(range(0, 200, int(FIGURES_EVERY)))
+    assert kept == list(range(0, 200, int(VOLATILE_EVERY)))
     entry = recorder.record("etcd", etcd(599, alive=4), 600.0)
     assert entry is not None and entry["event"] == "ClusterMoved"
     assert entry["change"]["value"]["alive"] == [4] and len(json.dumps(entry)) < 700

@@ -28,7 +28,7 @@ from pghalab.course.parsing.loader import load_course
 from pghalab.course.parsing.nights import load_nights
 from pghalab.course.parsing.titles import read_titles
 from pghalab.course.progress.progress import Progress
-from pghalab.course.step_lookup import find_place
+from pghalab.course.step_lookup import find_lesson_or_step
 from pghalab.lab.types import LabError
 from tests.support.course.extending_course import DEFINITION, LESSON, write_folder
 
@@ -44,8 +44,8 @@ def test_course_extends_the_builtin_one(tmp_path):
     assert [step.id for step in own.steps] == ["acme/rules-check", "acme/rules-read-on"]
     assert course.parts[-1] == ("Rules of Acme", (own,))
     for name in ("rules", f"{number}", f"{number}-rules", "acme/rules"):
-        assert find_place(course, name) == own
-    assert find_place(course, "rules-check") == own.steps[0]
+        assert find_lesson_or_step(course, name) == own
+    assert find_lesson_or_step(course, "rules-check") == own.steps[0]
 
 
 def test_course_stands_alone(tmp_path):

@@ -7,7 +7,7 @@ import pytest
 from pghalab.cluster.models import ClusterEvent
 from pghalab.course.models import StepState
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.progress.course_progress import describe_place, lesson_state, next_step, summary
+from pghalab.course.progress.course_progress import describe_lesson_position, lesson_state, next_step, summary
 from tests.support.course.shipped import shipped_course
 from tests.support.ui.console import COURSE
 
@@ -137,4 +137,4 @@ def test_only_required_steps_are_left():
 def test_place_of_a_lesson_is_counted_on_the_route(route, lesson, place):
     course = shipped_course()
     lessons_by_id = {lesson.id: lesson for lesson in course.lessons}
-    assert describe_place(course, route, lessons_by_id[lesson]) == place
+    assert describe_lesson_position(course, route, lessons_by_id[lesson]) == place

@@ -9,7 +9,7 @@ from pghalab.course.parsing.titles import read_titles
 from pghalab.course.progress.course_progress import list_lessons, next_step
 from pghalab.course.progress.lesson_progress import find_building_lessons
 from pghalab.course.progress.step_status import StepStatus, StepStatuses
-from pghalab.course.running.preparation import find_condition
+from pghalab.course.running.preparation import find_precondition
 from pghalab.session.home.first_failure import has_ready_made_cluster
 from pghalab.session.state import SessionState
 from tests.support.course.extending_course import DEFINITION, write_folder
@@ -50,7 +50,7 @@ def list_left_out(lessons):
     before = set()
     left_out = set()
     for lesson in lessons:
-        left_out |= set(lesson.needs) - before - (cluster if find_condition(COURSE, lesson) else set())
+        left_out |= set(lesson.needs) - before - (cluster if find_precondition(COURSE, lesson) else set())
         before.add(lesson.id)
     return left_out
 

@@ -70,7 +70,7 @@ async def test_mark_that_was_read_before_a_restore_is_not_saved(runner, monkeypa
         return "key:replaced"
 
     with monkeypatch.context() as patch:
-        patch.setattr(cluster_identity, "_read_mark", read_during_restore)
+        patch.setattr(cluster_identity, "_read_fingerprint", read_during_restore)
         await runner.recognise_cluster()
     await runner.recognise_cluster()
     assert runner.statuses["start"].done

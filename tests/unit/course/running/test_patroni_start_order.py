@@ -5,7 +5,7 @@ from pghalab.course.checks.patroni_start_order import (
     StartContext,
     decide_start_order,
     read_control_data,
-    read_situation,
+    read_start_context,
 )
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.events import StepEnded
@@ -167,7 +167,7 @@ def stopped(lab, sources):
 
 async def test_situation_comes_from_nodes_and_etcd(stopped, sources):
     facts = ClusterProbe(stopped, sources)
-    found = await read_situation(facts)
+    found = await read_start_context(facts)
     await facts.aclose()
     assert [(one.name, one.data, one.timeline, one.position) for one in found.members] == [
         ("pgha1", "primary", 2, 0x3000060),
@@ -182,7 +182,7 @@ async def test_unmanaged_data_counts_as_empty(stopped, sources):
     for initialize, data in ((ID, "primary"), ("", "empty"), ("2", "empty")):
         sources.dcs["initialize"] = initialize
         facts = ClusterProbe(stopped, sources)
-        assert (await read_situation(facts)).members[0].data == data, initialize
+        assert (await read_start_context(facts)).members[0].data == data, initialize
         await facts.aclose()
 
 
@@ -191,7 +191,7 @@ async def test_running_server_is_queried(stopped, sources):
     sources.rows["pgha2", "pg_is_in_recovery"] = [(ID, False, 3, 0x7000000)]
     sources.dcs["leader"] = "pgha2"
     facts = ClusterProbe(stopped, sources)
-    found = await read_situation(facts)
+    found = await read_start_context(facts)
     await facts.aclose()
     assert found.leader == "pgha2"
     assert found.members[1] == MemberData("pgha2", "primary", 3, 0x7000000, ID, patroni_runs=True)
@@ -200,7 +200,7 @@ async def test_running_server_is_queried(stopped, sources):
 async def test_stopped_server_with_leader_key_does_not_lead(stopped, sources):
     sources.dcs["leader"] = "pgha1"
     facts = ClusterProbe(stopped, sources)
-    assert (await read_situation(facts)).leader == ""
+    assert (await read_start_context(facts)).leader == ""
     await facts.aclose()
 
 

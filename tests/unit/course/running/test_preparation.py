@@ -10,7 +10,7 @@ from pghalab.course.parsing.course_folder import parse_course
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.lesson_progress import find_unfinished_lesson, has_begun
 from pghalab.course.running import preparation, wait_notice, waiting
-from pghalab.course.running.preparation import Preparation, find_building_steps, find_condition
+from pghalab.course.running.preparation import Preparation, find_building_steps, find_precondition
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import CommandResult
@@ -59,8 +59,8 @@ def test_lesson_without_a_condition_begins_like_the_next_one(tmp_path):
     text = LESSON.format(id="rules", steps=f"\n## Step\n\n```yaml step\n{starts('pgha1')}\n```\n")
     (tmp_path / "01-rules.md").write_text(text.replace("credit:", "needs: [replication]\ncredit:"))
     course = load_course(tmp_path)
-    assert find_condition(course, course.lesson_of("acme/pgha1")) == "cluster"
-    assert find_condition(COURSE, COURSE.lessons[0]) is None
+    assert find_precondition(course, course.lesson_of("acme/pgha1")) == "cluster"
+    assert find_precondition(COURSE, COURSE.lessons[0]) is None
 
 
 async def test_only_missing_steps_run(tmp_path, lab):
@@ -237,7 +237,7 @@ async def test_restarted_lab_does_not_wait_for_what_was_never_built(tmp_path, la
     runner = open_runner(tmp_path, lab, starts("pgha1"), READ)
     monkeypatch.setattr(preparation, "RECOVERY_SECONDS", 3600.0)
     monkeypatch.setattr(preparation, "find_building_steps", lambda course, lesson: list(course.steps[:1]))
-    monkeypatch.setattr(preparation, "find_condition", lambda course, lesson: "etcd")
+    monkeypatch.setattr(preparation, "find_precondition", lambda course, lesson: "etcd")
     monkeypatch.setattr(runner, "start_services", AsyncMock(return_value=True))
 
     async def find_missing(condition):
@@ -258,7 +258,7 @@ async def test_interrupted_creation_of_the_cluster_is_repeated(tmp_path, lab, so
     del lab.nodes["pgha1"].processes["etcd"]
     lab.nodes["pgha1"].answers["trying to bootstrap"] = "removed an incomplete database\n"
     monkeypatch.setattr(preparation, "find_building_steps", lambda course, lesson: list(course.steps[:2]))
-    monkeypatch.setattr(preparation, "find_condition", lambda course, lesson: "cluster")
+    monkeypatch.setattr(preparation, "find_precondition", lambda course, lesson: "cluster")
     ready, ran, lines = await prepare(runner, "a")
     assert (ready, ran[0]) == (False, "pgha1"), "the step whose effect is lost"
     assert "pgha1: removed an incomplete database" in lines
@@ -349,7 +349,7 @@ async def test_step_is_not_repeated_because_its_node_does_not_answer(tmp_path, l
     del lab.nodes["pgha3"].processes["etcd"]
     lab.nodes["pgha1"].answers["trying to bootstrap"] = incomplete
     monkeypatch.setattr(preparation, "find_building_steps", lambda course, lesson: building)
-    monkeypatch.setattr(preparation, "find_condition", lambda course, lesson: "cluster")
+    monkeypatch.setattr(preparation, "find_precondition", lambda course, lesson: "cluster")
     assert (await prepare(runner, "a"))[:2] == (False, ["pgha3"])
     assert runner.statuses["pgha2"].done
 

@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.course.running import preparation, waiting
 from pghalab.course.running.preparation import find_building_steps
-from pghalab.course.running.waiting import select_obstacle, wait_for_condition
+from pghalab.course.running.waiting import select_obstacle, wait_for_precondition
 from pghalab.lab.types import CommandOutput
 from pghalab.session.lab_tasks import rewind_old_leader, start_services
 from tests.support.course.preparation import prepare
@@ -85,7 +85,7 @@ async def test_key_that_repairs_lets_the_old_leader_rejoin(runner, lab, sources)
 async def test_wait_names_the_old_leader_and_lets_it_rejoin(runner, lab, sources):
     on_rule(lab, lambda: rewind(lab, sources))
     lines = []
-    assert await wait_for_condition(runner, "replicas", 5.0, lines.append) is None
+    assert await wait_for_precondition(runner, "replicas", 5.0, lines.append) is None
     assert lines[0] == "Waiting for the cluster: pgha1 is not streaming"
 
 

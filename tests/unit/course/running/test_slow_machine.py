@@ -48,7 +48,7 @@ def starts_at(lab, monkeypatch):
 
     lab.slowdown = 10
     lab.speed.clock = lambda: now
-    monkeypatch.setattr(step_execution, "rest_after", rest)
+    monkeypatch.setattr(step_execution, "sleep_after_attempt", rest)
     return nodes
 
 

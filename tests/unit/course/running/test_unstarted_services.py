@@ -62,7 +62,7 @@ async def test_servers_that_only_the_progress_has_are_built(runner, lab, sources
 async def test_wait_ends_at_a_server_that_nothing_has_started(runner, lab, sources):
     remove_servers(lab, sources, ["pgha3"])
     async with asyncio.timeout(30):
-        lack = await waiting.wait_for_condition(runner, "replicas", 3600.0, print)
+        lack = await waiting.wait_for_precondition(runner, "replicas", 3600.0, print)
     assert "Patroni is not running on pgha3, and has no data there" in lack.describe()
     assert "pghalab doctor" in lack.describe()
 

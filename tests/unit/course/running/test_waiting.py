@@ -15,7 +15,7 @@ from pghalab.course.running.preparation import find_building_steps
 from pghalab.course.running.reporting import SilentReporter, StepReport, TextReporter, run_step
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.service_start import ServiceError
-from pghalab.course.running.waiting import select_lasting, wait_for_condition
+from pghalab.course.running.waiting import select_permanent, wait_for_precondition
 from pghalab.lab.types import Output, ProgressLine
 from tests.support.course.preparation import prepare
 from tests.support.course.shipped import shipped_course
@@ -65,17 +65,17 @@ async def test_known_cause_ends_the_preparation(runner, diagnosis, words):
 async def test_service_that_was_not_listed_yet_is_no_cause(runner):
     runner.find_missing = AsyncMock(side_effect=["no leader", "no leader", ""])
     runner.diagnose_lab = AsyncMock(side_effect=[found(ENDED), LabDiagnosis(())])
-    assert await wait_for_condition(runner, "cluster", 3600.0, print) is None
+    assert await wait_for_precondition(runner, "cluster", 3600.0, print) is None
 
 
 def test_only_lasting_mistakes_of_the_condition_count():
     servers = ["pgha1", "pgha2", "pgha3"]
     ended = Diagnosis("patroni-ended", "", "", ("pgha2",))
-    assert select_lasting(found(ended), "cluster", servers) == (ended,)
-    assert not select_lasting(found(ended), "etcd", servers)
-    assert not select_lasting(found(Diagnosis("patroni-ended", "", "", ("pgha5",))), "cluster", servers)
-    assert not select_lasting(found(Diagnosis("patroni-no-majority", "", "")), "cluster", servers)
-    assert not select_lasting(found(DAMAGED), "cluster", servers), "etcd runs"
+    assert select_permanent(found(ended), "cluster", servers) == (ended,)
+    assert not select_permanent(found(ended), "etcd", servers)
+    assert not select_permanent(found(Diagnosis("patroni-ended", "", "", ("pgha5",))), "cluster", servers)
+    assert not select_permanent(found(Diagnosis("patroni-no-majority", "", "")), "cluster", servers)
+    assert not select_permanent(found(DAMAGED), "cluster", servers), "etcd runs"
 
 
 async def test_failed_start_names_its_cause(runner):

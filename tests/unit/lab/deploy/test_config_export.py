@@ -12,7 +12,7 @@ import yaml
 from pghalab import cli
 from pghalab.lab.deploy.config_export.files import make_files
 from pghalab.lab.deploy.config_export.folder import write_folder
-from pghalab.lab.deploy.config_export.machines import find_remark, parse_machines, parse_networks
+from pghalab.lab.deploy.config_export.machines import parse_machines, parse_networks, warn_about_even_members
 from pghalab.lab.deploy.config_export.passwords import read_passwords as stored_passwords
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.image.sources import IMAGE_FOLDER
@@ -287,8 +287,8 @@ def test_two_database_servers_and_one_for_etcd_are_enough():
 
 
 def test_even_number_of_members_gets_a_remark():
-    assert find_remark(parse_machines(HOSTS)) == ""
-    assert "4 etcd members" in find_remark(parse_machines(HOSTS, "e4=10.0.0.14"))
+    assert warn_about_even_members(parse_machines(HOSTS)) == ""
+    assert "4 etcd members" in warn_about_even_members(parse_machines(HOSTS, "e4=10.0.0.14"))
 
 
 def test_command_needs_no_lab_and_refuses_existing_files(tmp_path, capsys, monkeypatch):

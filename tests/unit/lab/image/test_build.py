@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from pghalab.lab.image.base_image import debootstrap_command, mounts_below
-from pghalab.lab.image.build import CA_PLACE, PHASES, ca_bundle, image_files, parse_versions
+from pghalab.lab.image.build import CA_BUNDLE_PATH, PHASES, ca_bundle, image_files, parse_versions
 from pghalab.lab.image.builder import LAST_LINES, BuildLog, pack, remove_overwritten_text
 from pghalab.lab.image.sources import IMAGE_FOLDER, list_sources
 from pghalab.lab.types import LabError
@@ -67,7 +67,7 @@ def test_ca_bundle(tmp_path):
     assert ca_bundle({"SSL_CERT_FILE": str(second), "PGHALAB_CA_BUNDLE": str(first)}) == first
     with pytest.raises(LabError, match="PGHALAB_CA_BUNDLE"):
         ca_bundle({"PGHALAB_CA_BUNDLE": str(tmp_path / "absent")})
-    assert CA_PLACE.startswith("early/") and CA_PLACE.endswith(".crt")
+    assert CA_BUNDLE_PATH.startswith("early/") and CA_BUNDLE_PATH.endswith(".crt")
 
 
 @pytest.mark.parametrize("text", ["", "{", "[]", "{}", "null"])

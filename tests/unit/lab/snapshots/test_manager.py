@@ -19,7 +19,7 @@ from pghalab.lab.node_pool import NodePool
 from pghalab.lab.settings import default_settings
 from pghalab.lab.snapshots import create, restore, scripts, store
 from pghalab.lab.snapshots.store import (
-    ABOUT_LABEL,
+    METADATA_LABEL,
     CoursePosition,
     SnapshotInfo,
     automatic_name,
@@ -205,7 +205,7 @@ async def test_stopped_node_is_stopped_after_restore(lab, docker, disk):
 
 
 async def test_restore_stops_if_leader_does_not_lead(lab, docker, disk, monkeypatch):
-    monkeypatch.setattr(restore, "LEADS_SECONDS", 0.3)
+    monkeypatch.setattr(restore, "LEADER_TIMEOUT_SECONDS", 0.3)
     await lab.snapshot("a")
     disk.fails["LEADS"] = (22, "")
     with pytest.raises(LabError, match="did not become the leader") as error:
@@ -326,10 +326,10 @@ async def test_unknown_or_foreign_snapshot(lab, docker):
     assert "Available snapshots: a" in error.value.fix
     for name in list(volumes(docker)):
         labels = docker.vols.pop(name)
-        about = labels.get(ABOUT_LABEL, "").replace('"lab": "pgha"', '"lab": "other"')
+        about = labels.get(METADATA_LABEL, "").replace('"lab": "pgha"', '"lab": "other"')
         other_labels = {**labels, "pghalab.lab": "other"}
         if about:
-            other_labels[ABOUT_LABEL] = about
+            other_labels[METADATA_LABEL] = about
         docker.vols[name.replace("pgha.snap", "other.snap")] = other_labels
     with pytest.raises(LabError, match="Snapshot a belongs to lab other, not to pgha"):
         await lab.restore("a")
@@ -563,7 +563,7 @@ async def test_invalid_description_is_ignored(lab, docker):
 
     def with_label(text):
         changed = [
-            FoundVolume(one.name, one.lab, tuple({**dict(one.labels), ABOUT_LABEL: text}.items()))
+            FoundVolume(one.name, one.lab, tuple({**dict(one.labels), METADATA_LABEL: text}.items()))
             if one.name.endswith(".about")
             else one
             for one in known
@@ -609,6 +609,6 @@ def test_unreadable_snapshot_is_kept_if_a_newer_release_made_it(about, is_kept):
     labels = store.snapshot_labels("pgha", "a")
     volumes = [
         FoundVolume(store.data_volume("pgha", "a"), "pgha", tuple(labels.items())),
-        FoundVolume(store.about_volume("pgha", "a"), "pgha", (*labels.items(), (ABOUT_LABEL, about))),
+        FoundVolume(store.metadata_volume("pgha", "a"), "pgha", (*labels.items(), (METADATA_LABEL, about))),
     ]
-    assert len(store.unfinished(volumes, "pgha")) == (0 if is_kept else 2)
+    assert len(store.find_unfinished_volumes(volumes, "pgha")) == (0 if is_kept else 2)

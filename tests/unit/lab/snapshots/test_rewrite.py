@@ -81,7 +81,7 @@ def test_data_of_postgresql_and_etcd_is_not_read(tmp_path):
     for name in (*expected, *others):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).touch()
-    found = {str(path.relative_to(tmp_path)) for path in rewrite.find_texts(tmp_path)}
+    found = {str(path.relative_to(tmp_path)) for path in rewrite.find_files_to_rewrite(tmp_path)}
     assert found == {*expected, "data/PG_VERSION"}
 
 

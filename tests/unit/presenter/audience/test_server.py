@@ -9,10 +9,10 @@ import pytest
 
 from pghalab.presenter.audience import address, page_state, server
 from pghalab.presenter.audience.address import MAX_OLD_CODES, Address, load_address, new_code, open_socket, save_address
-from pghalab.presenter.audience.code_server import MAX_WRONG_CODES, WINDOW_SECONDS, GuessLimit
 from pghalab.presenter.audience.entries import PageEntry, PageEstimate, PageQuestion
 from pghalab.presenter.audience.feed import Estimates, PageStatus, Votes
 from pghalab.presenter.audience.page_state import CLOSED, AudiencePageState, Ballot
+from pghalab.presenter.audience.secret_code_server import MAX_WRONG_CODES, WINDOW_SECONDS, GuessRateLimiter
 from pghalab.presenter.audience.server import PageServer
 
 CODE = "abcd2345"
@@ -26,7 +26,7 @@ class Served:
         self.now = 0.0
         self.page = AudiencePageState()
         self.ballot = Ballot()
-        self.server = PageServer(self.page, self.ballot, CODE, GuessLimit(lambda: self.now), old_codes=(OLD,))
+        self.server = PageServer(self.page, self.ballot, CODE, GuessRateLimiter(lambda: self.now), old_codes=(OLD,))
         self.socket = open_socket("127.0.0.1", 0)
         self.base = f"http://127.0.0.1:{self.socket.getsockname()[1]}"
         self.url = f"{self.base}/{CODE}/"
@@ -124,7 +124,7 @@ def test_address_of_an_older_release_is_read(tmp_path):
 
 
 def test_addresses_of_one_ipv6_network_count_together():
-    limit = GuessLimit(lambda: 0.0)
+    limit = GuessRateLimiter(lambda: 0.0)
     for number in range(MAX_WRONG_CODES):
         limit.add(f"2001:db8::{number:x}")
     assert limit.blocks("2001:db8::ffff") and not limit.blocks("2001:db8:1::1")
@@ -206,7 +206,7 @@ def test_votes_survive_a_reconnect_but_not_a_new_question():
     ballot.set_question("quorum", QUESTION)
     assert ballot.add("viewer", 1)
     ballot.set_question("", None)
-    assert ballot.own_answer("viewer") is None and ballot.result is None
+    assert ballot.get_viewer_answer("viewer") is None and ballot.result is None
     ballot.set_question("quorum", QUESTION)
     assert ballot.result == Votes("quorum", (0, 1))
     ballot.set_question("quorum", PageQuestion("How many?", ("1", "2"), open=True, asked_at=2.0))

@@ -12,8 +12,8 @@ from pghalab.lab.types import LabError
 from pghalab.session.events import (
     ShellClosed,
     ShellLost,
-    ShellMarked,
     ShellOpened,
+    ShellTrackingChanged,
 )
 from pghalab.session.session import Session
 from pghalab.session.state import DONE_BY_CHECKS, SessionState
@@ -59,7 +59,7 @@ async def test_shell_passes_input_and_output(harness):
         await tester.published.until(lambda: shell.state == "closed")
         shell.write(b"late")
         assert terminal.typed == b"early\rexit\r" and terminal.closed
-        assert [event for event in tester.shell_events() if not isinstance(event, ShellMarked)] == [
+        assert [event for event in tester.shell_events() if not isinstance(event, ShellTrackingChanged)] == [
             ShellOpened(1, "pgha2", "postgres"),
             ShellClosed(1, "pgha2", "postgres", 3),
         ]
@@ -169,7 +169,7 @@ async def test_short_link_loss_reopens_the_shell(harness):
         tester.link("pgha2", "up")
         terminal.end(None)
         await tester.published.until(lambda: len(harness.lab.nodes["pgha2"].shells) == 2 and shell.state == "open")
-        kinds = [type(event) for event in tester.shell_events() if not isinstance(event, ShellMarked)]
+        kinds = [type(event) for event in tester.shell_events() if not isinstance(event, ShellTrackingChanged)]
         assert kinds == [ShellOpened, ShellLost, ShellOpened]
 
 
@@ -483,10 +483,10 @@ async def test_shell_without_marks_is_reported(harness):
         shell.write(b"l")
         assert shell.untracked_reason == ""
         shell.write(b"s\r")
-        assert tester.shell_events()[-1] == ShellMarked(1, "this shell does not report its commands")
+        assert tester.shell_events()[-1] == ShellTrackingChanged(1, "this shell does not report its commands")
         terminal.prompt()
         await tester.published.until(lambda: not shell.untracked_reason)
-        assert tester.shell_events()[-1] == ShellMarked(1)
+        assert tester.shell_events()[-1] == ShellTrackingChanged(1)
         terminal.begin("exec sh")
         await tester.published.until(lambda: b"ZXhlYyBzaA" in tester.drawn)
         shell.write(b"etcdctl member list\r")

@@ -9,7 +9,7 @@ from pghalab.course.progress.exercises import Effort, describe_effort, get_solve
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import CommandResult
-from pghalab.session.steps.exercise_log import MAX_COMMAND_CHARACTERS, MAX_COMMANDS, list_own_commands
+from pghalab.session.steps.exercise_log import MAX_COMMAND_CHARACTERS, MAX_COMMANDS, list_typed_commands
 from tests.support.course.sample_steps import BREAK, REPAIR
 from tests.support.fake_lab.backend import SessionHarness
 from tests.support.session.shells import shell_tester
@@ -46,7 +46,7 @@ class Learner:
 
     @property
     def commands(self):
-        return [text for _, text in list_own_commands(self.session.state, self.step)]
+        return [text for _, text in list_typed_commands(self.session.state, self.step)]
 
 
 @asynccontextmanager

@@ -16,7 +16,7 @@ from tests.support.waiting import until
 
 @pytest.fixture
 def harness(tmp_path, lab, sources, monkeypatch):
-    monkeypatch.setattr(step_watcher, "find_condition", lambda course, lesson: "cluster")
+    monkeypatch.setattr(step_watcher, "find_precondition", lambda course, lesson: "cluster")
     monkeypatch.setattr(step_watcher.StepWatcher, "run", AsyncMock())
     return SessionHarness(tmp_path / "state", lab, sources)
 

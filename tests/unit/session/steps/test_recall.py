@@ -7,7 +7,7 @@ import pytest
 from pghalab.course.progress.progress import Progress
 from pghalab.course.run import Run
 from pghalab.session.state import SessionState
-from pghalab.session.steps.recall import ask_for_known, save_typed
+from pghalab.session.steps.recall import hide_known_commands, save_typed
 from pghalab.session.steps.step_command import StepCommand
 from tests.support.course.shipped import shipped_course
 
@@ -31,7 +31,7 @@ def state(tmp_path):
 
 def list_asked(state, step_id):
     step = state.course.step(step_id)
-    return list(ask_for_known(state, step, StepCommand("postgres@pgha1", step.kind.target.command)).asked)
+    return list(hide_known_commands(state, step, StepCommand("postgres@pgha1", step.kind.target.command)).asked)
 
 
 def test_order_of_the_lessons_does_not_matter(state):
@@ -55,11 +55,13 @@ def test_replay_shows_every_command(state):
 
 def list_asked_after(state, typed, command):
     save_typed(state, state.course.step("hba-proof"), Run(command=typed, typed=True, status=0))
-    return list(ask_for_known(state, state.course.step("week-replicas"), StepCommand("postgres@pgha1", command)).asked)
+    return list(
+        hide_known_commands(state, state.course.step("week-replicas"), StepCommand("postgres@pgha1", command)).asked
+    )
 
 
 @pytest.mark.parametrize(
-    ("typed", "command", "is_asked"),
+    ("typed", "command", "is_from_memory"),
     [
         (f"{RESTART} pgha2 --force", BY_ROLE, False),
         (f"{RESTART} --force; patronictl list --role replica", BY_ROLE, False),
@@ -77,8 +79,8 @@ def list_asked_after(state, typed, command):
         ("pgbackrest info", "pgbackrest info | grep status", False),
     ],
 )
-def test_command_with_a_new_form_is_shown(state, typed, command, is_asked):
-    assert bool(list_asked_after(state, typed, command)) == is_asked
+def test_command_with_a_new_form_is_shown(state, typed, command, is_from_memory):
+    assert bool(list_asked_after(state, typed, command)) == is_from_memory
 
 
 def test_different_commands_with_one_purpose_are_shown(state):

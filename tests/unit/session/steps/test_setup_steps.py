@@ -108,16 +108,16 @@ async def test_enter_counts_again_only_after_a_pause(harness):
         setup_steps = SetupStepQueue(
             session.state, session.task_runner, session.progress_actions.open_step, lambda: now
         )
-        assert not setup_steps.hold_enter(step("kill"))
+        assert not setup_steps.debounce_enter(step("kill"))
         setup_steps.go_on(step("shop-begin"))
         now += 60
-        assert setup_steps.hold_enter(step("kill"))
+        assert setup_steps.debounce_enter(step("kill"))
         await setup_steps.wait()
         for _ in range(5):
             now += ENTER_PAUSE_SECONDS / 2
-            assert setup_steps.hold_enter(step("kill"))
+            assert setup_steps.debounce_enter(step("kill"))
         now += ENTER_PAUSE_SECONDS
-        assert not setup_steps.hold_enter(step("kill"))
+        assert not setup_steps.debounce_enter(step("kill"))
 
 
 async def test_page_is_not_done_before_its_setup_steps(harness):

@@ -6,7 +6,7 @@ import pytest
 from rich.console import Console
 from rich.markdown import Markdown
 
-from pghalab.widgets.lesson.output_layout import Mention, OutputWords, find_output_words, lay_out, wrap_line
+from pghalab.widgets.lesson.output_layout import Mention, OutputSearchTerms, find_search_terms, lay_out, wrap_line
 from tests.support.course.shipped import shipped_course
 from tests.support.ui.output_widths import WIDTHS
 
@@ -24,7 +24,7 @@ def shown(lines, width, **how):
 
 
 def test_mentioned_column_replaces_others():
-    mentions = OutputWords(words=("nofailover",)).find(MEMBERS)
+    mentions = OutputSearchTerms(words=("nofailover",)).find(MEMBERS)
     assert shown(MEMBERS, 60, mentions=mentions) == [
         "+ Cluster: billing (7722044045530162115) ---------------+",
         "| Member | Host          | Role    |⋯| Tags             |",
@@ -43,7 +43,7 @@ def test_columns_of_psql_are_folded():
         " a    | b              | here ",
         "(1 row)",
     ]
-    mentions = OutputWords(words=("here",)).find(lines)
+    mentions = OutputSearchTerms(words=("here",)).find(lines)
     assert shown(lines, 20, mentions=mentions) == [" name |⋯| last", "------+-+------", " a    |⋯| here", "(1 row)"]
 
 
@@ -60,10 +60,10 @@ def test_mentioned_lines_are_never_folded():
 @pytest.mark.parametrize(
     ("words", "found"),
     [
-        (OutputWords(text=" compare the lost rows of both "), {1, 4}),
-        (OutputWords(words=("shop",)), {0}),
-        (OutputWords(patterns=("(?s)lost rows +[1-9].*lost rows +0",)), {1, 4}),
-        (OutputWords(patterns=("(",)), set()),
+        (OutputSearchTerms(text=" compare the lost rows of both "), {1, 4}),
+        (OutputSearchTerms(words=("shop",)), {0}),
+        (OutputSearchTerms(patterns=("(?s)lost rows +[1-9].*lost rows +0",)), {1, 4}),
+        (OutputSearchTerms(patterns=("(",)), set()),
     ],
 )
 def test_lines_are_found_by_label_word_and_pattern(words, found):
@@ -77,18 +77,18 @@ def test_column_that_the_text_names_is_visible():
         "+----+------------------------------+------------+",
         "|  1 | no recovery target specified | pgha3      |",
     ]
-    mentions = OutputWords(text=" the history has the new leader but no reason ").find(lines)
+    mentions = OutputSearchTerms(text=" the history has the new leader but no reason ").find(lines)
     assert shown(lines, 40, mentions=mentions)[2] == "|  1 |⋯| pgha3      |"
 
 
 def test_headings_are_never_folded():
     lines = [line for node in ("pgha1", "pgha2", "pgha3") for line in (f"--- {node}", *["a line"] * 9)]
-    rows = shown(lines, 40, height=12, mentions=OutputWords().find(lines))
+    rows = shown(lines, 40, height=12, mentions=OutputSearchTerms().find(lines))
     assert [row for row in rows if row.startswith("---")] == ["--- pgha1", "--- pgha2", "--- pgha3"]
 
 
 def test_word_in_every_line_names_only_the_first():
-    words = OutputWords(words=("ok",), text=" check each file ")
+    words = OutputSearchTerms(words=("ok",), text=" check each file ")
     assert {one.line for one in words.find(["file: ok"] * 500)} == {0}
 
 
@@ -106,7 +106,7 @@ def test_everything_that_a_lesson_names_is_visible(width):
     for lesson in shipped_course().lessons:
         for step in lesson.steps:
             lines = step.expect.rstrip().split("\n") if step.expect else []
-            words = find_output_words(lesson, step)
+            words = find_search_terms(lesson, step)
             mentions = words.find(lines)
             rows = lay_out(lines, width, height=12, mentions=mentions)
             # Columns that only the prose names are shown as far as they fit.
@@ -120,7 +120,7 @@ def test_everything_that_a_lesson_names_is_visible(width):
 
 def test_marked_lines_stay_with_the_lines_below_them():
     lines = [f"key{number}: value" for number in range(30)]
-    mentions = OutputWords(words=("key2",), marks=("key15:",)).find(lines)
+    mentions = OutputSearchTerms(words=("key2",), marks=("key15:",)).find(lines)
     assert [row.line for row in lay_out(lines, 60, height=6, mentions=mentions)] == [-1, 14, 15, 16, 17, -1]
     rows = lay_out(lines, 60, height=6, mentions=mentions, fills=True)
     assert [row.text for row in rows if row.is_marked] == ["key15: value"]
@@ -128,7 +128,7 @@ def test_marked_lines_stay_with_the_lines_below_them():
 
 
 def test_marked_column_stays_and_highlights_no_line():
-    rows = lay_out(MEMBERS, 45, mentions=OutputWords(marks=("State",)).find(MEMBERS))
+    rows = lay_out(MEMBERS, 45, mentions=OutputSearchTerms(marks=("State",)).find(MEMBERS))
     assert "streaming" in rows[4].text
     assert not any(row.is_marked for row in rows)
 
@@ -138,7 +138,7 @@ def test_marks_of_the_lessons_are_never_folded(size):
     course = shipped_course()
     for step in course.steps:
         lines = step.expect.splitlines()
-        mentions = find_output_words(course.lesson_of(step.id), step).find(lines)
+        mentions = find_search_terms(course.lesson_of(step.id), step).find(lines)
         rows = lay_out(lines, WIDTHS[size], height=8, mentions=mentions)
         visible = "".join(row.text[: WIDTHS[size]] for row in rows)
         assert [mark for mark in step.mark if mark not in visible] == [], step.id
@@ -160,7 +160,7 @@ def test_named_lines_and_their_explanation_fit_a_small_page():
             if not (7 <= lesson.number <= 15 and step.expect and step.after):
                 continue
             lines = step.expect.rstrip().splitlines()
-            mentions = find_output_words(lesson, step).find(lines)
+            mentions = find_search_terms(lesson, step).find(lines)
             rows = lay_out(lines, 72, height=12, mentions=mentions)
             first = [row.line for row in rows].index(min((mention.line for mention in mentions), default=0))
             text = step.after.partition(BACKGROUND[step.id])[0] if step.id in BACKGROUND else step.after

@@ -11,7 +11,7 @@ from pathlib import Path
 _VARIABLE = re.compile(r"\{\{(\w+)\}\}")
 
 
-def fill(name: str, values: Mapping[str, str]) -> str:
+def render_template(name: str, values: Mapping[str, str]) -> str:
     """Return the template file `name` with its variables replaced by `values`."""
     text = (Path(__file__).parent / name).read_text(encoding="utf-8")
     return _VARIABLE.sub(lambda match: values[match[1]], text)

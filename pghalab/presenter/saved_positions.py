@@ -22,7 +22,7 @@ _log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
-class SavedPlace:
+class SavedPosition:
     """The position at which a presentation ended."""
 
     step: str
@@ -33,7 +33,7 @@ class SavedPlace:
     """When the step's command was entered, as `time.time`; 0 if it was not."""
 
 
-class SavedPlaces:
+class SavedPositions:
     """The saved position of each presentation, keyed by its list of lessons; changes are written at once."""
 
     def __init__(self, folder: Path) -> None:
@@ -41,11 +41,11 @@ class SavedPlaces:
         self._path = folder / NAME
         self._places = _read(self._path)
 
-    def get(self, lessons: Sequence[Lesson]) -> SavedPlace | None:
+    def get(self, lessons: Sequence[Lesson]) -> SavedPosition | None:
         """Return where a presentation of exactly these lessons continues; None for the beginning."""
         return self._places.get(_key(lessons))
 
-    def set(self, lessons: Sequence[Lesson], place: SavedPlace | None) -> None:
+    def set(self, lessons: Sequence[Lesson], place: SavedPosition | None) -> None:
         """Save where the presentation of these lessons continues; None for the beginning."""
         self._places.pop(_key(lessons), None)
         if place is not None:
@@ -62,12 +62,12 @@ def _key(lessons: Sequence[Lesson]) -> str:
     return " ".join(lesson.id for lesson in lessons)
 
 
-def _read(path: Path) -> dict[str, SavedPlace]:
+def _read(path: Path) -> dict[str, SavedPosition]:
     """Read the file; without a usable one, presentations start at their beginning."""
     try:
         data = read_json(path)
         if isinstance(data, dict) and data.get("version") == VERSION:
-            return dict(from_json(Mapping[str, SavedPlace], data.get("places")))
+            return dict(from_json(Mapping[str, SavedPosition], data.get("places")))
     except FileNotFoundError:
         pass
     except (OSError, UnusableFile, ValueError) as error:

@@ -13,7 +13,7 @@ from pghalab.play.results import ExperimentResult
 from pghalab.play.settings import Settings
 
 
-class Notebook:
+class ExperimentHistory:
     """The questions, guesses and results of one visit. They are kept in memory until the screen is closed."""
 
     def __init__(self) -> None:

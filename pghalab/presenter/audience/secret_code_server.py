@@ -39,7 +39,7 @@ class MalformedRequestFilter(logging.Filter):
         return not (record.exc_info and isinstance(record.exc_info[1], HttpProcessingError))
 
 
-class WordFilter(logging.Filter):
+class SecretLogFilter(logging.Filter):
     """Redacts a secret string from every log record, also from tracebacks."""
 
     def __init__(self, word: str) -> None:
@@ -61,7 +61,7 @@ class WordFilter(logging.Filter):
 def hide_in_log(word: str) -> None:
     """Redact a secret string from everything that is logged from now on."""
     for handler in logging.getLogger().handlers:
-        handler.addFilter(WordFilter(word))
+        handler.addFilter(SecretLogFilter(word))
 
 
 HTTP_LOG.addFilter(MalformedRequestFilter())
@@ -73,7 +73,7 @@ WINDOW_SECONDS = 60.0
 MAX_SOURCES = 10_000
 
 
-class GuessLimit:
+class GuessRateLimiter:
     """A rate limiter that counts wrong codes by the client's IP address."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
@@ -148,15 +148,15 @@ _FULL = b"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Lengt
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
-class CodeServer:
+class SecretCodeServer:
     """Serves pages under secret codes. Subclasses define the codes and the routes."""
 
     max_connections = 600
 
-    def __init__(self, secret: str, guesses: GuessLimit | None = None) -> None:
+    def __init__(self, secret: str, guesses: GuessRateLimiter | None = None) -> None:
         """`secret` signs the cookies of browsers that have opened a page."""
         self._secret = secret.encode()
-        self._guesses = guesses or GuessLimit()
+        self._guesses = guesses or GuessRateLimiter()
         self._wrong_code = (FOLDER / "wrong_code.html").read_bytes()
         self._old_code = (FOLDER / "old_code.html").read_bytes()
         self._server: asyncio.Server | None = None
@@ -278,7 +278,7 @@ def is_same_code(given: str, code: str) -> bool:
     return hmac.compare_digest(given.encode(errors="replace"), code.encode())
 
 
-def is_from_page(request: web.Request, public_url: str = "") -> bool:
+def is_same_origin(request: web.Request, public_url: str = "") -> bool:
     """Return whether a request is same-origin, or has no `Origin` header. This is the check against CSRF.
 
     Behind a reverse proxy, the origin of `public_url` is accepted too.

@@ -12,7 +12,7 @@ from pghalab.screens.lesson.shells import ShellArea
 from pghalab.widgets.lesson.compact_step import CompactStepView
 
 
-class TypingController(LessonController):
+class ContinueKeyController(LessonController):
     """Shows the unread part of a page. If the step is finished, it opens the next page and that page's shell."""
 
     @property
@@ -67,7 +67,7 @@ class TypingController(LessonController):
         elif self._has_command and not is_in_shell:
             screen.step_controller.enter_shell()
         elif self._step.kind.is_setup or isinstance(self._step.kind, WaitStep):
-            self._run_work()
+            self._run_setup_or_wait()
         elif is_in_shell:
             self._look_for_mistakes()
         elif self._step.kind.acts:
@@ -101,7 +101,7 @@ class TypingController(LessonController):
             return True
         if not screen.focus_manager.is_page_covered:
             return screen.step_view.show_next_rows()
-        if self._is_finished and not (step.after or step.mark or screen.step_view.has_findings):
+        if self._is_finished and not (step.after or step.mark or screen.step_view.has_prediction_or_conclusion):
             return False
         task = screen.query_one(CompactStepView)
         if task.has_rows_below and not self._is_finished:
@@ -118,7 +118,7 @@ class TypingController(LessonController):
         self._look_for_mistakes()
         return True
 
-    def _run_work(self) -> None:
+    def _run_setup_or_wait(self) -> None:
         """Run a step in which there is nothing to type, unless an earlier press has started it."""
         if self._session.state.running_step != self._step.id:
             self._screen.focus_manager.minimize_and_show("lesson")
@@ -141,6 +141,6 @@ class TypingController(LessonController):
             return
         if self._has_command:
             self._shells.enter()
-            screen.focus_manager.set_reading(is_reading=not screen.display_controller.fits_whole_task())
+            screen.focus_manager.set_reading(is_reading=not screen.display_controller.fits_compact_view())
         else:
             screen.focus_manager.return_to_page()
