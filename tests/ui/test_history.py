@@ -136,7 +136,7 @@ def test_first_failure_leads_to_its_recording_without_an_engine(monkeypatch):
                 await until(pilot, lambda: isinstance(app.next_app, OpenRecording))
                 assert not app.session.state.place, "with an engine, the user still starts as a new one"
             else:
-                await until(pilot, lambda: "Your first failure · step 1" in text(app))
+                await until(pilot, lambda: "See a failover · step 1" in text(app))
                 recorded_screens.append(text(app))
             await app.session.close()
 

@@ -380,7 +380,7 @@ async def test_route_is_followed_and_saved(folder):
         await pilot.press("r")
         await until(pilot, lambda: isinstance(console.app.screen, Choose))
         await pilot.press("down", "down", "enter")
-        await until(pilot, lambda: continue_label(console).startswith("Continue Your first failure"))
+        await until(pilot, lambda: continue_label(console).startswith("Continue See a failover"))
         await pilot.press("enter")
         await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
         assert console.app.session.task_runner.lab_command == "Prepare the lesson"
@@ -402,7 +402,7 @@ async def test_route_is_listed_in_its_order(folder):
         await pilot.press("escape", "r")
         await until(pilot, lambda: isinstance(console.app.screen, Choose))
         await pilot.press("down", "down", "down", "enter")
-        await until(pilot, lambda: continue_label(console).startswith("Continue Your first failure"))
+        await until(pilot, lambda: continue_label(console).startswith("Continue See a failover"))
         keys = [option.id for option in console.app.screen.query_one(HomeList).options]
         assert keys[2 : len(route) + 3] == ["group:route", *(f"group:route {key}" for key in route)]
         screen = await at_step(console, pilot, "failover-question")

@@ -175,7 +175,7 @@ def test_plan_has_the_lessons_with_breaks(capsys):
     assert run("plan", "--start", "9:00", "--lesson", "15") == 0
     printed = capsys.readouterr().out
     assert re.search(r"9:00 +\d+ +15  Failover: the leader dies", printed) and "Break" in printed
-    assert "Welcome" not in printed and "Your first failure" not in printed
+    assert "Welcome" not in printed and "See a failover" not in printed
 
 
 def test_plan_of_a_running_class_begins_at_its_lesson(capsys):
@@ -195,13 +195,13 @@ def test_plan_has_the_course_of_the_running_class(capsys, tmp_path):
 def test_plan_of_a_route_has_only_its_lessons(capsys):
     assert run("plan", "--route", "evening") == 0
     printed = capsys.readouterr().out
-    assert "Your first failure" in printed.splitlines()[1] and "Switchover" in printed and "Welcome" not in printed
+    assert "See a failover" in printed.splitlines()[1] and "Switchover" in printed and "Welcome" not in printed
 
 
 def test_plan_begins_with_the_first_failure(capsys):
     assert run("plan") == 0
     rows = capsys.readouterr().out.splitlines()
-    assert "Your first failure" in rows[1] and "Welcome" in rows[2]
+    assert "See a failover" in rows[1] and "Welcome" in rows[2]
 
 
 def test_board_is_printed_without_a_terminal(capsys, monkeypatch):
