@@ -1,7 +1,7 @@
-# `make lab` opens the console, `make test` runs the checks and the quick tests. Each target sets up what it needs.
+# `make lab` opens the console, `make test` runs the linters and the quick tests. Each target sets up what it needs.
 #   make lab ARGS="run --all"     pass arguments to pghalab
 #   make test ARGS="-k quorum"    pass arguments to pytest
-#   make unit                     run only tests/unit, without the checks
+#   make unit                     run only tests/unit, without the linters
 #   make test-slow                run the tests of all screens, programs and web pages, and the tutorial on a real lab
 #                                 (ARGS="tests/pages" limits them)
 #   make prove                    prove each lesson, night and example course, and the rest of tests/live, on real labs

@@ -1,5 +1,6 @@
-"""The links of the manual lead somewhere, the README lists every page, and the changelog has this release."""
+"""The manual and the packages' docstrings point to what exists, and list every page, lesson and release."""
 
+import ast
 import re
 from collections import Counter
 from functools import cache
@@ -10,11 +11,17 @@ import pytest
 from markdown_it import MarkdownIt
 
 from pghalab import __version__
+from tests import course_reference
+from tests.support.course.shipped import shipped_course
 from tests.support.paths import ROOT
 
 README = ROOT / "README.md"
 CHANGELOG = ROOT / "CHANGELOG.md"
 DOCS = sorted((ROOT / "docs").glob("*.md"))
+SOURCE = ROOT / "pghalab"
+PYTHON_FILES = {
+    path.relative_to(ROOT).as_posix() for folder in (SOURCE, ROOT / "tests") for path in folder.rglob("*.py")
+}
 
 
 @cache
@@ -56,3 +63,31 @@ def test_readme_lists_every_page():
 
 def test_changelog_has_this_release():
     assert f"## {__version__}" in CHANGELOG.read_text(encoding="utf-8").splitlines()
+
+
+def test_list_of_the_lessons_is_current():
+    is_current = course_reference.PAGE.read_text(encoding="utf-8") == course_reference.to_markdown()
+    assert is_current, "docs/course.md is out of date. Write it again: .venv/bin/python -m tests.course_reference"
+
+
+def test_each_lesson_of_the_tutorial_has_its_section():
+    following = {lesson.id for lesson in shipped_course().lessons if "Jorge Torralba" in lesson.credit}
+    assert set(course_reference.TUTORIAL_SECTIONS) == following
+
+
+def list_missing_modules(text):
+    """Return the Python files that a text names in backticks, and with which no path of the project ends."""
+    named = re.findall(r"`([\w/]+\.py)`", text)
+    return [name for name in named if not any(f"/{path}".endswith(f"/{name}") for path in PYTHON_FILES)]
+
+
+@pytest.mark.parametrize("name", ["architecture", "decisions", "development", "releasing"])
+def test_page_for_developers_names_existing_modules(name):
+    assert list_missing_modules((ROOT / f"docs/{name}.md").read_text(encoding="utf-8")) == []
+
+
+def test_each_package_names_existing_modules():
+    for path in SOURCE.rglob("__init__.py"):
+        docstring = ast.get_docstring(ast.parse(path.read_text(encoding="utf-8")))
+        assert docstring, path
+        assert list_missing_modules(docstring) == [], path
