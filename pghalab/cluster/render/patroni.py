@@ -126,9 +126,9 @@ def role_cell(member: PatroniMember, holds_key: bool, is_current: bool) -> Cell:
         return Cell("Primary", "bad", "bad", bold=True) if is_current else Cell("Primary", "", "ask")
     if not holds_key:
         is_sync = member.role in ("Sync Standby", "Quorum Standby")
-        return Cell(member.role, "accent", "sync") if is_sync else Cell(member.role, "", "off")
+        return Cell(member.role, "accent", "sync") if is_sync else Cell(member.role, "", "on")
     if _is_demoted(member):
-        return Cell("Replica", "", "off")
+        return Cell("Replica", "", "on")
     if not is_current:
         return Cell("Primary", "quiet", "past star") if member.writes else Cell("unknown", "quiet", "ask")
     if not member.answers:

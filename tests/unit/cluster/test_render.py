@@ -42,7 +42,7 @@ def test_two_writers_come_first():
     assert seen.tables()[0] == "✗ 2 SERVERS ACCEPT WRITES: pgha2, pgha3"
     assert seen.row("pgha2").endswith("○ stopped ✗ read-write")
     assert seen.row("pgha3").endswith("★ leader ✗ read-write")
-    assert seen.row("pgha1").endswith("● leader ○ replica ● read-only")
+    assert seen.row("pgha1").endswith("● leader ● replica ● read-only")
     assert seen.row("pgha4").endswith("● member – –")
     assert ("two servers accept writes: pgha2 and pgha3", False) in [(one.text, one.good) for one in seen.events]
 
@@ -54,7 +54,7 @@ def test_cluster_without_quorum_has_no_leader():
         "lab pgha · ✗ no server accepts writes · ● 5 of 5 nodes up · etcd 2 of 5, NO QUORUM · ? leader unknown"
     )
     assert [one.text for one in seen.troubles()] == ["etcd has no quorum: 2 of 5 members alive, 3 needed"]
-    assert "◐ no leader ○ replica ● read-only" in seen.row("pgha1")
+    assert "◐ no leader ● replica ● read-only" in seen.row("pgha1")
     assert any("? pgha2 held the leader key" in line for line in seen.tables())
     assert seen.row("pgha1", 2).endswith("not streaming")
     assert "● running" not in seen.row("pgha1", 2)
@@ -197,7 +197,7 @@ REPLICA = PatroniMember("pgha2", "pgha2", "Replica", "streaming", 1, writes=Fals
 def test_read_only_holder_of_the_key_is_no_leader():
     assert "★ Leader" in _patroni(LEADER)
     shown = _patroni(replace(LEADER, writes=False))
-    assert "★" not in shown and "○ Replica" in shown and "holds the leader key but is read-only" in shown
+    assert "★" not in shown and "● Replica" in shown and "holds the leader key but is read-only" in shown
 
 
 def test_outdated_key_makes_no_leader():
@@ -369,7 +369,7 @@ def test_second_cluster_is_shown_as_such_and_is_no_problem():
     assert assess_cluster(seen).alerts == []
     assert seen.row("pgha1").endswith("● member ★ leader ● read-write")
     assert seen.row("pgha4").endswith("● member ★ shop leader ● read-write")
-    assert seen.row("pgha5").endswith("● member ○ shop replica ● read-only")
+    assert seen.row("pgha5").endswith("● member ● shop replica ● read-only")
     pane = format_table(build_patroni_table(seen))
     assert [line.split()[0] for line in pane] == [
         "pgha_patroni_cluster",

@@ -58,7 +58,7 @@ def test_tables_and_alerts():
     assert "pgha_patroni_cluster (75)" in text
     row = next(line for line in text.splitlines() if line.startswith("pgha2"))
     assert " ".join(row.split()) == (
-        "pgha2 pgha2 ○ Replica ✗ no answer 1 1/6000060 0 0/6000000 96 B pending restart, does not answer"
+        "pgha2 pgha2 ● Replica ✗ no answer 1 1/6000060 0 0/6000000 96 B pending restart, does not answer"
     )
     assert "critical: etcd has no quorum: 2 of 5 members alive, 3 needed" in text.splitlines()
 
