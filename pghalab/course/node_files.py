@@ -107,7 +107,10 @@ class NodeFiles:
         self._unsubscribe()
 
     async def copy(self, names: LabNames) -> None:
-        """Copy the files to the connected nodes that lack them; errors are logged, and the next call tries again."""
+        """Copy the files to the connected nodes that lack them. Errors are logged.
+
+        The next call retries a node that was unreachable. If `tar` fails, the node is retried only after it reconnects.
+        """
         if not self._files or not self._list_nodes_without_files():
             return
         async with self._copying:

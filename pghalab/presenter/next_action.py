@@ -33,7 +33,7 @@ def describe_next_action(presentation: Presentation) -> str:
         case "say" | "typing" | "ready" if presentation.player.preparing and not presentation.player.is_typing:
             return "nothing until the step is ready"
         case "say" if presentation.is_in_setup_step:
-            return "run the stage work for the page on the screen"
+            return "run the setup for the page on the screen"
         case "say" if describe_withheld_answer(presentation, step):
             return "close the vote; the answer waits for the experiment"
         case "say":
@@ -48,7 +48,7 @@ def describe_next_action(presentation: Presentation) -> str:
         case "ready":
             return "run the command"
         case "running" if presentation.is_in_setup_step:
-            return "nothing until the stage work ends"
+            return "nothing until the setup ends"
         case "running":
             return "nothing until the command ends"
         case "seen":

@@ -29,6 +29,7 @@ from pghalab.screens.base import ConsoleScreen, on_session_event
 from pghalab.session.events import RunFinished, StatesChanged, TaskStarted
 from pghalab.session.home.home_menu import ListedNight
 from pghalab.session.state import SessionState
+from pghalab.text import format_count
 from pghalab.theme import ACCENT, OK, QUIET, WARN, state_symbol
 from pghalab.widgets.common import KeyScroll
 from pghalab.widgets.key_links import link_keys
@@ -290,7 +291,7 @@ def _describe_failures(failures: Sequence[MeasuredFailure]) -> Content:
 def _describe_measurements(summary: Summary) -> Content:
     lines = [Content.styled("What this console measured on your cluster", "bold")]
     if summary.leaders:
-        lines.append(Content(f"  A leader was elected {summary.leaders} times."))
+        lines.append(Content(f"  A leader was elected {format_count(summary.leaders, 'time')}."))
     if summary.gaps:
         lines.append(Content(f"  {describe_outages(summary.gaps)}"))
         note = "  Measured about once a second. The lessons' writer has the exact times."

@@ -23,7 +23,7 @@ from pghalab.cluster.write_status import judge_writes
 from pghalab.text import join_words
 
 _PLURALS: Final = {
-    FailoverObstacle.WATCHDOG_FAILED: "cannot use its required watchdog",
+    FailoverObstacle.WATCHDOG_FAILED: "cannot use their required watchdog",
     FailoverObstacle.NOT_SYNCHRONOUS: "are not synchronous standbys",
     FailoverObstacle.TOO_FEW_VOTES: "would get too few votes for the quorum",
     FailoverObstacle.LAGGING: "lag by more than maximum_lag_on_failover",

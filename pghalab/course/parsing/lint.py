@@ -188,7 +188,7 @@ def _check_plain_commands(lesson: Lesson) -> Iterator[tuple[int, str]]:
         command = step.kind.target.command
         parts = list(find_script_parts(command, is_solution=step.kind.exercise, allows_ssh=allows_ssh))
         if parts and not step.kind.is_setup:
-            fix = "move the stage work into a step of `kind: lab`, and let checks wait"
+            fix = "move the setup into a step of `kind: lab`, and let checks wait"
             yield step.line_of("command"), f"the command of `{step.id}` is a script ({'; '.join(parts)}): {fix}"
         if re.search(r"\|\s*grep\b.*\bSuccess", command) and not step.kind.is_setup:
             fix = "remove it, and highlight the line with `mark`"
