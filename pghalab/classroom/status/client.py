@@ -96,13 +96,13 @@ class StatusClient:
             if self._console is None or not self._console.send({"diagnose": True}):
                 raise _closed_error()
             self._diagnosis = asyncio.get_running_loop().create_future()
-        try:
-            return await asyncio.wait_for(asyncio.shield(self._diagnosis), DIAGNOSIS_SECONDS)
-        except TimeoutError as error:
-            self._diagnosis.cancel()
-            raise LabError(
-                f"The participant's console did not answer within {DIAGNOSIS_SECONDS:g} s.", kind="timeout"
-            ) from error
+        diagnosis = self._diagnosis
+        await asyncio.wait([diagnosis], timeout=DIAGNOSIS_SECONDS)
+        if not diagnosis.done():
+            # Other callers may be waiting for the same answer, and get this error too.
+            problem = f"The participant's console did not answer within {DIAGNOSIS_SECONDS:g} s."
+            diagnosis.set_exception(LabError(problem, kind="timeout"))
+        return diagnosis.result()
 
 
 def _closed_error() -> LabError:

@@ -65,7 +65,7 @@ async def start_machines(classroom: Classroom) -> None:
         return
     with closing(await asyncio.to_thread(Engine.connect)) as engine:
         say("Preparing the image for the other machines.")
-        nodes_image = await build_nodes_image(name_lab(classroom.lesson), load_course(), _say_line)
+        nodes_image = await build_nodes_image(name_lab(classroom.lesson, classroom.group), load_course(), _say_line)
         course = None if classroom.course == BUILTIN else Path(classroom.course)
         image = await build_class_image(engine, nodes_image, course, _say_line)
         remote_classroom = classroom if course is None else replace(classroom, course=COURSE_FOLDER)

@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager, suppress
 
 import pytest
 
-from pghalab.classroom.status import reporter
+from pghalab.classroom.status import client, reporter
 from pghalab.classroom.status.client import StatusClient
 from pghalab.classroom.status.messages import IncompleteStep, LabProblem, ParticipantAnswer, ParticipantStatus
 from pghalab.lab.host import json_lines
@@ -228,6 +228,21 @@ async def test_console_diagnoses_its_lab(harness, monkeypatch):
             harness.feed(views.nodes(containers=4))
             problems = await server.client.diagnose()
             assert LabProblem("pgha5 is down (exited)") in problems
+
+
+async def test_each_waiting_diagnosis_gets_the_timeout(harness, monkeypatch):
+    monkeypatch.setattr(client, "DIAGNOSIS_SECONDS", 0.05)
+    async with opened(harness, READ, START) as (session, _):
+        monkeypatch.setattr(reporter.StatusReporter, "_diagnose", lambda *_: asyncio.Event().wait())
+        reporting(session)
+        session.progress_actions.open_step("start")
+        async with followed(session, harness) as server:
+            await server.until(lambda seen: seen.step == "start")
+            first = asyncio.ensure_future(server.client.diagnose())
+            await asyncio.sleep(0)
+            monkeypatch.setattr(client, "DIAGNOSIS_SECONDS", 60.0)
+            errors = await asyncio.gather(first, server.client.diagnose(), return_exceptions=True)
+    assert [error.kind for error in errors] == ["timeout", "timeout"]
 
 
 async def test_lab_is_diagnosed_before_a_step_is_open(harness):
