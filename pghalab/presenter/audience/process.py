@@ -58,7 +58,7 @@ class PageProcess:
                 f"`pghalab serve` did not start within {START_TIMEOUT_SECONDS:g} s.", kind="timeout"
             ) from error
         self._addresses = tuple(urls)
-        self._output = asyncio.ensure_future(_discard(process.stdout, process.stderr))
+        self._output = asyncio.gather(_discard(process.stdout), _discard(process.stderr))
         return self._addresses
 
     async def stop(self) -> None:
@@ -79,8 +79,7 @@ class PageProcess:
             await process.wait()
 
 
-async def _discard(*streams: asyncio.StreamReader) -> None:
+async def _discard(stream: asyncio.StreamReader) -> None:
     """Read and drop all output: a full pipe would block the process."""
-    for stream in streams:
-        while await stream.read(65536):
-            pass
+    while await stream.read(65536):
+        pass
