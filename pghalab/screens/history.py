@@ -110,8 +110,10 @@ class HistoryScreen(ConsoleScreen):
         self._reading = True
         self.query_one("#when", StableStatic).set_text(plain("Reading earlier moments…", QUIET))
         self._depth *= READ_MORE_FACTOR
-        longer = await asyncio.to_thread(backend.runner.read_history, self._depth)
-        self._reading = False
+        try:
+            longer = await asyncio.to_thread(backend.runner.read_history, self._depth)
+        finally:
+            self._reading = False
         stayed = self._moment_index == place
         self._moment_index = longer.find_moment(history.moments[self._moment_index])
         self._set_history(longer)
