@@ -5,6 +5,7 @@ import time
 from pghalab.suggested_commands import DEFAULT_LAB
 from tests.recorders.class_pictures import take_board, take_participant
 from tests.recorders.console_pictures import take_console, take_doctor, take_home
+from tests.recorders.first_failover_pictures import take_first_failover
 from tests.recorders.labs import Labs
 from tests.recorders.map_picture import take_map
 from tests.recorders.night_picture import take_night
@@ -16,12 +17,14 @@ PICTURES = {
     "console": take_console,
     "participant": take_participant,
     "failover": film_failover,
+    "projector": take_presentation,
     "notes": take_presentation,
     "phone": take_presentation,
     "doctor": take_doctor,
     "map": take_map,
     "class": take_board,
     "night": take_night,
+    "first-failover": take_first_failover,
 }
 """The function that takes each picture. The order matters: first a new lab, then a cluster without a failover."""
 

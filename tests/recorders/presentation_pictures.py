@@ -21,6 +21,7 @@ PHONE = {"width": 667, "height": 375}
 """Held sideways, so that the output's longest line fits."""
 DOWN_FOR = 2.0
 """Seconds without a write after which the notes are opened. The dead leader holds its key for about twenty more."""
+PROJECTOR_SIZE = (100, 28)
 SECONDS = 300.0
 
 
@@ -47,7 +48,7 @@ async def send_estimate(browser, url, estimate):
 async def take_notes(lab, title):
     """Return the notes of the step with this title, as SVG."""
     app = NotesApp(lab, lab_folder(lab))
-    async with app.run_test(size=(100, 40)):
+    async with app.run_test(size=(100, 24)):
         await see(app, title, seconds=MAX_WAIT_SECONDS)
         await settle(app)
         return export_screen(app, lab, "pghalab notes")
@@ -68,9 +69,9 @@ async def take_page(page):
 
 
 async def take_presentation(lab):
-    """The notes and the audience's page, while a lesson is presented to a few viewers."""
+    """The projector, the notes and the audience's page, while a lesson is presented to a few viewers."""
     await run_pghalab(lab, "goto", LESSON)
-    async with open_console(lab, (120, 40)) as (app, _), open_browser() as browser:
+    async with open_console(lab, PROJECTOR_SIZE) as (app, _), open_browser() as browser:
         playlist = create_playlist(app.session.state.course, [LESSON])
         app.present(playlist, start=playlist.steps[0])
         await until(lambda: app.presentation is not None)
@@ -84,9 +85,11 @@ async def take_presentation(lab):
         await until(
             lambda: any(writer.silent >= DOWN_FOR for writer in state.cluster.writes.value or ()), MAX_WAIT_SECONDS
         )
+        await see(app, "expires in", seconds=MAX_WAIT_SECONDS)
+        projector = export_screen(app, lab, "pghalab demo")
         notes = await take_notes(lab, presentation.step.title)
         await continue_to(presentation, "first-measure", "seen")
         phone = await take_page(pages[0])
         await app.page_process.stop()
         await continue_to(presentation, "first-onward", "say")
-    return {"notes.png": await to_png(notes), "phone.png": shrink(phone)}
+    return {"projector.png": await to_png(projector), "notes.png": await to_png(notes), "phone.png": shrink(phone)}
