@@ -152,7 +152,10 @@ def _report(error: Exception) -> int:
 
 
 def _to_lab_error(error: OSError) -> LabError | None:
-    """Convert an OSError to a LabError if its cause is a state file, a deleted current folder or a full disk."""
+    """Convert an OSError to a LabError if the user can fix its cause; otherwise return None.
+
+    Those causes are an unusable file in pghalab's state folder, a deleted current folder and a full disk.
+    """
     # `os.rename` names two files. The second one could not be replaced.
     name = error.filename2 or error.filename
     if isinstance(name, str) and Path(name).is_relative_to(paths.state_root()):

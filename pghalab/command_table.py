@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 
 class Command(NamedTuple):
-    """A command of `pghalab`."""
+    """A subcommand of `pghalab`: its name, the module that implements it, and its summary for `--help`."""
 
     name: str
     module: str

@@ -105,7 +105,7 @@ def parse(settings: UserSettings) -> dict[str, tuple[str, ...]]:
 
 
 def _release_added_keys(keymap: dict[str, tuple[str, ...]]) -> dict[str, tuple[str, ...]]:
-    """Return the keymap with overrides that take newer default keys away from their actions.
+    """Return the keymap, extended so that no action keeps a new default key that the user has assigned elsewhere.
 
     A later release can add a default key (`Action.added`) that the user has already assigned to another action. The
     user's assignment then wins.

@@ -1,7 +1,8 @@
 """Replace passwords, tokens and private keys in text by `(removed)`.
 
 This applies to everything that is stored or sent: the command journal, exports, the log and a presentation's web page.
-Known values are found anywhere, other secrets by their context (`password=…`) or format.
+Secrets whose values the caller supplies, such as the lab's password, are found anywhere. Others are found by their
+context (`password=…`) or format.
 """
 
 from __future__ import annotations

@@ -48,7 +48,7 @@ _has_program = True
 
 @contextmanager
 def use_lab(lab: str, program: str = _NAME, course: str = "", *, has_program: bool = True) -> Iterator[None]:
-    """Set the lab, the program name and the course for recommended commands until the context exits.
+    """Set the lab, the program name and the course for suggested commands until the context exits.
 
     `has_program` is False for a user without a command line, such as a participant in a class. Suggested commands are
     then replaced by the equivalent entries of the console's lab menu.

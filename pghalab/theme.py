@@ -1,6 +1,6 @@
 """Colours and symbols of the console.
 
-Besides these themes, the command palette offers Textual's built-in ones.
+Besides the light and dark themes that this module defines, the command palette offers Textual's built-in ones.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ def cell_content(cell: Cell) -> Content:
 
 
 def line_content(cells: Line) -> Content:
-    """Return cells as one line of styled text."""
+    """Return a sequence of `Cell`s, each a text with a semantic colour, as one line of styled text."""
     return Content.assemble(*map(cell_content, cells))
 
 

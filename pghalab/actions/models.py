@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 
 class Action(NamedTuple):
-    """An action of one key context, with its default keys."""
+    """An operation that the user can trigger in one key context, with its default keys and its label."""
 
     name: str
     keys: str

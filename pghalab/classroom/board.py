@@ -1,6 +1,9 @@
 """The data model of the instructor's board: the participants, the group's progress and the answers to questions.
 
 The board is the dashboard of a class. The terminal, the web page and `--json` all show the same `Board`.
+
+Each participant works in a separate lab, a set of containers. A participant's status is their position and progress in
+the course. A question is a step of a lesson that asks for one of several options, or for a numeric estimate.
 """
 
 from __future__ import annotations
@@ -78,7 +81,7 @@ class LessonCount:
 
 @dataclass(frozen=True, slots=True)
 class PollOption:
-    """An option of a question."""
+    """One of the choices of a multiple-choice question."""
 
     text: str
     votes: int
@@ -129,7 +132,7 @@ class Board:
 
 @dataclass(frozen=True, slots=True)
 class LabState:
-    """What the server knows about a lab besides the participant's status."""
+    """The state of a participant's lab: whether its console is open in a browser, and whether it is paused or busy."""
 
     presence: Presence = "closed"
     paused: bool = False
@@ -234,7 +237,11 @@ def count_lessons(
 def merge_answers(
     earlier: Iterable[ParticipantAnswer], current: Iterable[ParticipantAnswer]
 ) -> tuple[ParticipantAnswer, ...]:
-    """Return the current answers, and the earlier ones that a lab lost when it was restored to another lesson."""
+    """Return a participant's answers, at most one for each question, from `earlier` and `current`.
+
+    Restoring a lab to another lesson discards the answers that are stored in it, so the earlier ones are kept here. For
+    a multiple-choice question that was answered twice, the first vote counts.
+    """
     merged = {answer.step: answer for answer in earlier}
     for answer in current:
         # A prepared lab has measured values, but no answers. A question that is answered again keeps its first vote.

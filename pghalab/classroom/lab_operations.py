@@ -75,7 +75,10 @@ class LabOperations:
                 await self._consoles.close(participant.lab, reason)
 
     def start(self) -> None:
-        """Create missing labs, start stopped ones, finish the previous server's operations, and watch the disk."""
+        """Create missing labs, start stopped ones, finish the previous server's operations, and watch the disk.
+
+        The previous server is the class's server process before its restart, which may have left operations unfinished.
+        """
         self.remove([participant for participant in self._saved_participants if participant.removed])
         remaining = [participant for participant in self._saved_participants if not participant.removed]
         self.pause([participant for participant in remaining if participant.paused and not participant.target])
@@ -191,7 +194,7 @@ class LabOperations:
         self._spawn(self._change(participants, "resuming", PAUSED, self._labs.resume), "resuming labs")
 
     def pause(self, participants: Sequence[Participant]) -> None:
-        """Pause labs until `resume`."""
+        """Pause the containers of these participants' labs, which freezes their processes until `resume`."""
 
         async def pause(lab: str, report: Report) -> None:
             await self._labs.pause(lab)
@@ -316,7 +319,7 @@ class LabOperations:
             self.activities[current.lab] = f"The console cannot start: {error}"
 
     async def _guard_disk(self) -> None:
-        """Pause labs that fill the disk, before they stop the others."""
+        """Pause labs that fill the disk, before a full disk stops the other labs."""
         while True:
             await asyncio.sleep(DISK_SECONDS)
             # A lab that is being changed must be able to finish.

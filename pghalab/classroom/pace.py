@@ -1,4 +1,8 @@
-"""How fast the group works, compared with the minutes that the lessons plan, and where it will be at lunch."""
+"""How fast the group works, compared with the minutes that the lessons plan, and where it will be at lunch.
+
+The group is the participants of a class, each of whom works in a separate lab. A position in the course is measured in
+planned seconds: the sum of the planned durations of all earlier steps.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +35,11 @@ class GroupPace:
         """The time that was planned for the measured steps."""
 
     def update(self, state: ClassSnapshot, now: float) -> None:
-        """Measure how far the group is. Breaks, and the instructor's moves of labs to another lesson, do not count."""
+        """Record the group's median position at the time `now`, and how long it took to advance there.
+
+        Breaks do not count. Neither does the time during which the instructor is resetting participants' labs to the
+        start of another lesson.
+        """
         positions = list(self._find_positions(state))
         if not positions or any(participant.target for participant in state.participants):
             self._last_advance = None

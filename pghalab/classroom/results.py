@@ -1,4 +1,8 @@
-"""The results of a class on one page, for the client who pays for it: `results.html` and `results.csv`."""
+"""The results of a class on one page, for the customer who has booked it: `results.html` and `results.csv`.
+
+Each participant has a lab, whose journal records the steps that ran and the answers that were given. A handout is an
+HTML page of one participant's work.
+"""
 
 from __future__ import annotations
 
@@ -72,7 +76,7 @@ def measure_result(participant: Participant, export: JournalExport, progress: Pr
 
 
 def _is_done(lesson: Lesson, done: set[str]) -> bool:
-    """Return whether every step of a lesson with a command is done. In one without commands, the questions count."""
+    """Return whether a lesson is done: all its required commands, or all its questions if it has no such commands."""
     commands = {step.id for step in list_required_commands(lesson)}
     questions = {step.id for step in lesson.steps if isinstance(step.kind, QuestionStep)}
     needed = commands or questions

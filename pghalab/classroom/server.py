@@ -1,4 +1,7 @@
-"""The server process of a class: it runs the labs and consoles, the instructor's dashboard and the web pages."""
+"""The server process of a class: it runs the labs and consoles, the instructor's dashboard and the web pages.
+
+A class is a training session in which each participant uses their own lab (set of containers) through a browser.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,10 @@ CLOSE_SECONDS = HANDOUT_SECONDS + 80.0
 async def serve_class(
     classroom: Classroom, course: Course, labs: EngineLabs, consoles: ParticipantConsoles | None = None
 ) -> bool:
-    """Serve the class, and return whether it has ended; False after a signal. Raises LabError, OSError."""
+    """Serve the class until it is ended or the process gets SIGINT, SIGTERM or SIGHUP; raises LabError, OSError.
+
+    Return True if the class was ended, and False if a signal only stopped this process.
+    """
     remote = (participant for machine in classroom.machines for participant in machine.participants)
     codes = (classroom.join_code, classroom.board_code, classroom.machine_code)
     for code in (*codes, *(participant.code for participant in (*classroom.participants, *remote))):

@@ -1,4 +1,8 @@
-"""Start the server of a class in the background, and find out whether it is running."""
+"""Start the server of a class in the background, and find out whether it is running.
+
+A class is a training session in which each participant has their own cluster. Its server is the process that runs these
+clusters and the participants' consoles.
+"""
 
 from __future__ import annotations
 

@@ -149,7 +149,7 @@ class ClassService:
     def set_help(self, participant: Participant, *, needed: bool) -> None:
         """Put a participant on the list of those who need help, or take them off it, also while the console is closed.
 
-        When the console starts again, it gets the request from the saved status.
+        The request is stored in the participant's last status, from which a restarted console is initialized.
         """
         lab = participant.lab
         since = self._clock() if needed else 0.0
@@ -213,11 +213,14 @@ class ClassService:
 
     @property
     def statuses(self) -> Mapping[str, ParticipantStatus]:
-        """The last status of each participant, by lab."""
+        """The last report of each participant's console, by lab: their current step and their cluster's state."""
         return self._state.statuses
 
     async def run_command(self, command: BoardCommand) -> str:
-        """Run a command of the instructor, or start it if it takes long, and return the answer; raises LabError."""
+        """Run a command of the instructor, or start it if it takes long; raises LabError.
+
+        Return the message that the board shows in reply.
+        """
         if command.action == "end":
             self.ended.set()
             return "The class ends."
@@ -256,7 +259,7 @@ class ClassService:
         return self._start_change(command, participants)
 
     def _start_change(self, command: BoardCommand, participants: Sequence[Participant]) -> str:
-        """Start a change of the labs that exist, and return the answer; raises LabError."""
+        """Start a change of the labs that exist, and return the message for the board; raises LabError."""
         participants = [participant for participant in participants if participant.ready]
         if not participants:
             raise LabError("The lab is still being created.", fix="Try again when it is ready.", kind="busy")
@@ -287,7 +290,7 @@ class ClassService:
                 return f"Pausing {who}."
 
     async def _add(self, count: str) -> str:
-        """Create more places, and return the answer; raises LabError."""
+        """Create more places, and return the message for the board; raises LabError."""
         if not count.isdecimal() or not 1 <= int(count) <= MAX_PARTICIPANTS - len(self.classroom.participants):
             raise LabError(f"A class has at most {MAX_PARTICIPANTS} participants.", kind="bad-value")
         last = self.classroom.last_number

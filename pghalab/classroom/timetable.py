@@ -30,7 +30,7 @@ class TimetableEntry:
 
     @property
     def end(self) -> int:
-        """In minutes after midnight."""
+        """The time at which the lesson or break ends, in minutes after midnight."""
         return self.begin + self.minutes
 
 

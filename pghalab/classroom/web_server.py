@@ -241,7 +241,7 @@ class ClassServer(SecretCodeServer):
         )
 
     async def _download(self, request: web.Request) -> web.StreamResponse:
-        """Stream a file that a console offers for download. Each download key works only once."""
+        """Stream a file that a console offers for download. The URL has a one-time key that identifies the file."""
         console = self.consoles.find(self._find_participant(request).lab)
         key = request.match_info["key"]
         try:

@@ -4,7 +4,10 @@ from enum import StrEnum
 
 
 class AlertKind(StrEnum):
-    """The values are released, as the field `kind` under `troubles` in `pghalab status --json`."""
+    """The kind of an alert.
+
+    Do not change the values, which are public: `pghalab status --json` prints them as `kind` under `troubles`.
+    """
 
     NODE_DOWN = "node"
     """A container is not running, or has no SSH connection."""

@@ -1,4 +1,8 @@
-"""List the problems behind the answers of `health`: each cause once, the most severe first."""
+"""List the cluster's problems as alerts: each cause once, the most severe first.
+
+The package `health` judges the cluster by five questions, about writes, replicas, failover, etcd and nodes. Each is
+answered with yes, no or unknown. An alert is a message about a problem that keeps an answer from being yes.
+"""
 
 from __future__ import annotations
 
@@ -96,7 +100,10 @@ def _is_effect(alert: ClusterAlert, problems: Sequence[ClusterAlert], cluster: C
 
 
 def _merge_causes(alerts: Sequence[ClusterAlert], cluster: ClusterState) -> list[ClusterAlert]:
-    """Return the alerts, with those of single nodes at the end of the cluster's problem that they cause."""
+    """Return the alerts, with each problem of a node merged into the problem of the cluster that it causes.
+
+    The text of the node's alert is appended to that of the cluster's alert.
+    """
     merged = list(alerts)
     for alert in alerts:
         involved = _find_involved_nodes(alert, cluster)
@@ -127,7 +134,10 @@ def _find_involved_nodes(alert: ClusterAlert, cluster: ClusterState) -> set[str]
 
 
 def _unseen_alerts(cluster: ClusterState, assessment: Assessment) -> list[ClusterAlert]:
-    """Return the sources that could not be read, or else the signs that the cluster lacks to count as healthy."""
+    """Return alerts about missing information: one for each source, such as etcd, that could not be read.
+
+    If all were read but the cluster's health is still unknown, the alerts name the evidence that is missing.
+    """
     errors = {"Patroni": cluster.patroni.error, "nodes": cluster.nodes.error, "etcd": cluster.etcd.error}
     if any(alert.kind in _WITHOUT_KEYS for alert in assessment.alerts):
         del errors["Patroni"]
@@ -143,7 +153,10 @@ def _unseen_alerts(cluster: ClusterState, assessment: Assessment) -> list[Cluste
 
 
 def _describe_missing_cluster(cluster: ClusterState, view: PatroniView) -> ClusterAlert:
-    """Return one alert in place of the five questions. Its nodes are those on which Patroni may have stopped."""
+    """Return the alert that etcd has no Patroni cluster yet, instead of one for each unanswered health question.
+
+    The alert lists the nodes on which Patroni may have stopped.
+    """
     # The key of a member stays for some time after a failed start.
     silent = {member.name for member in view.members}
     silent |= {row.name for row in cluster.nodes.value or () if row.patroni in ("unknown", "no answer")}

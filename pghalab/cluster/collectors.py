@@ -1,4 +1,8 @@
-"""The objects that query the nodes for the monitor, and cache the latest answers."""
+"""The objects that query the nodes for the monitor, and cache the latest answers.
+
+The monitor is the background task that polls the cluster. A collector queries one source, such as etcd, Patroni's REST
+API or PostgreSQL.
+"""
 
 from __future__ import annotations
 
@@ -69,7 +73,10 @@ class Collectors:
         return is_in_cluster and bool(self.roles.answers.writes(name))
 
     def may_listen_elsewhere(self, name: str) -> bool:
-        """Return whether Patroni reaches a node's PostgreSQL, although its known port refuses connections."""
+        """Return whether a node's PostgreSQL may be listening on another address or port than pghalab expects.
+
+        That is the case if the expected port refuses connections, but the node's Patroni still reaches the server.
+        """
         return self.services.state("postgres", name) == "stopped" and self.patroni.reaches_server(name)
 
     def find_cut_off_nodes(self) -> frozenset[str]:

@@ -2,6 +2,9 @@
 
 A server that looks healthy from its own node can still listen on the wrong address, advertise a wrong one, or reject
 logins. The results are cached until they expire or the state of the service changes.
+
+The application is the sample client of the lessons, which logs in with its own database role. A peer is another Patroni
+member. A result of `open` means that the connection works.
 """
 
 from __future__ import annotations
@@ -78,6 +81,8 @@ async def try_api(peer: Node, member: str, url: str) -> Connectivity:
 
 @dataclass(frozen=True, slots=True)
 class _Result:
+    """The cached result of one connection test."""
+
     access: Connectivity
     basis: object
     """The state of the service at the time of the attempt. The result is invalid as soon as that state changes."""

@@ -31,7 +31,7 @@ class ClientCredentials:
 
 @dataclass(frozen=True, slots=True)
 class Response:
-    """The result of a request."""
+    """Where a request was answered, and with which HTTP status. Both are empty or 0 if no service answered."""
 
     address: str = ""
     """The IP address at which a service answered in the URL's protocol (HTTP or HTTPS); empty if none did."""

@@ -46,9 +46,10 @@ class DataDirProbe:
     async def poll(self, name: str, unseen: Sequence[ServiceName], *, has_other_cluster: bool = False) -> bool:
         """Check a node for data directories. Return False if the check must be repeated soon.
 
-        `unseen` lists the services (etcd, Patroni) for which the node is not a known member of a cluster. Normally, the
-        node is checked only if one of them is known to be running or stopped there. Set `has_other_cluster` if a
-        Patroni cluster with another scope exists, to check for its database even if they have never run on the node.
+        `unseen` lists the services (etcd, Patroni) for which the node is not a known member of a cluster. The node is
+        checked if one of these services is known to be running or stopped there, and so may have left data. Set
+        `has_other_cluster` if a Patroni cluster with another scope exists. If `unseen` has Patroni, the node is then
+        checked for that cluster's database even if neither service has ever run there.
         """
         node = self._nodes[name]
         states = [self._services.state(service, name) for service in unseen]
@@ -75,7 +76,10 @@ class DataDirProbe:
         return self._other_scopes.get(name, "")
 
     def has_path(self, path: str, name: str) -> bool | None:
-        """Whether the path exists on a node; None if that was not checked."""
+        """Whether a path existed on a node at the last `poll`; None if the node was not checked.
+
+        `poll` only tests `ETCD_MEMBER_DIR` and `PATRONI_MARKER_PATH`.
+        """
         paths = self._paths.get(name)
         return None if paths is None else path in paths
 

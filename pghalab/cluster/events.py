@@ -50,8 +50,8 @@ def node_facts(nodes: Iterable[NodeHealth]) -> dict[tuple[str, str], str]:
 def etcd_facts(view: EtcdView, reachable: Iterable[str]) -> dict[tuple[str, str], str]:
     """Return which etcd members answer, their leader and the state of the quorum.
 
-    Only nodes in `reachable` count: the others could not be asked. Before the cluster is formed, only the nodes on
-    which etcd is not running are returned.
+    Only nodes in `reachable` count: the others could not be asked. While etcd has no known members yet, the only facts
+    are the nodes on which it is not running.
     """
     reachable_nodes = set(reachable)
     if not view.members:
@@ -104,7 +104,7 @@ def write_acceptance_facts(nodes: Iterable[NodeHealth]) -> dict[tuple[str, str],
 
 
 def patroni_facts(view: PatroniView, postgres: Mapping[str, Service]) -> dict[tuple[str, str], str]:
-    """Return the members' states and the timeline; `postgres` has the state of PostgreSQL on every possible member.
+    """Return the members' states and the timeline. `postgres` has the state of PostgreSQL by node name.
 
     The server's own state counts for more than Patroni's key in etcd: Patroni notices a crash only in its next loop and
     may restart the server before the key changes.

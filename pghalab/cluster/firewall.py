@@ -28,7 +28,10 @@ def find_blocking_rule(listing: str) -> str:
 
 
 class FirewallProbe:
-    """Polls each node's firewall, and stores the first rule that blocks packets, except the lab's built-in rules."""
+    """Polls each node's firewall, and stores the first rule that blocks packets.
+
+    Rules that pghalab itself installs on every node as part of its normal setup are ignored.
+    """
 
     def __init__(self, nodes: Mapping[str, Node]) -> None:
         self._nodes = nodes

@@ -65,7 +65,7 @@ def require_ssh_connection(node: Node) -> None:
 
 
 def unreachable(node: Node) -> NodeUnreachable:
-    """Return the error for a node without a connection."""
+    """Return the NodeUnreachable error to raise for a node without an SSH connection, with the reason if known."""
     return NodeUnreachable(node.link_reason or f"no connection to {node.name}", node=node.name)
 
 

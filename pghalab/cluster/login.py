@@ -26,7 +26,7 @@ _PREAMBLE: Final = re.compile(r"^psql: error: (?:connection to server (?:at|on s
 
 @dataclass(frozen=True, slots=True)
 class LoginTarget:
-    """Where and as whom to log in; by default as the lab's application."""
+    """Where and as whom to log in; by default as `APPLICATION_ROLE`, the role for client applications."""
 
     host: str
     """Empty for the Unix socket."""
@@ -116,5 +116,9 @@ async def attempt(client: Node, target: LoginTarget) -> LoginResult:
 
 
 async def is_timeout_inconclusive(client: Node, connect_timeout: float) -> bool:
-    """Return whether an expired timeout is inconclusive: it was not extended, but the machine turns out to be slow."""
+    """Return whether a login may have timed out only because the machine is slow.
+
+    That is the case if `connect_timeout` was the default, not one extended for a slow machine, and the machine is now
+    measured as slow.
+    """
     return connect_timeout == CONNECT_TIMEOUT_SECONDS and await client.speed.is_slow()

@@ -74,7 +74,8 @@ _UNREAD: Final = MemberConfig()
 async def fetch_config(node: Node, earlier: MemberConfig = _UNREAD) -> tuple[MemberConfig, Listener | None]:
     """Return the settings of a node's Patroni, and where its server listens if it is running; raises LabError.
 
-    The `earlier` settings stay in force while Patroni has not loaded an edit.
+    `earlier` is the result of the previous call. If patroni.yaml was edited but Patroni has not reloaded it, those
+    settings are returned, because Patroni is still using them.
     """
     output = await node.run(COMMAND, timeout=TIMEOUT_SECONDS)
     rest, _, text = output.stdout.partition(f"{_SEPARATOR}\n")

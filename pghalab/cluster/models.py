@@ -142,7 +142,10 @@ class NodeHealth:
 
     @property
     def moved(self) -> bool:
-        """Whether the container runs with a wrong address; `address` is empty if it is on no network."""
+        """Whether the container is running, but its IP `address` is not `own_address`, the one assigned to the node.
+
+        That includes a container that is on no network, whose `address` is empty.
+        """
         return self.container == "running" and self.own_address not in ("", self.address)
 
 
@@ -290,7 +293,7 @@ class EtcdView:
 class FailoverObstacle(StrEnum):
     """A rule of Patroni, other than a tag, that keeps a replica out of an election.
 
-    The values are stored in journals and recordings and printed as JSON, so they must not change.
+    The values are stored in pghalab's log files and recorded sessions, and printed as JSON, so they must not change.
     """
 
     NONE = ""
@@ -380,7 +383,7 @@ class PatroniView:
 
 @dataclass(frozen=True, slots=True)
 class ClusterEvent:
-    """A change in the cluster; `at` is `time.time`."""
+    """A change in the cluster, such as a new leader. `at` is its Unix time."""
 
     at: float
     kind: EventKind

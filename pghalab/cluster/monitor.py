@@ -62,7 +62,9 @@ class Monitor:
         cluster: ClusterState | None = None,
         is_user_active: Callable[[], bool] = lambda: True,
     ) -> None:
-        """`cluster` is the last known state, which is kept until there is new data. It also sets `data_nodes`.
+        """`cluster` is the last known state, which is kept until there is new data.
+
+        Its `data_nodes` is the number of nodes, from the first one on, on which the course runs PostgreSQL.
 
         While the user is not active and the cluster does not change, the monitor polls less often.
         """
@@ -227,7 +229,7 @@ class Monitor:
         return self._builder.build_state(self._publisher.state)
 
     async def _repeat_failed_polls(self) -> None:
-        """Retry each poll of etcd or Patroni that has timed out once, which leaves the service's state unknown."""
+        """Poll etcd or Patroni again on each node where a single timeout has left that service's state unknown."""
         services = self._collectors.services
         pollers: dict[ServiceName, NodePoller] = {"etcd": self._etcd_poller, "patroni": self._patroni_poller}
         for service, poller in pollers.items():
@@ -366,7 +368,10 @@ class Monitor:
         return has_answered and (logins is None or logins.state != "closed")
 
     async def _poll_connectivity(self, name: str) -> bool:
-        """Try the connections of a node. Return True, because the probes know when the next attempt is due."""
+        """Run the connection tests of a node that are due.
+
+        Always return True (success), because the tests schedule their own retries.
+        """
         await asyncio.gather(self._collectors.connectivity.poll(name), self._collectors.peer_connectivity.poll(name))
         return True
 
@@ -394,7 +399,7 @@ class Monitor:
         self._check_firewalls()
 
     def _check_firewalls(self) -> None:
-        """Check the firewalls when a connection between nodes fails or returns."""
+        """Poll the nodes' firewall rules again if the set of nodes that are cut off from the others has changed."""
         cut_off = self._collectors.find_cut_off_nodes()
         if cut_off != self._cut_off:
             self._cut_off = cut_off

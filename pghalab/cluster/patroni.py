@@ -594,7 +594,10 @@ class PatroniDcsReader:
         self._lease_asked = float("-inf")
 
     def reading(self, error: str | None) -> Patroni:
-        """Return the Patroni cluster's state with its age. Pass an `error` if the keys may be stale."""
+        """Return the Patroni cluster's state as a `Reading`: the value, the time when it was current, and `error`.
+
+        Pass an `error` if the keys may be stale.
+        """
         value = None
         if self.has_data:
             writes = {name: self._roles.answers.writes(name) for name in self._nodes}

@@ -50,7 +50,7 @@ class _LoginPath:
 
 
 def _select_worst(results: Iterable[Connectivity | None]) -> Connectivity:
-    """Return the first failure, or else `UNKNOWN` if a result is unknown or missing (None), or else `OPEN`."""
+    """Return the first failed connection test; else `UNKNOWN` if a result is unknown or None; else `OPEN` (success)."""
     tried = [result or UNKNOWN for result in results]
     failure = next((result for result in tried if result.state == "closed"), None)
     return failure or (UNKNOWN if UNKNOWN in tried else OPEN)
@@ -102,7 +102,7 @@ class PeerConnectivityProbe:
         return None if self._get_etcd_state(name) is None else self._addresses.get(name) or UNKNOWN
 
     def is_due(self, name: str) -> bool:
-        """Return whether `poll` would try a connection."""
+        """Return whether any connection of a node is due for a test: its cached result is missing or outdated."""
         routes = (*self._list_logins(name), *self._list_rewinds(name))
         return any(map(self._logins.is_due, routes)) or self._failsafe.is_due(name) or self._addresses.is_due(name)
 

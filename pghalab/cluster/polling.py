@@ -230,7 +230,10 @@ class ServiceTracker:
         return node in self._data_nodes or ("postgres", node) in self._has_run or ("patroni", node) in self._has_run
 
     def state(self, service: ServiceName, node: str) -> Service:
-        """Return the state of a service."""
+        """Return the state of a service on a node, such as `running`, `stopped` or `no answer`.
+
+        It is `none` if the service is not expected there, like Patroni on a node that only runs etcd.
+        """
         key = (service, node)
         state = self._states.get(key, "unknown")
         if service == "etcd" or node in self._data_nodes or key in self._has_run:
@@ -248,7 +251,7 @@ class ServiceTracker:
         """Return the nodes on which the service's state is certain.
 
         That is so if the service answered, if it failed twice in a row over a working SSH connection, or if the node is
-        in `stopped`.
+        in `stopped`, which lists the nodes that are known to be stopped.
         """
         return [
             name

@@ -21,6 +21,8 @@ A short pause is normal when it switches to a new leader.
 
 @dataclass(frozen=True, slots=True)
 class _Answer:
+    """A server's last report of its replication state, and whether the server counts as stalled."""
+
     source: str
     receivers: tuple[Receiver, ...]
     position: int | None

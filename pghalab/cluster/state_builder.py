@@ -1,4 +1,8 @@
-"""Build the immutable `ClusterState` from the answers that the monitor has collected. No node is queried here."""
+"""Build the immutable `ClusterState` from the answers that the monitor has collected. No node is queried here.
+
+The monitor polls several sources: the nodes, etcd and Patroni. A reading is the latest value from one source, with its
+age and its error. The engine is Docker or Podman.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ from pghalab.lab.types import LabError, Node
 
 
 class StateBuilder:
-    """Builds a reading of the nodes, of etcd and of Patroni: the latest value, with its age and its error."""
+    """Builds the readings of the nodes, of etcd and of Patroni."""
 
     def __init__(self, collectors: Collectors) -> None:
         self._collectors = collectors

@@ -1,4 +1,8 @@
-"""Publish the monitor's readings and events as a new `ClusterState`, without repeating unchanged readings."""
+"""Publish the monitor's readings and events as a new `ClusterState`, without repeating unchanged readings.
+
+The monitor polls the cluster. Its sources are the nodes, etcd, Patroni and the sample workload's writes. A reading is
+the latest value from one source, with its age and error.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,10 @@ class StatePublisher:
         """The readings that are held back until every source has answered once; None afterwards."""
 
     def reset(self, builder: StateBuilder) -> None:
-        """Use the builder of the lab's current nodes. Call this before the first reading, and for new nodes."""
+        """Switch to `builder`, which assembles the readings for the lab's current set of nodes.
+
+        Call this before the first reading, and whenever the lab has new nodes.
+        """
         self._builder = builder
         self._published_at: dict[Source, float] = {}
 

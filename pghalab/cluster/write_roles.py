@@ -144,7 +144,10 @@ class WriteRoleTracker:
         return True
 
     async def wait_for_wal(self) -> None:
-        """Ask each server that is behind its source again, until it has received more WAL or counts as stalled."""
+        """Poll each replica that is behind its upstream server, until it has received more WAL or counts as stalled.
+
+        A replica counts as stalled once its LSN has not advanced for `STALLED_AFTER_SECONDS`.
+        """
 
         async def wait(name: str, position: int) -> None:
             while await self.poll(name, timeout=postgres.TIMEOUT_SECONDS):
@@ -162,7 +165,11 @@ class WriteRoleTracker:
         return self._roles.get(name)
 
     def find_unanswered(self) -> list[str]:
-        """Return the servers that have not answered a query, but may be slow or are running according to Patroni."""
+        """Return the servers that seem to be running, but for which there is no query result.
+
+        A server seems to be running if its role is known, as from Patroni, or if its queries time out. Servers whose
+        next login is delayed are left out.
+        """
         return [
             name
             for name in self._lab.nodes
@@ -191,9 +198,10 @@ class WriteRoleTracker:
         return answer.archive_problem if answer is not None else ""
 
     def get_login_state(self, name: str) -> object:
-        """Return a value whose change invalidates the cached login tests of a server.
+        """Return a cache key for the results of test logins to a server.
 
-        Return None unless the server answers and has a free connection.
+        The key changes with a promotion or demotion, a reload, a restart or a changed database role. It is None unless
+        the server answers and has a free connection.
         """
         writes = self.answers.writes(name)
         if writes is None or self.is_full(name):

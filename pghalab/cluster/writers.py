@@ -48,6 +48,8 @@ done"""
 
 @dataclass(frozen=True, slots=True)
 class _Gap:
+    """A period in which none of the writer's inserts was confirmed."""
+
     seconds: float = 0.0
 
 
@@ -132,7 +134,7 @@ class WriterWatch:
         self._due.set()
 
     def check_now(self) -> None:
-        """Check for a writer, unless one is followed already."""
+        """Wake `run` to look for a running writer. This changes nothing while a writer's status is being streamed."""
         self._due.set()
 
     def forget(self) -> None:

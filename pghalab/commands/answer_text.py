@@ -19,7 +19,10 @@ _JOINER: Final = "\ue000"
 
 
 def to_colours(answer: Answer, parts: Sequence[Part]) -> str:
-    """Return the given parts of an article with ANSI colour codes, and highlight the article's placeholders."""
+    """Return parts of an article, such as headings, prose and code blocks, with ANSI colour codes.
+
+    Placeholders are highlighted. They are words such as `LEADER`, which readers replace with their own values.
+    """
     page = Text("\n\n").join(map(_format_part, parts))
     page.highlight_regex(to_pattern(answer.placeholders), "bold magenta")
     return render_ansi(page).replace(_JOINER, " ")

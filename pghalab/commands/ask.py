@@ -148,7 +148,10 @@ def _offer_closest(course: Course, results: Results) -> None:
 
 
 def _list_closest(results: Results) -> None:
-    """Print only titles: a page that shares words with an error is usually about another problem."""
+    """Print the titles of the answers that only share words with the query.
+
+    Their pages are left out, because a page that shares words with an error is usually about another problem.
+    """
     heading = "These answers only share words with it. Open one with `pghalab ask NAME`:"
     say("\n\n".join([*results.notes, f"{heading}\n{_format_questions(results.answers)}"]))
 
@@ -161,7 +164,7 @@ def _show_closest(course: Course, results: Results) -> None:
 
 
 def _show_page(course: Course, answer: Answer, above: Sequence[str] = (), below: Sequence[str] = ()) -> None:
-    """Print a title, and its page between some paragraphs of plain text."""
+    """Print an answer's title, the plain paragraphs `above`, the answer's page, and the plain paragraphs `below`."""
     parts = split_page(format_page(course, answer))
     if can_draw():
         # Rich is slow to import, and a pipe does not need it.
@@ -176,7 +179,10 @@ def _show_page(course: Course, answer: Answer, above: Sequence[str] = (), below:
 
 
 def _to_markdown(part: Part) -> str:
-    """Return a part for a pipe. Code begins in the first column, where a here-document has to end."""
+    """Return one part of a page, such as a paragraph or a code block, as Markdown for piped output.
+
+    Code is not indented, because the delimiter that ends a here-document must be in the first column.
+    """
     return f"```{part.language}\n{part.text}\n```" if part.kind == "code" else part.text
 
 
@@ -188,7 +194,10 @@ def _format_questions(answers: Sequence[Answer]) -> str:
 
 
 def _format_row(label: str, question: str) -> str:
-    """Return a question after its label. On a terminal, its further lines begin below its first word."""
+    """Return a row of a list: `label`, such as the answer's name, and then the question.
+
+    On a terminal, a long question is wrapped with a hanging indent.
+    """
     if not is_terminal():
         return label + one_line(question)
     width = max(shutil.get_terminal_size().columns, 2 * len(label))

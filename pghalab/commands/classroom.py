@@ -143,7 +143,10 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _check_arguments(arguments: argparse.Namespace) -> None:
-    """Convert the number, and refuse arguments that the action does not have; raises LabError."""
+    """Convert the argument `number` to an int, except for `prepare`, where it names a lesson; raises LabError.
+
+    Arguments that do not belong to the subcommand, such as `start` or `plan`, are refused.
+    """
     action = arguments.action
     number = arguments.number
     if action in ("start", "add", "watch", "prepare") and number is None:
@@ -385,7 +388,7 @@ def _print_board(board: Board) -> None:
 
 
 async def _watch_lab(number: int) -> None:
-    """Open a participant's console in this terminal until it is closed."""
+    """Run `pghalab class watch` for a participant as a child process of the board, and wait until it ends."""
     process = await asyncio.create_subprocess_exec(sys.executable, "-m", "pghalab", "class", "watch", str(number))
     if await process.wait():
         # The board would cover the error.
@@ -419,7 +422,7 @@ def _watch(number: int) -> int:
 
 
 async def _stop(arguments: argparse.Namespace) -> int:
-    """End the class, save its handouts, and remove its labs."""
+    """End the class, save each participant's handout (their lessons, commands and answers), and remove its labs."""
     try:
         classroom = load_classroom()
     except LabError as error:

@@ -1,7 +1,7 @@
 """`pghalab course` lists the installed courses, creates a new one, tries a lesson, or tests a course.
 
-To prove a step is to verify that its checks fail before it and pass after it, that its output is as expected, and that
-it is idempotent.
+To prove a step is to verify that its checks (assertions about the live cluster) fail before it and pass after it, that
+its output is as expected, and that it is idempotent.
 """
 
 from __future__ import annotations
@@ -82,7 +82,7 @@ def add_arguments(parser: CommandParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """List the courses, create one, or test one."""
+    """List the courses, create one, try one of its lessons, or test one."""
     if arguments.action not in ("try", "test"):
         report_ignored_lab(arguments, "Only `try` and `test` use a lab.")
     if arguments.action == "new":
@@ -202,7 +202,7 @@ async def _test_on_lab(arguments: argparse.Namespace, tested: Course, name: str)
 
 
 async def _remove_last_lab() -> None:
-    """Remove the lab of the last test and its settings, which may belong to another course."""
+    """Remove the lab that the previous `pghalab course test` left, with its settings, which may be another course's."""
     folder = lab_folder(TEST_LAB)
     if folder.exists():
         with LabLock(TEST_LAB, doing="is being tested"):

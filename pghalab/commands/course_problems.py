@@ -1,4 +1,4 @@
-"""Report the files of a course that a command cannot use."""
+"""Report the files of a course that have errors, so that a pghalab command cannot use them."""
 
 from __future__ import annotations
 

@@ -97,7 +97,10 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _list_resume_options(arguments: argparse.Namespace) -> list[str]:
-    """Return the options that a continued presentation needs too. Open notes connect to it by themselves."""
+    """Return the command-line options to repeat in the command that resumes this presentation.
+
+    No option for the presenter's notes is needed, because a window that shows them reconnects by itself.
+    """
     options = []
     if arguments.no_optional:
         options.append("--no-optional")

@@ -16,7 +16,7 @@ def add_arguments(parser: CommandParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Remove the containers and the network, and with `-f` the volumes, after a question."""
+    """Remove the containers and the network. With `-f`, also delete the volumes, after asking for confirmation."""
     question = f"Delete all data and all snapshots of the lab {arguments.lab}?"
     if arguments.volumes and not may_delete(arguments, question):
         return 1

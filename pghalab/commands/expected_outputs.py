@@ -1,4 +1,8 @@
-"""Compare the expected outputs of lessons with the last outputs of a lab, and update them."""
+"""Compare the expected outputs of lessons with the last outputs of a lab, and update them.
+
+A lesson's file has the expected output of each step's command. A lab (a set of containers) saves the actual output
+whenever a step runs on it.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +49,9 @@ def write_outputs(recordings: Sequence[RecordedOutput], course: Course) -> list[
 
 
 def _read_last_outputs(lab: str, course: Course, *, to_write: bool = False) -> list[RecordedOutput]:
-    """Return the last output of each of the course's own steps on a lab; raises LabError if there is none.
+    """Return the last output of each step that has run on a lab; raises LabError if there is none.
+
+    Lessons that the course inherits from the built-in course are left out.
 
     With `to_write`, the outputs will be written into lessons. The lab's node names must then be as long as those in the
     lessons, so that tables stay aligned.

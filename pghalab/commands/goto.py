@@ -35,7 +35,10 @@ def add_arguments(parser: CommandParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Run the missing steps; a signal first cancels the current one."""
+    """Run the earlier steps that the chosen lesson or step depends on, and that are not done yet.
+
+    On a signal such as SIGINT, the running step is cancelled before the command exits.
+    """
     return run_until_signal(_goto(arguments))
 
 

@@ -63,7 +63,10 @@ async def open_lab(
     notify: Callable[[str], object] = say_error,
     claim: Claim | None = None,
 ) -> AsyncGenerator[LocalLab, None]:
-    """Open a lab until the context exits, and pass its notices to `notify`, also those that follow; raises LabError.
+    """Open a lab until the context exits; raises LabError.
+
+    `notify` gets the lab's notices, which are messages for the user such as that a damaged file was repaired. Notices
+    that arise while the lab is open are passed on at the end.
 
     With `link`, SSH connections to its running nodes are opened. With `creates`, the lab may be new, and then needs the
     settings of the chosen course. `read_only` and `force` are as in `LocalLab`. `claim` is an ownership check that runs
@@ -112,7 +115,7 @@ async def open_lab_for_course(name: str, doing: str = "", claim: Claim | None = 
 
 @asynccontextmanager
 async def open_lab_with_activity(name: str) -> AsyncGenerator[LocalLab, None]:
-    """Open a lab like `open_lab_for_course`, and show the wait for nodes that answer late."""
+    """Open a lab like `open_lab_for_course`, and show `Connecting to the nodes` while that takes time."""
     async with AsyncExitStack() as stack:
         with ActivityBar(activity="Connecting to the nodes") as bar:
             async with bar.show_activity():
@@ -146,8 +149,9 @@ def run_on_lab(
 ) -> int:
     """Run an action on the lab, print its output and return the exit status; a signal cancels it gracefully.
 
-    With a `title`, the action is added to the lab's journal. An `activity` is shown while the action prints nothing.
-    An action that `changes` the lab is refused while a console controls the lab, unless it is forced.
+    `action` is an async function that gets the open lab and a callback for its output. With a `title`, it is recorded
+    in the lab's journal, the persistent log of commands and their results. An `activity` is shown while the action
+    prints nothing. An action that `changes` the lab is refused while a console controls the lab, unless it is forced.
     `creates` is as in `open_lab`.
     """
     force = changes and arguments.force

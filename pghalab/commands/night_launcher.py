@@ -26,13 +26,16 @@ if TYPE_CHECKING:
 
 @contextmanager
 def use_nights() -> Iterator[Course]:
-    """Yield the course with the nights: the user's chosen course, or else the built-in nights; raises LabError."""
+    """Select and yield the course from which nights are loaded; raises LabError.
+
+    That is the course that the user has chosen, if any, and otherwise the built-in collection of nights.
+    """
     with use_course(None if find_chosen_course() else str(NIGHTS_FOLDER)):
         yield open_course()
 
 
 def find_night(course: Course, name: str) -> Night:
-    """Return the night of this name, or for `random` a short one; raises LabError."""
+    """Return the night of this name, or for the name `random` any one of the short nights; raises LabError."""
     nights = {night.name: night for night in list_nights(course)}
     if name == "random" and nights:
         return pick_random_night(list(nights.values()))
@@ -44,7 +47,7 @@ def find_night(course: Course, name: str) -> Night:
 
 @asynccontextmanager
 async def open_night_lab(course: Course, *, keep_running: bool = False) -> AsyncGenerator[tuple[LocalLab, Runner]]:
-    """Open the lab of the nights, and stop it at the exit, because its nodes need memory; raises LabError."""
+    """Open the lab of the nights, and stop its nodes after the block to free their memory; raises LabError."""
     async with (
         open_lab_for_course(NIGHT_LAB, NIGHT, NIGHT_OWNER.claim) as lab,
         stop_afterwards(lab, only_on_error=keep_running),

@@ -18,7 +18,10 @@ def add_arguments(parser: CommandParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Follow the lab's presentation until the user quits; raises LabError without a suitable terminal."""
+    """Show the notes for the current step of the running presentation, and update them until the user quits.
+
+    Raises LabError without a suitable terminal.
+    """
     require_terminal()
     folder = lab_folder(arguments.lab)
     forget_exported_size()

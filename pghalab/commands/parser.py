@@ -51,7 +51,7 @@ class CommandParser(argparse.ArgumentParser):
         self.add_argument("--auto", action="store_true", help="use a free subnet and free names")
 
     def add_actions(self, actions: Mapping[str, str], *, default: str, hidden: Sequence[str] = ()) -> None:
-        """Add the argument `action`, and a line of help for each of `actions`.
+        """Add the positional argument `action`, which selects a subcommand, and a line of help for each of `actions`.
 
         `default` is what the command does without an action. Only pghalab itself uses the `hidden` ones.
         """
@@ -127,6 +127,8 @@ class CommandParser(argparse.ArgumentParser):
 
 
 class _HelpFormatter(argparse.RawDescriptionHelpFormatter):
+    """Keeps the line breaks of descriptions, and wraps the rest of the help at the width from `_width`."""
+
     def __init__(self, prog: str) -> None:
         super().__init__(prog, width=_width())
 
@@ -147,7 +149,11 @@ def report_ignored_lab(arguments: argparse.Namespace, reason: str = "This comman
 
 
 def choose_scratch_lab(arguments: argparse.Namespace, own_lab: str) -> str:
-    """Return the lab that `--lab` names, or `own_lab` instead of the default lab, whose data must not be replaced."""
+    """Return the lab for a command that replaces its lab's data.
+
+    That is the lab that `--lab` names, except for the default lab, which has the user's work. Instead of that one, the
+    command gets `own_lab`, the lab that is reserved for it.
+    """
     if arguments.lab != DEFAULT_LAB:
         return str(arguments.lab)
     report_ignored_lab(arguments, f"This command would replace its data, so it uses the lab {own_lab}.")

@@ -44,7 +44,10 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _present(presentation: socket.socket, background: str) -> int:
-    """Run the sandbox as a presentation's child process. Errors go to its socket, to keep them off the projector."""
+    """Run the sandbox as a child process of a presentation (`pghalab demo`), and return the exit status.
+
+    An error is sent to the parent through the socket `presentation`, to keep it off the projector.
+    """
     from pghalab.presenter.screens.presented_play import PresentedPlayApp
 
     with use_play_lab():

@@ -22,14 +22,21 @@ log = logging.getLogger(__name__)
 
 @contextmanager
 def use_play_lab() -> Iterator[None]:
-    """Use the sandbox's lab in suggested commands, and select the built-in course, as others may need other nodes."""
+    """During the block, select the sandbox's lab and the built-in course.
+
+    The `pghalab` commands that messages suggest then name that lab. A custom course is not used, because it may need
+    other nodes than the sandbox has.
+    """
     with use_lab(PLAY_LAB, find_program()), use_course(str(LESSONS_FOLDER)):
         yield
 
 
 @asynccontextmanager
 async def open_play_lab() -> AsyncGenerator[LocalLab]:
-    """Lock and open the sandbox's lab after an ownership check, and stop its nodes on exit; raises LabError."""
+    """Lock and open the sandbox's lab, and stop its nodes after the block; raises LabError.
+
+    It refuses a lab with data that the sandbox has not created, because the sandbox replaces the data.
+    """
     # Each change takes its own lock. One for the whole time would block a repair that runs in another task.
     with LabLock(PLAY_LAB, doing=WHAT_IF):
         # A printed notice would be drawn over the screen.

@@ -116,7 +116,7 @@ async def _run(
 
 
 def _prerequisites_as_dict(reports: list[StepReport]) -> dict[str, Any]:
-    """Return the prerequisites that ran before a lesson, for JSON."""
+    """Return a JSON object for the prerequisites of a lesson: the earlier steps that were run to prepare the lab."""
     return {
         "before": [report.step.id for report in reports],
         "seconds": round(sum(report.run.duration for report in reports), 1),

@@ -1,4 +1,7 @@
-"""`pghalab replay` opens a recording in the console."""
+"""`pghalab replay` opens a recording in the console.
+
+A recording is a saved run of a course on a real cluster. The console plays it back without containers.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Open a recording in place of a lab, for `pghalab replay` and for the console."""
+"""Open a recording in place of a lab, for `pghalab replay` and for the console.
+
+A recording is a saved run of a course on a real cluster. Replaying it needs no containers.
+"""
 
 from __future__ import annotations
 

@@ -68,7 +68,11 @@ def _reset_progress(arguments: argparse.Namespace, course: Course, lessons: Sequ
 
 
 def _restart_lesson(arguments: argparse.Namespace, course: Course, lesson: Lesson) -> int:
-    """Restore the lab from the start of a lesson if there is a snapshot; otherwise reset the lesson's progress."""
+    """Restart a lesson after a confirmation, and return the exit status.
+
+    If the lesson has a cleanup step, that step reverts its changes. Otherwise the snapshot from the lesson's start is
+    restored. Without such a snapshot, only the lesson's progress is reset.
+    """
     progress = Progress.load(lab_folder(arguments.lab) / "progress.json", read_only=True)
     settings = load_settings(arguments.lab, read_only=True)
     names = LabNames.from_lab(settings)
@@ -87,7 +91,7 @@ def _restart_lesson(arguments: argparse.Namespace, course: Course, lesson: Lesso
 
 
 async def _end_and_reset(lab_name: str, course: Course, lesson: Lesson) -> int:
-    """Revert a lesson's changes by running its last step, and reset its progress."""
+    """Revert a lesson's changes by running its cleanup step, and reset its progress."""
     async with open_lab_for_course(lab_name) as lab:
         try:
             with print_output() as report:

@@ -14,7 +14,7 @@ def add_arguments(parser: CommandParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Remove the volumes, after a question."""
+    """Ask for confirmation, and then remove the lab's volumes."""
     if not may_delete(arguments, f"Delete all data of the lab {arguments.lab}?"):
         return 1
     return run_on_lab(arguments, lambda lab, report: lab.rmvolumes(report), title="Remove data")

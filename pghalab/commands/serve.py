@@ -1,4 +1,7 @@
-"""`pghalab serve` serves the web page on which an audience follows a presentation and answers its questions."""
+"""`pghalab serve` serves the web page on which an audience follows a presentation and answers its questions.
+
+The presentation itself runs in another pghalab process, the console, to which this server connects the audience.
+"""
 
 from __future__ import annotations
 
@@ -68,7 +71,10 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _open_socket(arguments: argparse.Namespace, last: Address | None) -> tuple[socket.socket, Address]:
-    """Return a listening socket and the page's port and access code. The `last` ones are reused if possible."""
+    """Return a listening socket, and the page's port and access code.
+
+    `last` has the port and code of the previous run. They are reused if possible, so that the page keeps its URL.
+    """
     code = new_code() if last is None or arguments.new_address else last.code
     if not arguments.port and last is not None:
         with contextlib.suppress(LabError):
@@ -78,7 +84,7 @@ def _open_socket(arguments: argparse.Namespace, last: Address | None) -> tuple[s
 
 
 def _print_address(lab: str, address: Address, host: str, *, with_qr_code: bool) -> str:
-    """Print where the page is, and return the first URL."""
+    """Print the page's URL for each address at which this machine can be reached, and return the first URL."""
     urls = [address.url(ip) for ip in reachable_addresses(host)]
     say(f"The audience can follow the lab {lab} at")
     for url in urls:

@@ -28,8 +28,9 @@ def add_arguments(parser: CommandParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Open a shell on a node.
 
-    It takes no lock, so that a console can control the lab meanwhile. That console receives the typed commands, and
-    checks their steps as if they were typed in its own shell.
+    It does not take the lock that gives one process control of the lab's containers, so the pghalab console can run
+    meanwhile. That console receives the typed commands. It checks whether they complete a lesson's step, as if they
+    were typed in its own shell.
     """
 
     async def open_shell() -> int:

@@ -1,4 +1,8 @@
-"""`pghalab status` shows the nodes, etcd and Patroni."""
+"""`pghalab status` shows the nodes, etcd and Patroni.
+
+An alert is an observed problem of the cluster, such as a missing leader. A mistake is a likely cause that pghalab has
+detected on the nodes, such as a wrong setting.
+"""
 
 from __future__ import annotations
 
@@ -148,7 +152,7 @@ def format_tables(cluster: ClusterState) -> str:
 
 
 def format_diagnosis(diagnosis: LabDiagnosis) -> list[str]:
-    """Return a line for each mistake, the most severe first, then for each failed check."""
+    """Return a line for each mistake, the most severe first, then for each part that could not be checked."""
     mistakes = []
     for mistake in diagnosis.diagnoses:
         mistakes.append(f"why: {one_line(mistake.problem)}")

@@ -49,7 +49,8 @@ class _TryReporter(TextReporter):
 async def try_lesson(course: Course, lesson: Lesson, name: str) -> int:
     """Reset the lab `name` to the lesson's starting state, run the lesson, and record its outputs; raises LabError.
 
-    The first try prepares the lab and saves a snapshot, which later ones restore until the steps before it change.
+    The first try builds that state and saves a snapshot of it. Later tries restore the snapshot, as long as the steps
+    that build the state are unchanged.
     """
     async with open_lab_for_course(name, claim=partial(_claim, course)) as lab:
         runner = Runner.open(lab, state_dir(name), course=course)
@@ -65,7 +66,10 @@ async def try_lesson(course: Course, lesson: Lesson, name: str) -> int:
 
 
 async def _claim(course: Course, lab: LocalLab) -> None:
-    """Mark the lab as owned by `course try`, unless `--lab` names one with other data, on which the lesson runs."""
+    """Mark the lab as owned by `course try`, which allows a try to wipe its data.
+
+    If `--lab` names a lab that has other data, that lab is not marked, and the lesson runs on its existing data.
+    """
     _require_recordable(course, lab)
     if lab.name == TRY_LAB or await TRY_OWNER.may_wipe(lab):
         await TRY_OWNER.claim(lab)
@@ -96,7 +100,11 @@ async def _run_until_failure(runner: Runner, lesson: Lesson) -> list[StepReport]
 
 
 def _list_faults(proof: Proof) -> tuple[str, ...]:
-    """Return why a step fails the try although its run has succeeded. Its command has to run, and to work."""
+    """Return why a step fails the try although its run has succeeded.
+
+    Besides the faults that the proof has found, the command may have been skipped, or may have ended otherwise than the
+    lesson expects.
+    """
     report = proof.report
     if not report.ok:
         return ()

@@ -54,7 +54,10 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def wants_build(arguments: argparse.Namespace) -> bool:
-    """Ask whether to rebuild a mismatched image before nodes are created from it; return False without a terminal."""
+    """Ask whether to rebuild the nodes' image if it is of another architecture or pghalab release.
+
+    Return False without asking if the image matches, or if there is no terminal.
+    """
     if not sys.stdin.isatty() or not is_terminal():
         return False
 

@@ -1,6 +1,7 @@
 """The answers of an audience or a class: votes, and estimates beside the measured value.
 
-An estimate is a viewer's guess of a number that a later step measures, such as the seconds of an outage.
+A vote is a viewer's choice in a multiple-choice question. An estimate is a viewer's guess of a number that a later step
+measures, such as the seconds of an outage.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ class ValueCount:
 
 @dataclass(frozen=True, slots=True)
 class AudienceAnswers:
-    """All answers to one question of the course."""
+    """All viewers' votes or estimates for the question that one step of a lesson asks."""
 
     step: str
     votes: tuple[int, ...] = ()

@@ -78,7 +78,10 @@ def quote_values(values: Mapping[str, str]) -> dict[str, str]:
 
 
 def fill_params(params: Mapping[str, Any], values: Mapping[str, str]) -> dict[str, Any]:
-    """Return the parameters of a check with the captured values in place of their placeholders."""
+    """Return the parameters of a check with the captured values in place of their placeholders.
+
+    A check is an assertion about the live cluster that must pass for a step to be done.
+    """
 
     def fill(key: str, value: Any) -> Any:
         if isinstance(value, list):

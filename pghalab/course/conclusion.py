@@ -34,7 +34,7 @@ class Conclusion:
 
     @property
     def title(self) -> str:
-        """The heading of the block."""
+        """The heading of the summary."""
         return "Remember" if self.rule else "Conclusion"
 
     def map_text(self, convert: Callable[[str], str]) -> Conclusion:
@@ -52,8 +52,9 @@ def build_conclusion(
 ) -> Conclusion | None:
     """Return the conclusion of a lesson; None if it would be empty.
 
-    `predictions` are the lesson's estimates with their measured values. `is_own` returns whether the learner has done
-    the step with a given id on a real lab; only the results of such steps are listed.
+    `predictions` are the numbers that the lesson asked the learner to guess, each with the measured value. `is_own`
+    returns whether the learner has done the step with a given id on a real lab; only the results of such steps are
+    listed.
     """
     figures = []
     listed: set[tuple[str, str]] = set()

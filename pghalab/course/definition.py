@@ -1,4 +1,8 @@
-"""Read `course.yaml`, the file that defines a course: its id, parts, routes, lab requirements and search index."""
+"""Read `course.yaml`, the file that defines a course: its id, parts, routes, lab requirements and search index.
+
+A course consists of lessons, and each section of a lesson is a step. Parts are the chapters that group the lessons. The
+search index lists the phrases under which the console's search finds a lesson or step.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +44,10 @@ _PACKAGE = re.compile(r"[a-z0-9][a-z0-9+.-]+")
 
 @dataclass(frozen=True, slots=True)
 class DiagnosisSpec:
-    """A common mistake, which is present on the nodes where all of its checks pass."""
+    """A common mistake that the course's author defines with checks (assertions about a node).
+
+    The mistake is reported for the nodes on which all of these checks pass.
+    """
 
     checks: tuple[tuple[str, Mapping[str, Any]], ...]
     """The names of the checks with their parameters."""
@@ -64,7 +71,7 @@ class Route:
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """A failure that the learner causes and measures."""
+    """A failure of the cluster that the learner causes in a lesson, with the step that measures its outage."""
 
     name: str
     measured_by: str
@@ -139,7 +146,11 @@ class CourseDefinition:
         return name if self.id == BUILTIN else f"{self.id}{SEPARATOR}{name}"
 
     def to_author_names(self, message: str) -> str:
-        """Return a message with the ids and node names that the course's author wrote, instead of the internal ones."""
+        """Return a message with the ids and node names that the course's author wrote, instead of the internal ones.
+
+        Ids lose the course's prefix: `acme/check-rules` becomes `check-rules`. If the course has its own prefix for
+        node names, that replaces `pgha`.
+        """
         text = message if self.id == BUILTIN else message.replace(self.qualify(""), "")
         return replace_node_names(text, LabNames().prefix, self.node_prefix) if self.node_prefix else text
 

@@ -23,7 +23,7 @@ _log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Prediction:
-    """An estimate beside the measured value."""
+    """An estimate step with the number that the learner guessed and the value that was measured."""
 
     step: str
     """The id of the step that asked for the estimate."""
@@ -53,9 +53,10 @@ def list_predictions(lesson: Lesson, progress: Progress, get_output: Callable[[s
 
 
 def find_repeated_estimate(course: Course, step: Step) -> Step | None:
-    """Return the estimate step that asks the same as this question, which names it under `repeats`.
+    """Return the estimate step that asks the same as the multiple-choice question `step`.
 
-    Return None if the question names none, or if the course leaves out the lesson of that estimate.
+    The question has that step's id in its key `repeats`. Return None if it has no such key, or if the course leaves out
+    the lesson of that estimate.
     """
     if not isinstance(step.kind, QuestionStep) or not step.kind.repeats:
         return None
@@ -66,8 +67,9 @@ def find_repeated_estimate(course: Course, step: Step) -> Step | None:
 def find_measurement(lesson: Lesson, question: EstimateStep, get_output: Callable[[str], str | None]) -> float | None:
     """Return the measured value of an estimate; None if there is none.
 
-    If the measuring step is marked as `added` and has no output, the user may have done the lesson in an earlier
-    release. The value is then searched in the output of the step before it, which measured it in that release.
+    If the measuring step is marked as `added` (new in its lesson) and has no output, the user may have done the lesson
+    in an earlier release. The value is then searched in the output of the step before it, which measured it in that
+    release.
     """
     ids = [step.id for step in lesson.steps]
     end = ids.index(question.measured_by) + 1 if question.measured_by in ids else 0

@@ -1,4 +1,7 @@
-"""The events of a running step, as the console, the journal and `pghalab run` use them."""
+"""The events of a running step, as the console, the journal and `pghalab run` use them.
+
+The journal is the lab's persistent log of commands and results.
+"""
 
 from __future__ import annotations
 
@@ -59,7 +62,7 @@ class CheckResult:
 
     @property
     def verdict(self) -> CheckVerdict:
-        """The result in one word."""
+        """The result in one word: `holds`, `fails`, or `unknown` if the state could not be determined."""
         if self.ok:
             return "holds"
         return "fails" if self.known else "unknown"
@@ -109,9 +112,9 @@ class StepStarted:
 @wire_name("CommandStarted")
 @dataclass(frozen=True, slots=True)
 class CommandStarted:
-    """A command on a node (`all` for every node), or an action of the lab (`node` is then empty), began.
+    """A step's command began on `node`, which is `all` for every node.
 
-    Its whole output goes to `log`.
+    `node` is empty for an operation on the lab's containers, such as creating them. The whole output goes to `log`.
     """
 
     step: str
@@ -203,7 +206,7 @@ class OutputCompared:
 @wire_name("StepSeen")
 @dataclass(frozen=True, slots=True)
 class StepStateChanged:
-    """The state of a step changed outside a run of it."""
+    """A step's state changed while the step was not running, for example because its checks now pass."""
 
     step: str
     state: StepState

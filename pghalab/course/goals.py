@@ -1,6 +1,7 @@
 """Work out which goals of a step are reached.
 
-A goal is a sentence by the lesson's author that labels one or more checks. It is reached when they all pass.
+A step is one section of a lesson, and its checks are assertions about the live cluster. A goal is a sentence by the
+lesson's author that labels one or more checks. It is reached when they all pass.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from pghalab.course.progress.step_status import StepStatus
 
 @dataclass(frozen=True, slots=True)
 class Goal:
-    """A goal and its state."""
+    """A goal's sentence, whether it is reached, and the results of its checks that did not pass."""
 
     text: str
     """The sentence as written in the lesson, before the lab's names and captured values are filled in."""

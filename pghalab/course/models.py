@@ -3,6 +3,9 @@
 A *page* is a step that the learner sees. A *setup step* (kind `lab`) is a script that pghalab runs for the learner;
 without text or a result to show, it is not a page. A *night* is an on-call incident exercise that is written as a
 lesson and ends with a debrief. A *route* is a named selection of lessons.
+
+A *check* is an assertion about the live cluster. An *answer page* is a help article about one question. A *part* is a
+group of lessons under one heading. A *key* is a setting in the YAML block of a step or lesson.
 """
 
 from __future__ import annotations
@@ -57,7 +60,7 @@ class CheckSpec:
 
 @dataclass(frozen=True, slots=True)
 class CommandCondition:
-    """A check that must pass for pghalab to run a part of a step's command."""
+    """A check that must pass before pghalab runs a step's commands, or only those that contain `words`."""
 
     check: CheckSpec
     words: str = ""
@@ -139,7 +142,7 @@ class Step:
     """The keys whose values were rejected as invalid. Always empty, except when the linter reads the lesson."""
 
     def line_of(self, key: str) -> int:
-        """Return the line of a key, or the step's own line if its block does not have the key."""
+        """Return the line number of a YAML key in the lesson file; that of the step if it does not set the key."""
         return self.key_lines.get(key, self.line)
 
     @property
@@ -149,7 +152,7 @@ class Step:
 
     @property
     def is_unrecorded(self) -> bool:
-        """Whether it has a command whose expected output is still to be recorded."""
+        """Whether the step has a command, but its expected output is still empty or a placeholder."""
         return bool(self.kind.target.command) and not self.silent and self.expect.strip() in ("", UNRECORDED_OUTPUT)
 
     @property
@@ -350,7 +353,10 @@ class Course:
         return by_id.get(self.definition.qualify(name)) or by_id.get(name)
 
     def get_full_id(self, name: str) -> str:
-        """Return the id of a lesson or step that a user named without its course: `check-rules`."""
+        """Return the id of a lesson or step with its course's prefix: `acme/check-rules` for `check-rules`.
+
+        If the course has no such id, `name` is returned unchanged.
+        """
         full_id = self.definition.qualify(name)
         return full_id if full_id in self._steps_by_id or any(lesson.id == full_id for lesson in self.lessons) else name
 

@@ -24,7 +24,10 @@ def suggest(name: str, known_names: Iterable[str]) -> str:
 
 
 def suggest_node(name: str, known_names: Iterable[str]) -> str:
-    """Return the end of a message about an unknown node: the known name that differs only in braces or a plural."""
+    """Return the end of a message about an unknown node: a suggestion, or an empty string.
+
+    It suggests the known name that differs only in braces or a final `s`, such as `{leader}` for `leader`.
+    """
     names_by_word = {other.strip("{}"): other for other in known_names}
     word = name.strip("{} ")
     for candidate in (word, f"{word}s", word.removesuffix("s")):

@@ -1,4 +1,8 @@
-"""Copy the files of a course to the nodes: `files/usr/local/bin/report` becomes `/usr/local/bin/report`."""
+"""Copy the files of a course to the nodes: `files/usr/local/bin/report` becomes `/usr/local/bin/report`.
+
+Courses are written with default node names and addresses. In text files, these are replaced with the lab's names: the
+ones that this lab actually uses.
+"""
 
 from __future__ import annotations
 
@@ -52,7 +56,10 @@ def list_course_files(course: Course) -> dict[str, Path]:
 
 
 def list_programs() -> dict[str, Path]:
-    """Return the programs that the built-in lessons run. Nodes of an earlier release lack some, or have older ones."""
+    """Return the helper programs that the built-in lessons run on the nodes, by their path there.
+
+    They are part of the nodes' image, but an image of an earlier release lacks some or has older versions.
+    """
     files = {name.removeprefix(ROOT): path for name, path in list_sources().items()}
     return {name: path for name, path in files.items() if name.startswith(_PROGRAMS)}
 

@@ -27,7 +27,10 @@ def check_pattern(pattern: str) -> None:
 
 
 def matches_text(pattern: str, text: str) -> bool:
-    """Return whether the pattern matches in any line; blocks, and raises PatternError."""
+    """Return whether the pattern matches anywhere in the text, with `^` and `$` matching at each line.
+
+    The call blocks for up to `MAX_MATCH_SECONDS`. Raises PatternError after that time, or if the pattern is invalid.
+    """
     try:
         return regex.search(pattern, text, regex.MULTILINE, timeout=MAX_MATCH_SECONDS, concurrent=True) is not None
     except TimeoutError as error:

@@ -65,7 +65,7 @@ class CourseRecording:
 
     @property
     def names(self) -> LabNames:
-        """The names of the lab that was recorded."""
+        """The node name prefix, subnet, authentication method and network of the lab that was recorded."""
         auth: Any = self.head.auth_method
         return LabNames(self.head.prefix, self.head.subnet, auth, self.head.network)
 

@@ -1,4 +1,7 @@
-"""`Run` collects the events of one run of a step, or of a command that the user typed, in a single object."""
+"""`Run` collects the events of one run of a step, or of a command that the user typed, in a single object.
+
+A step is one section of a lesson. The events report the progress of its command, such as its output and its end.
+"""
 
 from __future__ import annotations
 
@@ -139,7 +142,7 @@ class Run:
 
     @property
     def who(self) -> str:
-        """User and node: `postgres@pgha1`, `root on every node`; empty for an action on the lab itself."""
+        """User and node: `postgres@pgha1`, `root on every node`; empty if it runs on no node, like an image build."""
         return CommandTarget(self.node, cast(User, self.user)).who if self.node else ""
 
     @property

@@ -1,7 +1,7 @@
 """Find a lesson or a step by the name that a user typed: `9`, `09-patroni-config`, `patroni-config` or a step's id.
 
-It also resolves the references to lessons and steps in `course.yaml` and in answer pages. A route is a named selection
-of lessons.
+It also resolves the references to lessons and steps in `course.yaml` and in answer pages, the course's help articles. A
+step is one section of a lesson. A route is a named selection of lessons.
 """
 
 from __future__ import annotations
@@ -78,7 +78,7 @@ def _list_range(course: Course, first: Lesson, last: Lesson) -> list[Lesson]:
 
 
 def find_question_targets(course: Course) -> dict[str, Lesson | Step]:
-    """Return the lesson or step that answers each question."""
+    """Return the lesson or step that answers each reader's question listed under `questions` in `course.yaml`."""
     return _resolve_names(course, course.definition.questions.items())
 
 
@@ -118,7 +118,10 @@ def _resolve_names(course: Course, names: Iterable[tuple[str, str]]) -> dict[str
 
 
 def find_measuring_steps(course: Course) -> dict[Failure, Step]:
-    """Return the step that measures each failure. Unknown steps are left out; `pghalab lint` reports them."""
+    """For each entry of `failures` in `course.yaml`, return the step that measures its outage and lost rows.
+
+    Unknown steps are left out; `pghalab lint` reports them.
+    """
     steps = {}
     for failure in course.definition.failures:
         with suppress(KeyError):
@@ -127,7 +130,7 @@ def find_measuring_steps(course: Course) -> dict[Failure, Step]:
 
 
 def is_measuring_step(course: Course, step: Step) -> bool:
-    """Return whether a step measures a failure's outage, or is the scoring step of a night (on-call exercise)."""
+    """Return whether a step measures a failure's outage, or is the final, scoring step of an on-call exercise."""
     lesson = course.lesson_of(step.id)
     return step is lesson.steps[-1] if lesson.moments else step in find_measuring_steps(course).values()
 

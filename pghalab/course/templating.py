@@ -84,7 +84,10 @@ class LabNames:
         return text
 
     def adapt_prose(self, text: str, members: Mapping[str, str] | None = None) -> str:
-        """Adapt prose, and fill in its placeholders from `members`. The defaults are “the leader” and “a replica”."""
+        """Adapt prose like `adapt_text`, and fill in its placeholders.
+
+        `members` has the node names for `{{leader}}` and `{{replica}}`, which default to “the leader” and “a replica”.
+        """
         values = {"leader": "the leader", "replica": "a replica", **(members or {}), "auth_method": self.auth_method}
         return fill_placeholders(self.adapt_text(text), values)
 
@@ -97,7 +100,7 @@ class LabNames:
         return text if self.auth_method == "scram-sha-256" else text.replace("scram-sha-256", self.auth_method)
 
     def adapt_value(self, value: Any) -> Any:
-        """Apply `adapt_command` to every text in a parameter of a check or an edit."""
+        """Apply `adapt_command` to every string in a nested value, such as a parameter of a step's file edit."""
         return map_texts(value, self.adapt_command, self.adapt_value)
 
 

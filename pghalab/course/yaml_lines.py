@@ -79,7 +79,11 @@ class YamlError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class LocatedMapping:
-    """A mapping with the line numbers of its keys, and of the entries of their lists and mappings."""
+    """A mapping with the line numbers of its keys, and of the entries of their lists and mappings.
+
+    Errors go to the callback `report`, which raises or collects them. `unread_keys` are the keys whose values are
+    unusable because of an error, so that they cause no further errors.
+    """
 
     data: Mapping[str, Any]
     start: int
@@ -241,7 +245,7 @@ def _count_spaces(line: str) -> int:
 
 
 def _find_line(error: Any, text: str) -> int:
-    """Return the index of the line with a mistake."""
+    """Return the index, counted from 0, of the line in `text` that caused a PyYAML `error`."""
     if (mark := getattr(error, "problem_mark", None)) is not None:
         # An open quote or bracket is only noticed at a later line. A block begins far before its mistake.
         begins = error.context_mark if "block" not in (error.context or "block") else None

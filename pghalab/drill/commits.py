@@ -23,7 +23,7 @@ SLACK_SECONDS = 1.0
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """An operation on the rows of a table."""
+    """An insert, update or delete on a table, which is identified by its relfilenode."""
 
     file: int
     """The relfilenode of the table."""

@@ -1,6 +1,7 @@
 """Run the user's application for a drill (a failover test) in a container on the lab's network.
 
-A second container, the holder, owns the network namespace. The probe's requests and the socket listing run in it.
+A second container, the holder, owns the network namespace. It lists the application's sockets and sends the probe, an
+optional test request that shows whether the application is working.
 """
 
 from __future__ import annotations
@@ -26,6 +27,8 @@ LOG_LINES = 200
 
 @dataclass(frozen=True, slots=True)
 class _Run:
+    """One start of the program: the IDs of its two containers, its database address and its environment variables."""
+
     holder: str
     container: str
     target: ConnectionTarget

@@ -45,7 +45,7 @@ async def run_drill(
     display: Display,
     on_result: Callable[[DrillResult], object] = lambda _: None,
 ) -> DrillResult:
-    """Try each failure of a plan on a lab with a new, healthy cluster; raises LabError.
+    """Try each failure that the user has chosen, on a lab with a new, healthy cluster; raises LabError.
 
     The callback `on_result` gets the result so far, before the first trial and after each. The caller therefore has a
     partial result if a later trial raises an error.
@@ -108,7 +108,7 @@ async def _prepare_program(setup: DrillContext, program: Program, display: Displ
 async def _repair_cluster(
     setup: DrillContext, display: Display, earlier: Sequence[Outcome], *, synchronous: bool
 ) -> None:
-    """Undo the last failure, and wait until the first server is the leader again."""
+    """Undo the last failure, and wait until the lab's first PostgreSQL node is the leader again."""
     cluster = setup.cluster
 
     async def has_heartbeat() -> bool:

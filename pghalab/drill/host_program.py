@@ -86,7 +86,10 @@ class HostProgram:
         return await asyncio.to_thread(_read_sockets, tree, target)
 
     async def probe(self, probe: Probe) -> str:
-        """Send the probe's test request, and return why it failed; empty if it succeeded."""
+        """Test whether the program works by requesting the URL or running the shell command in `probe`.
+
+        Return why that failed; empty if it succeeded.
+        """
         if probe.url:
             return await request(probe.url, probe.timeout)
         if not self._running:

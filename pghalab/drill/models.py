@@ -146,7 +146,7 @@ class WorkloadComparison:
 
     @property
     def reads_only(self) -> bool:
-        """Whether only the answers of the probe were compared."""
+        """Whether only the answers to the probe were compared, and no writes."""
         return all(rate.work == ANSWERS for rate in self.rates)
 
 
@@ -232,7 +232,10 @@ class Outcome:
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """The most outage seconds and lost commits that a failure may cost. Without limits, recovery is enough."""
+    """The most outage seconds and lost commits that a failure may cost. None sets no limit.
+
+    Without any limit, a trial only requires that the program recovers.
+    """
 
     outage: float | None = None
     lost: int | None = None
@@ -240,7 +243,7 @@ class Limits:
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """What the user has asked for, besides the program and the settings."""
+    """The user's options for a drill, such as its failures and limits, except the program and Patroni's settings."""
 
     failures: tuple[Failure, ...] = DEFAULT_DRILL_FAILURES
     via: Via = "direct"

@@ -1,4 +1,7 @@
-"""Let the user's program through the nodes' firewall (nftables or iptables) during a drill."""
+"""Let the user's program through the nodes' firewall (nftables or iptables) during a drill.
+
+A drill is a failover test of the user's own application, the program.
+"""
 
 from __future__ import annotations
 

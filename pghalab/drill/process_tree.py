@@ -23,6 +23,8 @@ POLL_SECONDS = 0.05
 
 @dataclass(frozen=True, slots=True)
 class _Process:
+    """The IDs, start time and state of a process, as read from `/proc`."""
+
     pid: int
     parent: int
     session: int

@@ -47,7 +47,7 @@ async def check_program(spec: ProgramSpec, engine: Engine) -> None:
 
 
 def find_obstacle(platform: str, engine_url: str, info: Mapping[str, Any]) -> str:
-    """Return why this machine cannot reach the engine's networks; empty if no reason is known."""
+    """Return why a program on this host cannot reach the container networks; empty if no reason is known."""
     if runs_in_virtual_machine(platform, info):
         return "the containers run in a virtual machine"
     if is_rootless(info):

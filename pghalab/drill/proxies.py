@@ -1,6 +1,7 @@
-"""Start HAProxy, and optionally PgBouncer in front of it, for a drill (a failover test) with `--via`.
+"""Start HAProxy, and optionally PgBouncer in front of it, for a drill (a failover test of the user's program).
 
-Their settings are those of the course's lesson on clients.
+The option `--via` selects how the program connects: `direct`, `haproxy` or `pgbouncer`. The proxies' settings are those
+of the course's lesson on clients.
 """
 
 from __future__ import annotations
@@ -60,7 +61,10 @@ async def start_proxies(cluster: DrillCluster, via: Via) -> ConnectionTarget:
 
 
 async def wait_for_haproxy(cluster: DrillCluster) -> None:
-    """Wait until HAProxy sends connections only to the first server; raises LabError."""
+    """Wait until HAProxy sends connections only to the first server; raises LabError.
+
+    That server is the leader before each failure.
+    """
     query = f"psql -AtX 'host=127.0.0.1 port={HAPROXY_PORT} connect_timeout=2' -c 'select host(inet_server_addr())'"
 
     async def leads_to_first() -> bool:

@@ -101,10 +101,12 @@ async def wait_for_recovery(
 async def _compare(
     monitor: ProgramSupervisor, baseline: Baseline, since: float, waiting_ports: set[int], *, is_final: bool
 ) -> WorkloadComparison | None:
-    """Compare the program's work after `since` with the baseline; None if it is not back, unless `is_final`.
+    """Compare the program's work after `since` with the baseline.
 
-    `waiting_ports` are the local ports of its connections to the silent old leader. While one of them is still open,
-    work whose rate has fallen does not count as back.
+    Return None if the program has not recovered yet. With `is_final`, the comparison is returned in any case.
+
+    `waiting_ports` are the local ports of the program's connections to the old leader, which no longer responds. While
+    one of them is still open, work whose rate has fallen does not count as recovered.
     """
     setup = monitor.setup
     workload = baseline.workload

@@ -29,7 +29,7 @@ NEEDS: Mapping[str, Need] = {
 
 @dataclass(frozen=True, slots=True)
 class Driver:
-    """A driver, and the settings that a test has proven for it."""
+    """A PostgreSQL client library, and the settings with which a test has shown it to recover."""
 
     name: str
     signature: str
@@ -111,10 +111,10 @@ _COMMAND_START = r"(?:^|[;&|] *|(?: -\w?c| --|\bexec|\.sh|entrypoint) +)"
 
 
 def list_remedies(code: str, description: str, output: str) -> tuple[tuple[str, str], ...]:
-    """Return the remedies for a cause's code, each as a pair of a driver or component and the advice for it.
+    """Return the remedies for a slow recovery, each as a pair of a driver or component and the advice for it.
 
-    The driver is detected in the program's `output` and `description`, which has its command, settings and libraries. A
-    setting that the program already has is not advised.
+    `code` names the cause, such as `connected-to-replica`. The driver is detected in the tested program's `output` and
+    `description`, which has its command, settings and libraries. A setting that the program already has is not advised.
     """
     if (need := NEEDS.get(code)) is None:
         return ()

@@ -1,4 +1,8 @@
-"""Format the result of a drill (a failover test of the user's program) as text, JSON and JUnit XML."""
+"""Format the result of a drill (a failover test of the user's program) as text, JSON and JUnit XML.
+
+A drill injects several failures into the cluster, one after the other. The report's table has a row for each failure,
+with the outage and the lost rows.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,10 @@ _MAX_QUOTE_CHARACTERS = 300
 
 
 def format_report(result: DrillResult) -> str:
-    """Return the report as plain text of at most 80 columns. `out.say` replaces ✗ where only ASCII works."""
+    """Return the report as plain text of at most 80 columns.
+
+    The text can contain ✗. Print it with `out.say`, which replaces that symbol on terminals that only show ASCII.
+    """
     subject = _sanitize(result.program) or "the cluster"
     via = f", through {PROXY_NAMES[result.via]}" if result.via in PROXY_NAMES else ""
     effective = ", ".join(f"{name}={str(value).lower()}" for name, value in result.effective.items())
@@ -46,7 +53,10 @@ def describe_output_file(result: DrillResult) -> str:
 
 
 def to_json(result: DrillResult) -> dict[str, Any]:
-    """Return the result as JSON data. Times are seconds, and null means not back, unknown or not set."""
+    """Return the result as JSON data, with times in seconds.
+
+    A value is null if it is unknown or not set. An outage is also null if writes never resumed.
+    """
     return {
         "passed": passes_all(result),
         "program": _sanitize(result.program) or None,
@@ -84,7 +94,7 @@ def to_json(result: DrillResult) -> dict[str, Any]:
 
 
 def write_junit(path: str, result: DrillResult) -> None:
-    """Write a JUnit report with a case for each failure; raises LabError."""
+    """Write a JUnit report with a test case for each injected failure; raises LabError."""
     root = ElementTree.Element("testsuites", name="pghalab")
     suite = ElementTree.SubElement(
         root,

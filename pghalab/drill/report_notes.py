@@ -32,7 +32,7 @@ def list_remarks(outcome: Outcome) -> list[str]:
 
 
 def list_notes(result: DrillResult) -> Iterator[str]:
-    """Yield the paragraphs below the table."""
+    """Yield the paragraphs below the report's table of failures."""
     if result.not_tested:
         yield f"The drill has ended early. Not tested: {', '.join(result.not_tested).replace('-', ' ')}."
     if result.reads_only:
@@ -82,7 +82,10 @@ def _list_notes_on_writes(result: DrillResult) -> Iterator[str]:
 
 
 def _join_common(names_by_trial: Sequence[Sequence[str]], noun: str) -> str:
-    """Join the names that occur in every trial (failure). A long list ends with a count, such as `3 other tables`."""
+    """Join the names that occur in every trial, which is one injected failure of the drill.
+
+    A long list ends with a count, such as `3 other tables`.
+    """
     if not names_by_trial:
         return ""
     names = sorted(set(names_by_trial[0]).intersection(*names_by_trial))

@@ -1,4 +1,8 @@
-"""Select the user's Patroni settings that a drill (a failover test) can apply, and find Patroni's corrections."""
+"""Select the user's Patroni settings that a drill (a failover test) can apply, and find Patroni's corrections.
+
+The settings come from a file in which the user has the Patroni configuration of their own cluster. A correction is a
+value that Patroni changes by itself and logs, such as a `loop_wait` that is too long for the `ttl`.
+"""
 
 from __future__ import annotations
 
@@ -26,6 +30,8 @@ _FIX_VALUE = "Correct the value, or remove it to get Patroni's default."
 
 @dataclass(frozen=True, slots=True)
 class _Setting:
+    """The default and the allowed values of a Patroni setting that a drill can apply."""
+
     default: object
     """Patroni's default."""
     allowed: range | Mapping[str, object]
@@ -121,7 +127,10 @@ def read_user_settings(name: str) -> PatroniSettings:
 
 
 def describe_settings(user: PatroniSettings, patroni_log: str, failures: Collection[Failure]) -> SettingsResult:
-    """Return which settings were applied, ignored or not tested, and the corrections that Patroni has logged."""
+    """Return which settings were applied, ignored or not tested, and the corrections that Patroni has logged.
+
+    An applied setting counts as not tested if none of the drill's `failures` depends on it.
+    """
     changed = tuple(
         f"Patroni changed {name} from {old} to {new}, because {reason}."
         for name, old, new, reason in _find_corrections(patroni_log)
@@ -194,7 +203,10 @@ def _select_settings(root: Mapping[str, SettingValue]) -> PatroniSettings:
 
 
 def _explain_mistakes(values: Mapping[str, SettingValue]) -> list[str]:
-    """Return notes about the settings that have no effect on the user's cluster either."""
+    """Return notes about mistakes in the user's file, such as a key with capital letters.
+
+    The drill ignores these settings, and so does Patroni on the user's own cluster.
+    """
     notes = []
     if capitalized := [name for name in values if name != name.lower()]:
         notes.append(f"Patroni ignores {join_words(capitalized)}, and so did the drill. Its keys are in lower case.")

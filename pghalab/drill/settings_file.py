@@ -59,7 +59,10 @@ class SettingsError(Exception):
 
 @dataclass(frozen=True, slots=True, repr=False)
 class SettingValue:
-    """A value of the file: a text, a mapping, or None for a list."""
+    """A value in the file, with its line number.
+
+    `content` is the text of a scalar, or a mapping. For a list it is None, because the items are not kept.
+    """
 
     line: int
     content: str | Mapping[str, SettingValue] | None

@@ -1,7 +1,7 @@
 """Before a failure in a drill: run the setup command, wait for the user's program, and explain start errors.
 
-A drill is a failover test. The program "works" when it writes to its database, or when it answers the probe, an
-optional test request that the drill sends to it.
+A drill is a failover test of the user's program, a database application. The program "works" when it writes to its
+database, or when it answers the probe, an optional test request that the drill sends to it.
 """
 
 from __future__ import annotations
@@ -31,7 +31,10 @@ _OTHER_CONTAINERS = "Containers that your command starts cannot reach the nodes.
 
 
 async def run_setup(setup: DrillContext, program: Program) -> None:
-    """Run the command of `--setup` in place of the program; raises LabError unless it succeeds."""
+    """Run the user's `--setup` command, such as a schema migration, in the way that the program itself is run.
+
+    Raises LabError unless the command succeeds.
+    """
     monitor = ProgramSupervisor(setup, program)
     await program.start(setup.target, "setup", setup.plan.setup)
     while (status := await program.fetch_exit_status()) is None:
@@ -45,7 +48,10 @@ async def run_setup(setup: DrillContext, program: Program) -> None:
 
 
 async def check_probe(setup: DrillContext, program: Program) -> None:
-    """Verify that the probe depends on the database; raises LabError if it is answered while logins are refused."""
+    """Verify that the probe depends on the database, by locking the program out of all servers for a while.
+
+    Raises LabError if the program still answers the probe during that time.
+    """
     monitor = ProgramSupervisor(setup, program)
     async with monitor.run("without the database"):
         await _wait_for_first_work(monitor)
@@ -69,7 +75,7 @@ async def check_probe(setup: DrillContext, program: Program) -> None:
 
 
 async def wait_for_workload(monitor: ProgramSupervisor) -> Workload:
-    """Wait until the program works regularly, and return its workload; raises LabError."""
+    """Wait until the program's activity shows a regular pattern, and return it as a `Workload`; raises LabError."""
     await _wait_for_first_work(monitor)
     while (workload := learn_workload(await monitor.read_activity(), monitor.setup.log.now())) is None:
         await _check_running(monitor)

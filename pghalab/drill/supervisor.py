@@ -74,7 +74,10 @@ class ProgramSupervisor:
 
     @asynccontextmanager
     async def run(self, title: str) -> AsyncGenerator[None]:
-        """Start the program, and stop it if the block ends without an error. `title` heads its output in the log."""
+        """Run the program during an `async with` block, and stop it if the block ends without an error.
+
+        `title` is the heading of the program's output in the log file.
+        """
         await self.program.start(self.setup.target, title)
         plan = self.setup.plan
         background = []

@@ -110,7 +110,10 @@ class Trial:
         return Outcome(self.failure, outage, None, waited, lost=log.count_missing(log.heartbeats), leader=log.leader)
 
     def _find_begin(self, failed_at: float) -> float:
-        """Return when the failure took effect. For the loss of etcd, that takes at least `retry_timeout`."""
+        """Return when the failure took effect: when the cluster stopped accepting writes, but not before `failed_at`.
+
+        After the loss of etcd, the leader keeps accepting writes for at least Patroni's `retry_timeout`.
+        """
         return max(failed_at, find_longest_gap(self.cluster_writes)[0])
 
     async def _run_check(self) -> list[str]:

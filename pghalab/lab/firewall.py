@@ -30,7 +30,8 @@ def build_command(action: Literal["list", "remove"]) -> str:
 async def remove_rules(engine: Engine, nodes: Mapping[str, FoundContainer], report: Report) -> bool:
     """Remove the added rules of the running nodes, and return whether there were any.
 
-    This uses the container engine's exec API, because a rule can block SSH. Raises LabError with the remaining rules.
+    This uses the container engine's exec API, because a rule can block SSH. If some rules cannot be removed, it raises
+    a LabError that lists them.
     """
     changed: list[str] = []
     problems: list[str] = []

@@ -47,7 +47,8 @@ class LocalLab:
 
     The commands (`up`, `stop`, …) pass their progress to `report`, and raise LabError. A cancelled command first rolls
     back an incomplete creation. One process at a time can change a lab. `force` allows changes while another console
-    controls it. With `read_only` nothing is written, neither here nor on the nodes, and the commands are refused.
+    controls it. With `read_only` nothing is written, neither on this machine nor on the nodes, and the commands are
+    refused.
     """
 
     def __init__(self, settings: LabSettings, *, read_only: bool = False, force: bool = False) -> None:
@@ -222,9 +223,10 @@ class LocalLab:
         return min((volume.created for volume in await self._fetch_volumes()), default="")
 
     async def data_purposes(self) -> set[str]:
-        """Return the owners of the lab's data volumes, such as `user` or `drill`; raises LabError.
+        """Return what the lab's data volumes were created for, according to their labels; raises LabError.
 
-        The result includes "" if a volume has no owner label.
+        For example, `user` marks the user's own data, and `drill` the disposable data of `pghalab drill`. The result
+        includes "" if a volume has no such label.
         """
         engine = await self.engine()
         return list_data_purposes(await engine.volumes(), self.name)

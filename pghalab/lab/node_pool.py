@@ -90,7 +90,7 @@ class NodePool:
             node.start()
 
     async def replace_nodes(self) -> None:
-        """Replace all nodes after a change of the settings' addresses."""
+        """Recreate the node objects and their connections, after the lab's configured IP addresses have changed."""
         old = self._nodes
         self._nodes = self._create_nodes()
         await asyncio.gather(*(node.close() for node in old.values()))

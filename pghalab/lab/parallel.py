@@ -19,9 +19,11 @@ _Piece = Output | CommandResult | Exception
 async def run_on_all(nodes: Sequence[Node], command: str, *, user: User, timeout: float) -> CommandStream:
     """Run a shell command on several nodes at once and yield their output node by node, then one `CommandResult`.
 
-    Each node's output begins with a line `--- pgha1`, and ends with a second one if the command failed. The result is
-    the most severe one, with the first nonzero status and the longest time. If a node cannot run the command, the
-    others still do; its LabError is raised at the end. Closing the generator stops the command on all nodes.
+    Each node's output begins with a line `--- pgha1`, and ends with another such line, which gives the reason, if the
+    command failed. If the command ended abnormally on any node, for example by a timeout, the result reports that.
+    Otherwise it has the first nonzero exit status, or 0. Its duration is that of the slowest node. If a node cannot run
+    the command, the others still do; its LabError is raised at the end. Closing the generator stops the command on all
+    nodes.
     """
     queues: dict[str, asyncio.Queue[_Piece]] = {node.name: asyncio.Queue(MAX_BUFFERED_CHUNKS) for node in nodes}
     tasks = [asyncio.create_task(_feed(node, command, user, timeout, queues[node.name])) for node in nodes]

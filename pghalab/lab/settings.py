@@ -106,7 +106,7 @@ class LabSettings:
 
     @property
     def nodelist(self) -> str:
-        """The value of NODELIST on the nodes: `pgha1:192.168.50.10 pgha2:…`."""
+        """The value of the environment variable NODELIST on the nodes: `pgha1:192.168.50.10 pgha2:…`."""
         return " ".join(f"{name}:{address}" for name, address in self.addresses.items())
 
 

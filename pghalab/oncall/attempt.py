@@ -24,7 +24,7 @@ After `ending`, the phase is `awake` a second time if the shop does not recover.
 
 @dataclass(frozen=True, slots=True)
 class Mark:
-    """An event on the timeline that the debrief shows."""
+    """An event of the night, such as a hint or the start of an outage, for the timeline that is shown afterwards."""
 
     at: float
     text: str
@@ -74,12 +74,15 @@ class NightAttempt:
 
     @property
     def seconds(self) -> int | None:
-        """The shop's outage in seconds that counts against the player; None if the night does not measure it."""
+        """The shop's outage in seconds, as the last step has measured it; None if the night does not measure it."""
         return None if self.figures.outage is None else round(self.figures.outage)
 
     @property
     def is_clean(self) -> bool:
-        """Whether the night is won, nothing is still broken, and every check of the cluster got an answer."""
+        """Whether the night is won, nothing is still broken, and every check of the cluster got an answer.
+
+        A night is won if the checks of its last step pass.
+        """
         return self.safe and not self.still_broken and not self.unchecked
 
     def mark(self, text: str) -> None:

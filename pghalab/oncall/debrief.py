@@ -42,12 +42,15 @@ def describe_verdict(attempt: NightAttempt) -> str:
 
 
 def describe_result(attempt: NightAttempt) -> str:
-    """Return the result in one line, with the number of faults that are left and the help that the player had."""
+    """Return the result in one line, with the faults that are left and any use of hints or the solution."""
     return "The night cannot be counted, so it is not won." if attempt.error else str(NightResult.of(attempt))
 
 
 def format_report(attempt: NightAttempt) -> list[str]:
-    """Return the lines of the debrief: the result, the rest of the last step's output, and what is still broken."""
+    """Return the lines of the debrief: the result, the night's report, and what is still broken.
+
+    The report is the output of the night's last step. Its first line is not repeated if the result contains it.
+    """
     report_lines = attempt.report.splitlines()
     lines = [describe_result(attempt)]
     if not attempt.error:
@@ -66,8 +69,8 @@ def format_report(attempt: NightAttempt) -> list[str]:
 def build_timeline(attempt: NightAttempt, adapt: Callable[[str], str]) -> list[TimelineEntry]:
     """Return the player's commands and the night's events in time order.
 
-    The night's `moments` map regexes to comments. Each comment is attached to the first matching command that
-    succeeded. `adapt` fills in the lab's node names.
+    The lesson key `moments` maps regexes for the player's commands to the author's comments on them. Each comment is
+    attached to the first matching command that succeeded. `adapt` fills in the lab's node names.
     """
     moments = {adapt(pattern): adapt(text) for pattern, text in attempt.night.lesson.moments.items()}
 

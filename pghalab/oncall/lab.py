@@ -1,4 +1,8 @@
-"""Put the lab of the nights (on-call exercises) into the initial state of one night."""
+"""Put the lab of the nights (on-call exercises) into the initial state of one night.
+
+The lab is the set of containers with the cluster. The initial state is the cluster as it is before the night's alert,
+the message that reports the incident to the player.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ FIRST_START = "This is the first start of this night, so its lab has to be built
 
 
 def find_initial_state(runner: Runner, night: Night) -> LessonStart:
-    """Return the state of the lab before the alert."""
+    """Return a description of a night's initial state: the start of its lesson, followed by its step `prepare`."""
     return LessonStart(NIGHT_OWNER.purpose, runner.course, night.lesson, then=night.prepare)
 
 

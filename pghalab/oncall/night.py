@@ -1,6 +1,7 @@
 """Nights: on-call exercises in which the player resolves an incident without instructions.
 
-A night is a lesson with exactly five steps, which are the fields of `Night` in order. It is recognized by its key
+A night is a lesson with exactly five steps, in this order: the preparation of the cluster, the alert, a reference
+solution, a test of the repair, and the debrief, which shows what was lost. Such a lesson is recognized by its key
 `moments`, which holds the debrief's comments on the player's commands. The shop is the sample workload.
 """
 
@@ -45,6 +46,6 @@ def list_nights(course: Course) -> list[Night]:
 
 
 def pick_random_night(nights: Sequence[Night]) -> Night:
-    """Return one of the short nights at random. If none is short, return one of the shortest."""
+    """Return a random night with a time limit of at most `MAX_SHORT_NIGHT_MINUTES`, or else one of the shortest."""
     limit = max(MAX_SHORT_NIGHT_MINUTES, min(night.lesson.minutes for night in nights))
     return random.choice([night for night in nights if night.lesson.minutes <= limit])

@@ -1,4 +1,7 @@
-"""Test a night (an on-call exercise): doing nothing must lose, and the author's solution must win."""
+"""Test a night (an on-call exercise): doing nothing must lose, and the author's solution must win.
+
+A night is won if the sample workload can write at the end, and has lost no confirmed row.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,10 @@ from pghalab.oncall.phases import play, run_night_step
 
 
 def list_proven_steps(night: Night) -> tuple[Step, Step]:
-    """Return the steps under which a test report lists the two runs: doing nothing, and the solution."""
+    """Return the two steps that stand for the two runs in a test report, which lists its results by step.
+
+    The night's debrief step stands for doing nothing, and its solution step for the author's solution.
+    """
     return night.debrief, night.solution
 
 

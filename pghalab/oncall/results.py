@@ -1,4 +1,7 @@
-"""Save the best result of each night (on-call exercise), in the state directory of the nights' lab."""
+"""Save the best result of each night (on-call exercise), in the state directory of the nights' lab.
+
+An attempt is one play of a night. It is won if the sample workload can write at the end, and has lost no confirmed row.
+"""
 
 from __future__ import annotations
 
@@ -96,7 +99,11 @@ def save_if_best(attempt: NightAttempt) -> bool:
 
 
 def _rank(result: SavedResult) -> tuple[int, bool, float, float]:
-    """Return a value that is lower for a better result: fewer faults, then less help, then fewer seconds."""
+    """Return a sort key that is lower for a better result.
+
+    It compares the problems that were left broken or unchecked, then the use of the solution and hints, then the
+    outage.
+    """
     if isinstance(result, str):
         # Below every clean win, and above all others.
         return 0, True, math.inf, math.inf

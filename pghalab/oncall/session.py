@@ -36,7 +36,7 @@ READ_SECONDS = 5.0
 
 
 class NightSession:
-    """Plays an attempt. A screen shows its attributes meanwhile."""
+    """Plays an attempt. Its attributes have the current state, which a screen reads and shows."""
 
     def __init__(self, attempt: NightAttempt, open_lab: OpenLab) -> None:
         self.attempt = attempt
@@ -133,7 +133,10 @@ class NightSession:
                 self.files[name] = text.rstrip()
 
     async def _fill_solution(self, runner: Runner) -> None:
-        """Fill the solution's placeholders with the names of the leader and the replica at the time of the alert."""
+        """Fill the node names into the night's solution, the command that repairs its fault.
+
+        The names are those of the leader and the replica at the start of the night, when the player is paged.
+        """
         step = self.attempt.night.solution
         try:
             target = await runner.fetch_target(step)

@@ -24,7 +24,10 @@ class NightShell(ReconnectingShell):
         """Called when the player has typed `hint`."""
 
     def create_parser(self) -> ShellCommandParser:
-        """Return a parser that records the commands of one terminal, and calls `on_hint` for `hint`."""
+        """Return a parser that finds the commands in one terminal's output, and records them.
+
+        If the player types the command `hint`, it is not recorded, and `on_hint` is called instead.
+        """
         return ShellCommandParser(began=self._command_began, ended=self._command_ended)
 
     async def run(self) -> None:

@@ -76,7 +76,8 @@ class Experiment:
     def begin_move(self, node: str, now: float) -> None:
         """Record the start of a move on a node.
 
-        If a later move hits a leader that is still renewing its key, a new phase of the outage begins.
+        The outage is divided into phases by the state of the key. A new phase begins if this move is not the
+        experiment's first, and hits a leader that is still renewing its key.
         """
         self._move_began_at = now
         if self.scenario and node == self.observation.leader and not self.observation.is_key_expiring:
@@ -142,7 +143,10 @@ class Experiment:
         return now >= max(self._healthy_since, self.changed_at) + STEADY_SECONDS
 
     def find_timer(self, now: float) -> Timer | None:
-        """Return the most specific timer that can still change the result; None once the cluster has settled."""
+        """Return the most specific timer that can still change the result; None once the cluster has settled.
+
+        A timer is a pending timeout or action of etcd, Patroni or PostgreSQL, such as the expiry of the key.
+        """
         if self.has_recovered(now):
             return None
         return next((timer for timer in self._list_timers() if now < timer.ends_at), None)
@@ -168,12 +172,15 @@ class Experiment:
         return broken.isdisjoint({state.leader, *state.replicas}) and not state.lacks_protection(self.settings)
 
     def answers(self, question: Question) -> bool:
-        """Return whether this experiment has the moves and settings of a suggested question, even if made manually."""
+        """Return whether this experiment has the moves and cluster settings that `question` prescribes.
+
+        A question is a predefined experiment that the sandbox suggests. The user may also have made its moves by hand.
+        """
         steps = tuple((step.move, step.role) for step in question.steps)
         return steps == self.scenario and question.adapt(self.settings) == self.settings
 
     def build_result(self, measurement: WriterMeasurement, events: Sequence[ClusterEvent] = ()) -> ExperimentResult:
-        """Return the result in the present state. An outage that ended before the last failure is listed separately."""
+        """Return the result as measured so far. An outage that ended before the last failure is listed separately."""
         gaps = [gap for gap in measurement.gaps if gap.end > self._failed_at]
         since = min([self._failed_at, *(gap.begin for gap in gaps)])
         earlier_leaders = [change.holder for change in self._key_changes if change.holder and change.at <= since]

@@ -1,6 +1,7 @@
 """Remember the suggested question, the user's guesses and the earlier results in the "What if?" sandbox.
 
-A question is a predefined experiment: a list of moves (injected failures) with settings.
+A question is a predefined experiment: a list of moves (injected failures) with values for Patroni settings such as
+`ttl`. A guess is the user's prediction of its result.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from pghalab.play.settings import Settings
 
 
 class ExperimentHistory:
-    """The questions, guesses and results of one visit. They are kept in memory until the screen is closed."""
+    """The suggested question, the guesses and the results since the sandbox's screen was opened. None is saved."""
 
     def __init__(self) -> None:
         self.question = QUESTIONS[0]
@@ -27,7 +28,10 @@ class ExperimentHistory:
         self.question = QUESTIONS[(QUESTIONS.index(self.question) + by) % len(QUESTIONS)]
 
     def add(self, experiment: Experiment, result: ExperimentResult) -> None:
-        """Save a result. If it is a new result for the suggested question, suggest the next question."""
+        """Save an experiment's result.
+
+        The first time that the suggested question's moves are run with its settings, the next question is suggested.
+        """
         results = self._results[experiment.scenario]
         if result.settings not in results and experiment.answers(self.question):
             self.turn(1)
@@ -41,5 +45,5 @@ class ExperimentHistory:
 
 
 def find_answered_question(experiment: Experiment) -> Question | None:
-    """Return the question that an experiment answers."""
+    """Return the predefined question that has the moves and settings of this experiment; None if there is none."""
     return next(filter(experiment.answers, QUESTIONS), None)

@@ -1,4 +1,7 @@
-"""Detect which failures of the "What if?" sandbox a node has now, even if the user changed it in a shell."""
+"""Detect which failures of the "What if?" sandbox a node has now, even if the user changed it in a shell.
+
+In the sandbox, the user causes failures on a node, such as a power cut, a frozen server or a stopped etcd.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
 """Queue the user's requests in the "What if?" sandbox and run them one at a time, so that the UI never blocks.
 
-A move causes or undoes a failure on one node. A question is a suggested experiment: a list of moves with settings.
+A move causes or undoes a failure on one node. A question is a suggested experiment: a list of moves with Patroni
+settings. A repair undoes all failures, so that the cluster is healthy again.
 """
 
 from __future__ import annotations

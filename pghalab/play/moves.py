@@ -1,6 +1,8 @@
 """The moves of the "What if?" sandbox: their labels, when they are possible, and their shell commands.
 
 A move causes or undoes a failure on one node. The user chooses it from that node's menu.
+
+The sandbox is a cluster on which the user tries out failures freely, without a lesson.
 """
 
 from __future__ import annotations
@@ -80,7 +82,7 @@ def find_obstacle(move: Move, node: str, cluster: ClusterState, failures: Sequen
 
 
 def _is_stopped(move: Failure, row: NodeHealth, failures: Sequence[Failure]) -> bool:
-    """Return whether the programs that a move would signal have all ended."""
+    """Return whether all programs that a move would kill or pause have already ended."""
     if move == "stop-etcd":
         return row.etcd == "stopped"
     services_by_move = {

@@ -1,4 +1,7 @@
-"""Select the nodes of the "What if?" sandbox by role, and run commands on them."""
+"""Select the nodes of the "What if?" sandbox by role, and run commands on them.
+
+In the sandbox, the user causes failures on the nodes of a cluster and watches their effects.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,9 @@
 """Reduce the cluster's state to the few facts on which a result in the "What if?" sandbox depends.
 
 The shop is the sample workload, and its orders are the rows that it inserts. "The key" is Patroni's leader key.
+
+In that sandbox, the user injects a failure, and pghalab reports its result once the cluster has become stable.
+Protection is how a new order is replicated: synchronously, only asynchronously, or not at all.
 """
 
 from __future__ import annotations
@@ -23,7 +26,7 @@ Protection = Literal["synchronous", "asynchronous", "none", "unknown"]
 
 @dataclass(frozen=True, slots=True)
 class Observation:
-    """The outcome so far, and the signs that it can still change."""
+    """The state of the cluster after an injected failure, and the signs that this state can still change."""
 
     leader: str | None
     """The holder of the leader key; empty if it is free, None while etcd has no quorum."""
@@ -100,7 +103,7 @@ def observe(cluster: ClusterState) -> Observation:
 
 
 def _judge_protection(primary: NodeHealth, streaming: Sequence[str], rows: Sequence[NodeHealth]) -> Protection:
-    """Return the protection on a primary that is confirming orders."""
+    """Return how the new orders of a primary are replicated: `synchronous`, `asynchronous`, `none` or `unknown`."""
     if any(receiver.is_sync for receiver in primary.receivers):
         return "synchronous"
     if streaming:
@@ -131,5 +134,5 @@ def list_replicas(cluster: ClusterState) -> list[PatroniMember]:
 
 
 def is_healthy(cluster: ClusterState) -> bool:
-    """Return whether `pghalab status` would exit with 0."""
+    """Return whether the cluster is known to be healthy, by the same rules as in `pghalab status`."""
     return judge_health(cluster) == "healthy"

@@ -106,7 +106,7 @@ class Playground:
             group.create_task(self._follow_failures())
 
     async def open_shop(self) -> None:
-        """Start the shop, and wait until the monitor reports a confirmed order."""
+        """Start the shop, and wait until the cluster's state shows that an order (an inserted row) was committed."""
         await shop.open_shop(self.lab)
         self._shop_opened_at = time.time()
         self._monitor.refresh()
@@ -158,7 +158,10 @@ class Playground:
         self._add_to_story("lab", f"The change is in effect: {change}.")
 
     async def repair(self) -> None:
-        """Undo all failures, and wait for a healthy cluster. If that fails, restore the snapshot."""
+        """Undo all failures, and wait for a healthy cluster.
+
+        If that fails, restore the snapshot from which the sandbox started.
+        """
         experiment = self._get_open_experiment()
         self._add_to_story("you", "began the repair: reconnect, wake and start everything.")
         try:

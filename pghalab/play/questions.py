@@ -51,7 +51,7 @@ class Question:
     """The number of the lesson that explains the result; 0 for the lesson of the first move."""
 
     def adapt(self, settings: Settings) -> Settings:
-        """Return `settings` with the values that the question needs."""
+        """Return the sandbox's Patroni `settings`, with synchronous and failsafe mode as the question needs them."""
         if self.synchronous is not None:
             settings = replace(settings, synchronous=self.synchronous)
         if self.failsafe is not None:
@@ -59,7 +59,7 @@ class Question:
         return settings
 
     def find_nodes(self, cluster: ClusterState) -> list[str]:
-        """Return the node of each step; raises LabError."""
+        """Return the name of the node for each of the question's moves; raises LabError."""
         nodes = list_nodes_by_role(cluster)
         for step in self.steps:
             if step.index >= len(nodes[step.role]):

@@ -155,7 +155,7 @@ def describe_cost(result: ExperimentResult) -> str:
 
 
 def describe_protection(result: ExperimentResult) -> str:
-    """Return a warning if new orders are less safe than before; empty otherwise."""
+    """Return a warning if new orders have fewer copies than they should, as without a streaming replica; else empty."""
     if not result.observation.lacks_protection(result.settings):
         return ""
     _, sentence = _WARNINGS[result.observation.protection]
@@ -163,7 +163,10 @@ def describe_protection(result: ExperimentResult) -> str:
 
 
 def describe_earlier_outage(result: ExperimentResult) -> str:
-    """Return a sentence about the outages that `describe_cost` leaves out; empty if there was none."""
+    """Return a sentence about the downtime that ended before the experiment's last failure; empty if there was none.
+
+    `describe_cost` leaves that time out.
+    """
     if not result.earlier_outage:
         return ""
     text = f"Before the last failure, it was down for {format_seconds(result.earlier_outage)}."
@@ -202,7 +205,10 @@ def summarize(result: ExperimentResult) -> str:
 
 
 def describe_guess(figure: Figure, guess: int) -> str:
-    """Return `You guessed 5 s.`"""
+    """Return a sentence with the user's prediction for the outage, the lost orders or a number of servers.
+
+    Example: `You guessed 5 s.`
+    """
     if figure == "outage":
         return f"You guessed {guess} s."
     return f"You guessed {format_count(guess, 'order' if figure == 'lost' else 'server')}."

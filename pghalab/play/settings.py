@@ -32,7 +32,7 @@ class Settings:
     ttl: int = NORMAL_TTL
 
     def toggle(self, name: SettingName) -> Settings:
-        """Return a copy in which the named setting has the other of its two values."""
+        """Return a copy with the named setting switched: a mode between on and off, `ttl` between 30 and 20 s."""
         if name == "synchronous":
             return replace(self, synchronous=not self.synchronous)
         if name == "failsafe":
@@ -56,7 +56,7 @@ class Settings:
 
 
 def format_change(old: Settings, new: Settings) -> str:
-    """Return the command that changes the settings."""
+    """Return the `patronictl edit-config` command that changes the settings from `old` to `new`."""
     options = []
     if new.synchronous != old.synchronous:
         options.append(f"-s synchronous_mode={json.dumps(new.synchronous)}")

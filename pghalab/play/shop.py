@@ -1,7 +1,7 @@
 """Start and measure the shop, the sample workload of the "What if?" sandbox.
 
-The shop is the node program `writer`, which inserts numbered rows ("orders"). Its outages and lost rows are the result
-of each experiment.
+The shop is the program `writer`, which runs on a node and inserts numbered rows ("orders"). An order is confirmed once
+the server has acknowledged its commit. Its outages and lost rows are the result of each experiment.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ MAX_NAME_CHARACTERS = 255
 
 @dataclass(frozen=True, slots=True)
 class WriteGap:
-    """A time without a confirmed order."""
+    """An interval in which no order was confirmed."""
 
     begin: float
     end: float
@@ -33,7 +33,7 @@ class WriteGap:
 
 @dataclass(frozen=True, slots=True)
 class WriterMeasurement:
-    """The output of `writer measure`."""
+    """The shop's write gaps and lost orders, as printed by `writer measure`."""
 
     gaps: tuple[WriteGap, ...]
     lost: int | None
@@ -44,7 +44,10 @@ class WriterMeasurement:
 
 
 async def open_shop(lab: Lab) -> None:
-    """Start the shop without its earlier orders, and wait until the monitor can read its status; raises LabError."""
+    """Start the shop without its earlier orders; raises LabError.
+
+    Returns once the cluster monitor, which polls the nodes, can read the shop's status.
+    """
     command = f"writer start --deadline {MAX_ORDER_SECONDS} && until [ -e ~/writer/writer.json ]; do sleep 0.1; done"
     await run_command(get_client(lab), command, user="postgres")
 

@@ -1,7 +1,8 @@
 """The timers of etcd, Patroni and PostgreSQL that can still change a result in the "What if?" sandbox.
 
-The result is measured only after they have run out. Each is an upper limit, and is dropped as soon as the cluster shows
-its decision. A move is a failure that the user causes or undoes. Source: ha.py of Patroni 4.1.
+In that sandbox, the user injects failures, and the result is the outage and the lost rows. It is measured only after
+the timers have run out. Each timer is an upper limit, and is dropped as soon as the cluster's state shows that the
+awaited event has happened. A move is a failure that the user causes or undoes. Source: ha.py of Patroni 4.1.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ MAX_TASK_SECONDS = WAL_SENDER_SECONDS + 2 * DECISION_SECONDS
 
 @dataclass(frozen=True, slots=True)
 class Timer:
-    """A reason to wait."""
+    """A timeout or an action in the cluster that the sandbox waits for, and the time by which it ends at the latest."""
 
     subject: str
     """The text that follows `Waiting for` on the screen."""

@@ -25,7 +25,8 @@ def find_presented_experiment(playlist: Playlist, asked: Step) -> Step | None:
 def describe_withheld_answer(presentation: Presentation, asked: Step) -> str:
     """Return the placeholder for the hidden answer to a prediction; empty once its experiment is over or skipped.
 
-    The lab's saved progress is ignored, because the presenter has already done the experiment in the rehearsal.
+    Only the current presentation counts. The lab's saved progress may show the experiment as done, because the
+    presenter has rehearsed the talk on the same lab.
     """
     experiment = find_presented_experiment(presentation.playlist, asked)
     if experiment is None:

@@ -2,6 +2,9 @@
 
 The phases are those of `Phase`, such as showing the text, the typed command or the result. Content that does not fit on
 the screen has several pages, which share the time of its phase equally.
+
+An automatic presentation advances through a lesson's steps without key presses. A lesson's rule to remember is the
+sentence that sums it up.
 """
 
 from __future__ import annotations
@@ -89,7 +92,11 @@ def phase_seconds(phase: Phase, step: Step, playlist: Playlist) -> float | None:
 
 
 def _extra_reading_seconds(step: Step, playlist: Playlist) -> float:
-    """Return the time to read the answers that a step reveals and, after a lesson's last step, its rule to remember."""
+    """Return the time to read the extra texts that are shown with a step's result.
+
+    These are the earlier questions that the step answers, each with its right choice and explanation. After a lesson's
+    last step, they include its rule to remember.
+    """
     texts = []
     for asked in list_tested_questions(playlist.course, step):
         if isinstance(question := asked.kind, QuestionStep):

@@ -35,9 +35,9 @@ class Detour:
         return self.playlist.course.lesson_of(self.step.id)
 
     def ends_after(self, playlist: Playlist, step: Step) -> bool:
-        """Return whether the detour ends after this step, which is so at the end of a lesson.
+        """Return whether the presentation returns from the detour after this step, the last one of its lesson.
 
-        If that lesson is still to come in the talk, the talk continues from there instead of returning.
+        Return False if that lesson comes later in the planned talk anyway. The talk then continues from there.
         """
         lesson = playlist.course.lesson_of(step.id)
         lessons = self.playlist.lessons

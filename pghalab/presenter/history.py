@@ -1,7 +1,8 @@
 """The history of a presentation, through which the presenter pages back and forward.
 
 A page is a step in one phase: its text (`say`), its command (`ready`) or its result (`seen`). For each page, the
-history stores a `PageCapture`, so that it can be shown again with the cluster as it was then.
+history stores a `PageCapture`, the state of the step and the cluster, so that the page can be shown again with the
+cluster as it was then.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ class PresentationHistory:
                 self.at(step, "seen")
 
     def at(self, step: Step, phase: Phase) -> None:
-        """Record that a step is in this phase."""
+        """Record that the presentation has reached this phase of a step, and add a page if the phase has one."""
         if phase == "typing":
             phase = "ready"
         has_begun = phase in ("ready", "running", "seen", "stopped")
@@ -70,7 +71,7 @@ class PresentationHistory:
 
     @property
     def moment(self) -> PageCapture | None:
-        """The earlier page on the screen as it was when the presenter left it.
+        """The capture of the earlier page to which the presenter has paged back.
 
         None if the current step is shown, or if the page has no capture because it precedes this presentation's start.
         """
@@ -78,7 +79,7 @@ class PresentationHistory:
 
     @property
     def page(self) -> tuple[Step, Phase] | None:
-        """The earlier page on the screen, if any."""
+        """The earlier page to which the presenter has paged back; None while the current step is shown."""
         return None if self.back is None else self._pages[self.back]
 
     def has_shown(self, step: Step, phase: Phase) -> bool:

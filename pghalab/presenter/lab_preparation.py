@@ -2,6 +2,9 @@
 
 Preparing starts stopped services and runs the earlier steps that the step depends on. It runs in the background as a
 lab command: a task that acts on the whole lab, such as saving a snapshot.
+
+A lesson is unfinished until its last step has reverted its changes. A step's command is entered when the presentation
+presses Enter after typing it in a shell.
 """
 
 from __future__ import annotations
@@ -149,16 +152,16 @@ class LabPreparation:
         return self._session.task_runner.run_lab_command(title, command)
 
     def save(self, then: Callback) -> None:
-        """Save the lab, replacing the snapshot of an earlier presentation."""
+        """Save a snapshot of the lab, replacing that of an earlier presentation; then call `then`."""
         start = partial(self._session.snapshot_controller.save, SNAPSHOT, replace_existing=True)
         self._begin(_Request(start, then, self._on_failure))
 
     def restore(self, then: Callback) -> None:
-        """Restore the saved lab."""
+        """Restore the snapshot that `save` has saved."""
         self._begin(_Request(partial(self._session.snapshot_controller.restore, SNAPSHOT), then, self._on_failure))
 
     def stop(self) -> None:
-        """Stop the command without calling back."""
+        """Stop the running lab command, without calling its callbacks."""
         self._waiting = None
         if self._running is not None:
             self._running = None
@@ -176,7 +179,7 @@ class LabPreparation:
             self._end(refusal or "This is not possible now.")
 
     def handle(self, event: SessionEvent) -> None:
-        """Continue after the end of a lab command or a step."""
+        """React to a session event: call back when our lab command has ended, or start one that was waiting."""
         task_runner = self._session.task_runner
         # Later: the task runner is still busy while it publishes these events.
         call_soon = asyncio.get_running_loop().call_soon

@@ -36,7 +36,7 @@ class Figure:
 
 @dataclass(frozen=True, slots=True)
 class Guess:
-    """A question that was asked before a failure, with its answers."""
+    """A question that was asked before a failure, with the estimates or votes for it and the explanation."""
 
     question: str
     unit: Unit = "seconds"
@@ -113,7 +113,7 @@ def _build_estimate_guess(prediction: Prediction, value: float | None, estimates
 
 
 def build_answer(asked: Step, votes: Sequence[int]) -> Guess:
-    """Return a question with its votes, its right choice and the explanation."""
+    """Return the `Guess` that reveals a multiple-choice question's answer: the votes, right choice and explanation."""
     question = asked.kind
     assert isinstance(question, QuestionStep)
     return Guess(

@@ -2,6 +2,9 @@
 
 A client connects as `notes` and receives `{"standing": …}` with each new status, null while there is no presentation.
 It may send a command such as `{"do": "next"}`, one of `REMOTE_COMMANDS`.
+
+The notes are the presenter's private view of a presentation, in a second terminal. They show its status, a
+`PresentationStatus`. The server runs in the controlling console, the one that may change the lab.
 """
 
 from __future__ import annotations

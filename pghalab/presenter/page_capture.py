@@ -1,6 +1,7 @@
 """Capture the parts of a presented page that change with the lab, so that it can be shown again as it was.
 
-These are the cluster, the command, its output, and the goals: the author's sentences that label a step's checks.
+A page is a step of a lesson as the audience sees it, and the presenter can go back to earlier pages. The changing parts
+are the cluster, the command, its output, and the goals: the author's sentences that label a step's checks.
 """
 
 from __future__ import annotations

@@ -1,11 +1,15 @@
 """The state machine of a presentation: the current step, its phase, and the effect of each of the presenter's keys.
 
-It types commands on a `Projector`, lets the console run steps that are not typed, and publishes `PresentationChanged`.
-Method calls control it, and `tick` advances the time.
+It types commands on a `Projector`, the audience's screen, and publishes `PresentationChanged`. The console's session
+runs the steps that are not typed. A step's phase is what the audience sees of it, such as `typing` or `running`. Method
+calls control it, and `tick` advances the time.
 
 A page is a step that the audience sees; setup steps, the scripts that pghalab runs between pages, get only a line of
 progress. Preparing the lab runs the earlier steps that a step depends on. On a detour, the presenter shows another
 lesson and then returns. The recap at the end lists each lesson's rule to remember, its one-sentence takeaway.
+
+The playlist has the steps to present, in order. The history has the pages that were shown, so that the presenter can go
+back to them. A lab command is an operation on the whole lab, such as restoring a snapshot.
 """
 
 from __future__ import annotations
@@ -97,8 +101,8 @@ class Presentation(PresentationSwitches):
     ) -> None:
         """`start` is the first step, by default the step at which the last presentation of these lessons ended.
 
-        With `auto`, it continues by itself. With `loop`, it also restarts at the end, after restoring the lab. With
-        `titled` and neither of these, a title page comes before the first step.
+        With `auto`, the presentation continues without key presses. With `loop`, it also restarts at the end, after
+        restoring the lab. `titled` puts a title page before the first step, unless `auto` or `loop` is set.
         """
         self.notices = Notices(clock, self._publish_change)
         super().__init__(typing_speed or TypingSpeed(), RecordedPlayback(clock, self.notices))
@@ -189,8 +193,8 @@ class Presentation(PresentationSwitches):
     def _can_ask_presenter(self) -> bool:
         """Whether the presenter can be asked before the lab is rolled back.
 
-        An automatic presentation has no presenter, a replay cannot be changed, and a night (on-call exercise) has a
-        fixed start.
+        An automatic presentation has no presenter, the replay of a recording cannot be changed, and a night (on-call
+        exercise) has a fixed start.
         """
         state = self.session.state
         return not self.auto and not state.recorded and state.lab_name != NIGHT_LAB
@@ -225,7 +229,10 @@ class Presentation(PresentationSwitches):
 
     @property
     def unfinished_lessons(self) -> tuple[Lesson, ...]:
-        """The lessons, if presenting them again would resume here; none if no page is left, or in a loop."""
+        """The presented lessons, if a later presentation of them would resume here.
+
+        Empty if no page is left to show, or if the presentation runs in a loop.
+        """
         is_last_result = self.phase == "seen" and self.playlist.find_page(self.index + 1) is None
         is_finished = self.has_ended or is_last_result or self.playlist.find_page(self.index) is None
         return () if is_finished or self.loop else self._lessons
@@ -328,7 +335,7 @@ class Presentation(PresentationSwitches):
 
     @property
     def _is_page_new(self) -> bool:
-        """Whether a result, or a step that one key would run, has only just appeared."""
+        """Whether a step's result, or a step that runs without typing, appeared less than `MIN_PAGE_SECONDS` ago."""
         appears_at_once = self.phase == "seen" or (self.phase == "ready" and not is_typed(self.step))
         is_shown = appears_at_once and self.history.back is None
         return is_shown and not self.typing_speed.instant and self.clock() - self._phase_began < MIN_PAGE_SECONDS
@@ -395,7 +402,7 @@ class Presentation(PresentationSwitches):
 
     @property
     def _last_page_is_shown(self) -> bool:
-        """The last page of the history is the one on the screen."""
+        """Whether the current step has reached a phase in which the newest page of the history is its own."""
         return self.phase in ("say", "typing", "ready", "seen") and not self.is_in_setup_step
 
     def skip(self) -> None:
@@ -440,7 +447,10 @@ class Presentation(PresentationSwitches):
         self._publish_change()
 
     def keystroke(self) -> bool:
-        """Type one character for a key press; return False if characters are not typed by key presses now."""
+        """Type the command's next character, in the mode in which each key press of the presenter types one.
+
+        Return False if that mode is off, the presentation is suspended, or nothing is left to type.
+        """
         if not self.by_keys or self.is_suspended or not self.player.is_typing:
             return False
         self.player.type_next(1)
@@ -449,7 +459,7 @@ class Presentation(PresentationSwitches):
 
     @contextmanager
     def lend_projector(self) -> Iterator[None]:
-        """Stay at the current page while another program has the projector. A running step continues."""
+        """Stay at the current page while the app is suspended for another program. A running step continues."""
         self.is_away = True
         self.notices.add(AWAY, lambda: self.is_away)
         try:
@@ -540,7 +550,10 @@ class Presentation(PresentationSwitches):
         return True
 
     def _run_detour_step(self) -> None:
-        """Prepare the lab for the step of a detour, and begin it. Ask first if that ends an unfinished lesson."""
+        """Prepare the lab for the step of a detour, and begin it. Ask first if a lesson is unfinished.
+
+        An unfinished lesson has not reverted its changes to the lab yet, and the preparation would revert them.
+        """
         backend = self.session.state.backend
         unfinished = backend.runner.find_unfinished_lesson() if backend is not None else None
 
@@ -565,7 +578,10 @@ class Presentation(PresentationSwitches):
     # Repairs
 
     def repair(self) -> None:
-        """Repair the lab. A step that has failed or was running then gets its result, or runs again."""
+        """Bring the lab back to the state that the current step needs.
+
+        If the step had failed or was running, the presentation then shows its result or runs it again.
+        """
         self.present()
         self.end_detour()
         if self.opening is not None and self.opening.state != "preparing":
@@ -646,9 +662,10 @@ class Presentation(PresentationSwitches):
         self._prepare_step(position, first=first, keeps_failure=not self.session.state.recorded, entered=entered)
 
     def _offer_rollback(self, position: int) -> LabCommand | None:
-        """Return a lab command that offers a rollback if the lab is past the lessons from this step index on.
+        """Return a lab command that offers to roll the lab back to the start of the next lesson that uses the nodes.
 
-        None if these lessons do not use the nodes, or if the presenter cannot be asked.
+        The search begins with the lesson of the step at the index `position`. The command only asks if the lab is
+        already past that start. Return None if there is no such lesson, or if the presenter cannot be asked.
         """
         lessons = self.playlist.lessons
         rest = lessons[lessons.index(self.playlist.course.lesson_of(self.playlist.steps[position].id)) :]
@@ -671,7 +688,10 @@ class Presentation(PresentationSwitches):
         self._prepare_opening()
 
     def _prepare_opening(self) -> None:
-        """Prepare the lab for the first lesson with a command, and save the snapshot before that lesson."""
+        """Prepare the lab for the first lesson with a command, in the background while the title page is shown.
+
+        The preparation also takes a snapshot of the lab as it is before that lesson.
+        """
         step = find_opening_step(self.playlist)
         if step is not None:
             opening = BackgroundPreparation(step, self.session, partial(self._announce_repair, ""))
@@ -708,7 +728,7 @@ class Presentation(PresentationSwitches):
 
     @property
     def is_continued(self) -> bool:
-        """Whether the last presentation ended at the current step."""
+        """Whether the current step is where the previous presentation of these lessons ended, and this one resumed."""
         return self._continued_step == self.step.id
 
     def _prepare_step(
@@ -751,7 +771,7 @@ class Presentation(PresentationSwitches):
         self._open_step(self.index)
 
     def _repeat(self) -> None:
-        """Start again, from the snapshot unless it could not be saved."""
+        """Start the next round of a loop. First restore the snapshot from the loop's start, if it could be saved."""
         self._leave_step()
         if not self._has_snapshot:
             self.begin()
@@ -784,7 +804,7 @@ class Presentation(PresentationSwitches):
     def _advance_and_begin(self) -> None:
         """Open the next step. Begin it at once if it has no text to read first; otherwise, wait for a key.
 
-        Beginning a step only shows its command or announces its deliberate failure. Another key runs it.
+        Beginning a step only shows its command or announces what the step will break on purpose. Another key runs it.
         """
         self._advance()
         self._begin_unless_text()
@@ -908,7 +928,7 @@ class Presentation(PresentationSwitches):
 
     @property
     def warnings(self) -> tuple[str, ...]:
-        """The presenter's current warnings."""
+        """The current problems that the presenter should know about, the most severe first."""
         return build_status(self).warnings
 
     def _on_event(self, event: SessionEvent) -> None:

@@ -61,7 +61,7 @@ class RehearsalResult:
 
     @property
     def planned(self) -> float:
-        """The planned seconds."""
+        """The seconds that the lesson's author has planned for it."""
         return 60.0 * self.lesson.minutes
 
     @property

@@ -1,4 +1,9 @@
-"""Find out whether the lab is past the start of a lesson, as after a rehearsal, and return it there."""
+"""Find out whether the lab is past the start of a lesson, as after a rehearsal, and return it there.
+
+The lab is the set of containers (nodes) on which the cluster runs. The building lessons are the consecutive lessons in
+which the user sets that cluster up. Other lessons revert their changes in their last step, and are unfinished until
+then.
+"""
 
 from __future__ import annotations
 
@@ -67,13 +72,13 @@ def _list_building_lessons_from(course: Course, lesson: Lesson) -> Sequence[Less
 
 
 def _list_changes(lesson: Lesson) -> list[Step]:
-    """Return the required steps of a lesson that make a lasting change, which their checks can detect later."""
+    """Return a lesson's steps that are not optional and make a lasting change, which their checks can detect later."""
     required = (step for step in lesson.steps if step.kind.acts and not step.optional)
     return [step for step in required if step.checks and not step.reads_output and not step.disrupts]
 
 
 def describe_rollback(session: Session, lesson: Lesson) -> Confirmation:
-    """Return the offer to go back to the start of a lesson."""
+    """Return the text of the dialog that asks whether to return the lab to the start of a lesson."""
     state = session.state
     problem = f"The lab is past the start of lesson {lesson.number}, “{lesson.title}”, so its pages would not match."
     if lesson.end:

@@ -20,7 +20,10 @@ _TERMINALS = Path("/dev/pts")
 
 
 async def check_setup(settings: LabSettings) -> list[DoctorFinding]:
-    """Return the findings for a presentation, the machine first, then other problems."""
+    """Return the results of the machine's checks that matter for a presentation.
+
+    Those in `SETUP_CHECKS` come first, then any other check that failed, and last the check for a second terminal.
+    """
     facts = [fact for fact in await check_machine(settings) if fact.check in SETUP_CHECKS or not fact.ok]
     order = {check: at for at, check in enumerate(SETUP_CHECKS)}
     facts.sort(key=lambda fact: order.get(fact.check, len(order)))

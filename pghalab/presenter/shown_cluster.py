@@ -24,9 +24,9 @@ class ShownCluster:
 
 
 def find_shown_cluster(presentation: Presentation) -> ShownCluster | None:
-    """Return the cluster for the projector: that of an earlier page, or else the present one.
+    """Return the cluster's present state or, if the presenter has gone back to an earlier page, its state then.
 
-    None for a page from before this presentation's start, for which no state was captured.
+    Return None for a page from before this presentation's start, for which no state was captured.
     """
     history = presentation.history
     if history.back is not None and not presentation.cluster and not presentation.own_shell:

@@ -49,7 +49,7 @@ Phase = Literal["title", "say", "typing", "ready", "running", "seen", "stopped",
 
 @dataclass(frozen=True, slots=True)
 class CommandStatus:
-    """A command of the presentation."""
+    """The command of a presented step, with the user and the node that run it."""
 
     step: str
     who: str
@@ -281,7 +281,7 @@ def _show_title_page(status: PresentationStatus, presentation: Presentation) -> 
 def _show_earlier_page(
     status: PresentationStatus, presentation: Presentation, step: Step, phase: Phase
 ) -> PresentationStatus:
-    """Return the status with the position, the notes and the goals of the earlier page on the screen."""
+    """Return the status with the position, notes and goals of `step`, an earlier page that is being shown again."""
     state = presentation.shown_state
     moment = presentation.history.moment
     lesson = presentation.playlist.course.lesson_of(step.id)
@@ -351,12 +351,18 @@ def _build_slot(presentation: Presentation, needed_seconds: float) -> SlotStatus
 
 
 def _shows_checks(presentation: Presentation) -> bool:
-    """Return whether the notes get the checks of the current step. Until it has run, they are expected to fail."""
+    """Return whether the presenter's notes show the results of the current step's checks.
+
+    They do not before the step has run, because its checks are then expected to fail.
+    """
     return presentation.has_run and not presentation.session.state.hides_checks(presentation.step)
 
 
 def list_shown_goals(presentation: Presentation, step: Step) -> tuple[GoalStatus, ...]:
-    """Return the goals of a step. For the current step, only this run can reach a goal; earlier runs do not count."""
+    """Return the goals of a step, and whether each is reached.
+
+    A goal of the current step only counts as reached once the presenter has run the step, even if it was done before.
+    """
     session = presentation.session
     status = session.state.statuses[step.id]
     run = session.task_runner.runs.get(step.id)
@@ -442,7 +448,10 @@ def _describe_lab_error(state: SessionState) -> str:
 
 
 def _build_command(session: Session, step: Step) -> CommandStatus | None:
-    """Return a step's command as it is typed, or the action that replaces it."""
+    """Return a step's command as it is typed; None if the step only has text or a question.
+
+    A step that does something without a command, such as creating the nodes, gets a description instead.
+    """
     card = step.kind.card
     command = session.get_command(step)
     return None if card is None else CommandStatus(step.id, command.who, command.text or card.text)

@@ -1,7 +1,10 @@
 """Type, run and evaluate one step of a presentation.
 
-The command is typed into a real shell on the projector. The console tracks it like a command that a learner has typed,
-and runs the step's checks afterwards.
+The command is typed into a real shell on the projector. The console, pghalab's terminal app, tracks it like a command
+that a learner has typed, and runs the step's checks afterwards.
+
+Checks are tests of the live cluster. A step's phase is what the audience sees of it, such as `typing` or `running`.
+Normal speed is the typing speed before the presenter's speed setting is applied.
 """
 
 from __future__ import annotations
@@ -69,7 +72,10 @@ class Projector(Protocol):
 
     @property
     def prompts(self) -> int:
-        """The number of prompts shown, not counting those for input that is still pending."""
+        """How many prompts the shell has shown, so an increase means that a command has ended.
+
+        A prompt does not count while the shell still has input to process.
+        """
 
     @property
     def problem(self) -> str:
@@ -157,7 +163,10 @@ class EnteredCommand:
         self._session.command_tracker.unfinished_step = ""
 
     def enter_next(self) -> None:
-        """Enter the step's next command if the shell shows a new prompt, unless `patronictl` has failed."""
+        """Enter the step's next command if the shell shows a new prompt.
+
+        The remaining commands are dropped if an earlier one has ended the step, as a failed `patronictl` does.
+        """
         if self._session.command_tracker.unfinished_step != self._step.id:
             self._following.clear()
         if self._following and self._board.prompts > self._prompts and not self._board.problem:
@@ -245,8 +254,8 @@ class StepPlayer:
     def begin(self, step: Step, typing_speed: TypingSpeed, *, again: bool = False, printed: bool = False) -> None:
         """Prepare a step and type its command, unless the step is done and not to run `again`.
 
-        The step's checks on the live cluster decide whether it is done, not the saved progress. A step that prints
-        something runs, unless its output was `printed` just now.
+        The step's checks on the live cluster decide whether it is done, not the saved progress. A step whose purpose is
+        its output runs even then, unless `printed` is set because the audience has just seen that output.
         """
         self._spawn(lambda: self._prepare(step, typing_speed, again, printed))
 
@@ -307,7 +316,7 @@ class StepPlayer:
             self.left_out_steps.add(step.id)
 
     def _require_runner(self) -> Runner:
-        """Return the current runner; raises LabError if the lab is not open, or another console controls it."""
+        """Return the `Runner` of the lab's steps; raises LabError if the lab is not open, or is read-only."""
         state = self._session.state
         if state.backend is None or state.read_only:
             raise LabError(self._session.task_runner.refusal())

@@ -38,13 +38,16 @@ class TypingSpeed:
     """Commands appear at once, and there are no pauses."""
 
     def faster(self, by: int) -> TypingSpeed:
-        """Return a speed changed by this many key presses; negative is slower."""
+        """Return a speed that is `by` levels faster, or slower if `by` is negative.
+
+        Each level multiplies the speed by `SPEED_STEP_FACTOR`, and is one press of the presenter's speed key.
+        """
         speed = min(MAX_SPEED_FACTOR, max(MIN_SPEED_FACTOR, self.speed * SPEED_STEP_FACTOR**by))
         return TypingSpeed(speed, self.jitter, self.instant)
 
 
 def simulate_delays(text: str, jitter: float, random: Random) -> list[float]:
-    """Return the seconds before each character, at speed 1."""
+    """Return the delay in seconds before each character, at the normal typing speed."""
     delays = [
         _weight(before, char) * _spread(jitter, random) / CHARACTERS_PER_SECOND
         for before, char in zip(" " + text, text, strict=False)

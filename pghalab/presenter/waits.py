@@ -1,4 +1,8 @@
-"""What a presentation is waiting for."""
+"""What a presentation is waiting for.
+
+A presentation shows a lesson step by step on a projector. A step can hold it up while its command runs or its checks
+(assertions about the cluster) still fail. A goal is the author's sentence that labels some of those checks.
+"""
 
 from __future__ import annotations
 

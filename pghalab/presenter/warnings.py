@@ -32,7 +32,11 @@ _SENTENCE = re.compile(r"(?<=[.:;?])\s")
 
 
 def list_warnings(presentation: Presentation, following: Step | None) -> tuple[str, ...]:
-    """Return the warnings: why the presentation stopped, cluster problems, mismatches with the text, and notices."""
+    """Return the warnings for the presenter.
+
+    They name why the presentation has stopped, problems of the cluster, and steps whose text names the wrong leader.
+    The console's own warnings and errors, which are kept off the projector, come last.
+    """
     session = presentation.session
     state = session.state
     warnings = [presentation.stop_reason] if presentation.stop_reason else []

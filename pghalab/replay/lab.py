@@ -1,6 +1,7 @@
 """Stand-ins for the lab, its nodes and its monitor while a recording of the course is replayed.
 
-They publish the recorded states of the cluster, and raise LabError for any command.
+A real lab is a set of containers (nodes), and its monitor polls the cluster's state. The stand-ins publish the recorded
+states of the cluster, and raise LabError for any command.
 """
 
 from __future__ import annotations
@@ -241,4 +242,4 @@ class RecordedMonitor:
         self._due.set()
 
     def report_process(self, node: str, service: str, *, runs: bool = True, age: float = 0.0) -> None:
-        """Do nothing: a recording has no checks."""
+        """Ignore a report that a service's process was found or is missing: a recording has no node to poll."""

@@ -1,4 +1,8 @@
-"""Connect a session to a recording of the course, and replay the recorded steps instead of running them."""
+"""Connect a session to a recording of the course, and replay the recorded steps instead of running them.
+
+A recording has the commands, the output and the cluster states from running the course on a real lab. A run is one
+recorded command with its result. The playback position is the time in the recording that the console shows.
+"""
 
 from __future__ import annotations
 
@@ -78,7 +82,7 @@ class RecordedRunner(Runner):
         self._update_states()
 
     def _find_playback_time(self, step: Step) -> float:
-        """Return the playback time for a step, always within its lesson, as other lessons may be from another lab.
+        """Return the playback time for a step, always within its lesson: others may have been recorded on another lab.
 
         For a step without a command, that is just before the next command. It never seeks back within the lesson.
         """
@@ -98,7 +102,7 @@ class RecordedRunner(Runner):
         return [played for step in steps if (played := self._recorded_step(step)) is not None]
 
     def _find_settled_time(self, runs: Iterable[Run]) -> float:
-        """Return the time at which the cluster has settled after some runs, and the next one has not begun."""
+        """Return the time `SETTLE_SECONDS` after the last of these runs, or just before the next run if sooner."""
         ended = max(run.ended for run in runs)
         later = (max(ended, run.at - _PRECISION_SECONDS) for run in self._recorded_steps.values() if run.at >= ended)
         return min([ended + SETTLE_SECONDS, *later])
@@ -136,11 +140,11 @@ class RecordedRunner(Runner):
         return StepStatus(state, played.results if played is not None and state == "done" else (), at=self.position.at)
 
     async def diagnose(self, step_id: str) -> tuple[Diagnosis, ...]:
-        """Return no diagnoses."""
+        """Return no detected mistakes for a step, because there is no live cluster to inspect."""
         return ()
 
     async def diagnose_lab(self, *, reveals: bool = False) -> LabDiagnosis:
-        """Return no findings."""
+        """Return no detected mistakes for the lab, with a note that a recording cannot be inspected."""
         return LabDiagnosis((), unchecked=(str(recording_error().what),))
 
     async def find_refusal(self, step_id: str) -> str:
@@ -157,7 +161,7 @@ class RecordedRunner(Runner):
         yield StepEnded(step_id, "done" if status.done else "failed", 0.0 if command is None else command.seconds)
 
     async def save_versions(self) -> None:
-        """Do nothing: the recording already has the versions."""
+        """Do nothing: the recording already has the versions of pghalab, the course and the nodes' programs."""
 
     def get_output(self, step_id: str) -> str | None:
         """Return the recorded output of a step, if it is done at the playback position."""
@@ -220,7 +224,7 @@ class RecordedRunner(Runner):
         return replace(played, outcome=_get_outcome(played), duration=played.seconds)
 
     def read_history(self, lines: int = 0) -> History:
-        """Return the whole recorded history."""
+        """Return the timeline of all recorded commands and cluster changes; `lines` is ignored."""
         return History(self.position.recorded.timeline, self._recorded_steps.values(), lambda run: run.output)
 
     async def _play(self, execution: StepExecution, played: Run) -> AsyncGenerator[RunEvent, None]:

@@ -72,7 +72,7 @@ class AnswerScreen(ConsoleScreen):
         return {"practise": self._practice is not None, "copy": bool(self._commands)}.get(action, True)
 
     def action_practise(self) -> None:
-        """Open the lesson that practises this answer."""
+        """Open the lesson in which the user can practise on the lab what this answer describes."""
         if self._practice is not None:
             console = self.console
             console.pop_screen()

@@ -108,7 +108,7 @@ class ConsoleScreen(Screen[None]):
         return cast("BaseApp", self.app)
 
     def on_mount(self) -> None:
-        """Subscribe to the session's events, and mark the screen if it shows a recording."""
+        """Subscribe to the session's events, and mark the screen if it replays a recorded run instead of a live lab."""
         self.console.state.bus.listen(self._post_event)
         if (recorded := self.console.recorded) is not None:
             self.mount(RecordingBanner(lambda: recorded.title))
@@ -147,7 +147,10 @@ class ConsoleScreen(Screen[None]):
 
     @property
     def active_bindings(self) -> dict[str, ActiveBinding]:
-        """The active key bindings that the console's policy allows, in the order of `pghalab.actions`."""
+        """The active key bindings, in the order of `pghalab.actions`.
+
+        A console can be restricted to some actions by its `ConsolePolicy`. The bindings of all others are left out.
+        """
         policy = self.console.policy
         active = {
             key: active_binding

@@ -55,7 +55,7 @@ Result = TypeVar("Result")
 
 
 class KeyPress(NamedTuple):
-    """A key press or a click."""
+    """Identifies a key press or a click, so that a delayed dialog can tell whether the user has moved on since."""
 
     screen: Screen[Any]
     """The screen on which it happened."""
@@ -110,7 +110,10 @@ class BaseApp(RootApp):
 
     @property
     def session(self) -> Session:
-        """The session, created lazily. The first screen needs only `state`, and so does not wait for slow imports."""
+        """The session, created lazily because its imports are slow.
+
+        The first screen reads only the app's `state` attribute, and so does not wait for them.
+        """
         if self._session is None:
             from pghalab.session.session import Session
 
@@ -179,7 +182,7 @@ class BaseApp(RootApp):
         self.push_screen(lesson)
 
     def open_search(self) -> None:
-        """Open the search of the course's answers and lessons."""
+        """Open the search of the course's help articles ("answers") and lessons."""
         from pghalab.screens.lesson.search import create_search
 
         self.push_screen(create_search())
@@ -316,7 +319,7 @@ class BaseApp(RootApp):
     def prepare_lesson(self, lesson: Lesson) -> None:
         """Bring the lab into the state in which a lesson starts, or offer the lesson's recording instead.
 
-        If that would end another, unfinished lesson, ask for confirmation first.
+        If that would revert the changes of another lesson that the user has not finished, ask for confirmation first.
         """
         session = self.session
         if self.offers_recording:

@@ -182,7 +182,10 @@ class CourseEndScreen(ConsoleScreen):
         return Content("\n").join(lines)
 
     def _show_exercises_and_answers(self, course: Course, progress: Progress) -> None:
-        """Show how much help each exercise needed, and which of the course's questions the user can now answer."""
+        """Show how much help each exercise needed, and which how-to questions the user can now answer.
+
+        The course's definition lists these questions, each with the lesson or step that answers it.
+        """
         state = self.console.session.state
         lessons = course.teaching_order if self._route is None else course.find_route(state.route)
         self._show_part("exercises", _describe_exercises(progress, lessons, state.text))
@@ -258,7 +261,7 @@ def _describe_answers(answered: Sequence[str], total: int) -> Content | None:
 
 
 def _describe_lessons(course: Course, course_summary: Summary, listed: Sequence[Lesson], rest: str) -> Content:
-    """Return how many of the listed lessons are done in each part, and how many steps are left."""
+    """Return how many of the listed lessons are done in each part of the course, and how many steps are left."""
     lines = [Content.styled("Your lessons", "bold")]
     lesson_states = {lesson.id: state for lesson, state, _ in course_summary.lessons}
     for heading, part_lessons in course.parts:

@@ -129,7 +129,8 @@ class FormDialog(ModalScreen[T | None]):
     def compose_buttons(self, text: str, action: str) -> ComposeResult:
         """Create the accept button, labelled `text`, and the Cancel button.
 
-        `action` is an action id such as `edit.run`. The accept button shows its key, and gets its last part as the id.
+        `action` is the id of a key binding, such as `edit.run`. The accept button shows the key that is bound to it,
+        and the part after the dot (`run`) becomes the button's widget id.
         """
         place, _, name = action.partition(".")
         with Horizontal(classes="buttons"):
@@ -187,7 +188,7 @@ class Choose(ModalScreen[str | None]):
         self._choices = choices
 
     def compose(self) -> ComposeResult:
-        """Create the box."""
+        """Create the dialog's frame with the question and the list of options."""
         with Vertical(classes="box"):
             yield from self.compose_choices()
 
@@ -207,7 +208,7 @@ class Choose(ModalScreen[str | None]):
 
 
 class About(ModalScreen[None]):
-    """Shows what pghalab is and whose training it follows."""
+    """Shows pghalab's version and purpose, and credits the Patroni training on which the course is based."""
 
     DEFAULT_CSS = BOX_CSS
     BINDINGS: ClassVar[list[BindingType]] = bindings("about")

@@ -1,6 +1,8 @@
 """The doctor screen, which lists problems of this machine and of the lab, with commands that fix them.
 
 The lab is the set of containers (nodes) on which the cluster runs.
+
+A finding is the result of one check of `pghalab doctor`, whether it passed or not.
 """
 
 from __future__ import annotations
@@ -58,13 +60,13 @@ class DoctorScreen(ConsoleScreen):
         yield KeyLine()
 
     def on_mount(self) -> None:
-        """Start the examination."""
+        """Start the checks of `pghalab doctor`."""
         self.query_one(OptionList).focus()
         self.action_examine()
 
     @work(exclusive=True, group="examine", exit_on_error=False)
     async def action_examine(self) -> None:
-        """Examine this machine."""
+        """Run the checks of `pghalab doctor`, and list their findings."""
         self._show_notices()
         options = self.query_one(OptionList)
         try:

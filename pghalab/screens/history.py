@@ -135,7 +135,11 @@ class HistoryScreen(ConsoleScreen):
     # Navigation
 
     def _move(self, move: Move, *, back: bool) -> None:
-        """Move to another moment. If a move `back` reaches the oldest loaded moment, load older ones first."""
+        """Show the moment whose index the function `move` returns.
+
+        `back` means that the user is going back in time. If that reaches the oldest loaded moment, load older ones
+        first.
+        """
         history = self._history
         if history is None:
             return

@@ -115,7 +115,7 @@ class HomeScreen(ConsoleScreen):
         yield KeyLine()
 
     def on_mount(self) -> None:
-        """Read the titles, which are listed until the lessons are loaded."""
+        """Read only the titles of the lessons, so that the list can show them until the lessons are fully loaded."""
         self._titles = read_titles(self.console.lessons_folder)
         self.query_one(HomeList).focus()
 
@@ -300,7 +300,7 @@ class HomeScreen(ConsoleScreen):
             self._start_at(lesson.steps[0])
 
     def action_route(self) -> None:
-        """Ask for the route that the Continue entry should follow."""
+        """Ask for the route to follow, which decides the step that the list's Continue line opens."""
         state = self.console.state
         if not state.is_course_loaded:
             self._postponed = self.action_route
@@ -324,7 +324,7 @@ class HomeScreen(ConsoleScreen):
             self._start_at(place[1])
 
     def action_find(self) -> None:
-        """Search the answers and the lessons."""
+        """Search the course's help articles ("answers") and lessons."""
         if not self.console.state.is_course_loaded:
             self._postponed = self.action_find
             return

@@ -54,9 +54,9 @@ class LabMenuScreen(ConsoleScreen):
 
     @property
     def shows_running_command(self) -> bool:
-        """Whether this screen shows the running command.
+        """Whether a command that is running now would have its output on this screen.
 
-        It shows the output of lab commands, but not of lesson steps.
+        That is true for the commands of this menu, and false while a lesson's step is running.
         """
         return self.console.session.task_runner.active is None
 

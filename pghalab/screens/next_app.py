@@ -26,7 +26,7 @@ class OpenPlayground:
 
 @dataclass(frozen=True, slots=True)
 class OpenRecording:
-    """Open the console on a recording of the course, which needs no containers."""
+    """Open the console on a recording, which replays saved outputs and cluster states and needs no containers."""
 
     step_id: str = ""
     """The step at which it opens; empty for the home screen."""

@@ -2,6 +2,8 @@
 
 Live panes show the current state of the cluster, such as its map and the members of Patroni and etcd. The story is the
 narrated log of Patroni's decisions during a failure.
+
+The layout is the user's saved choice of the panes that are hidden and shown.
 """
 
 from __future__ import annotations
@@ -72,12 +74,12 @@ class PaneScreen(ConsoleScreen):
         return is_failing(cluster) or has_recent_entry(cluster, MAX_STORY_AGE_SECONDS)
 
     def action_pause(self) -> None:
-        """Pause or resume the panes."""
+        """Freeze the panes at the cluster state that they show now, or resume their updates."""
         session = self.console.session
         session.cluster_watcher.pause(not session.state.paused)
 
     def watch_maximized(self, maximized: Widget | None) -> None:
-        """Save which pane is enlarged."""
+        """Save which pane is maximized."""
         if self.is_mounted:
             self.console.pane_layout.zoom(self.NAME, (maximized.id or "") if maximized is not None else "")
 
@@ -124,7 +126,7 @@ class PaneScreen(ConsoleScreen):
         return self.query_one(PaneColumn).visible_count > 1
 
     def report_not_hidden(self) -> None:
-        """Handle the Hide key when the focused pane cannot be hidden."""
+        """Show a notice that the focused pane cannot be hidden, after the user has pressed the Hide key."""
         self.show_notice("The last pane cannot be hidden.")
 
     def focus_after_hiding(self, widget: Widget) -> None:

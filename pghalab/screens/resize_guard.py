@@ -1,7 +1,8 @@
 """Deliver the Resize events that Textual leaves out.
 
 If the position of any widget is read between a change and the next layout, Textual arranges the screen early. The
-layout then finds no difference, so a map that has just appeared would stay empty.
+layout then finds no difference, so a widget that has just appeared and draws itself on Resize, like the cluster map,
+would stay empty.
 """
 
 from __future__ import annotations

@@ -33,8 +33,8 @@ class RootApp(App[int]):
     def on_load(self) -> None:
         """Turn off eager tasks, which Textual uses with Python 3.12 and newer.
 
-        An eager task can end before `create_task` returns. `NodePoller`, for example, would then store a finished
-        poll as pending, and never poll that node again.
+        An eager task can end before `create_task` returns. `NodePoller`, which polls the cluster's nodes in tasks,
+        would then store a finished poll as pending, and never poll that node again.
         """
         asyncio.get_running_loop().set_task_factory(None)
 

@@ -1,4 +1,7 @@
-"""Let the user choose a route: a named selection of lessons, which Continue then follows."""
+"""Let the user choose a route: a named selection of lessons.
+
+The console's Continue command, which opens the next lesson, then picks it from that route.
+"""
 
 from __future__ import annotations
 

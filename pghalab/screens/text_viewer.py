@@ -121,7 +121,7 @@ def _read_page(path: Path, page: int) -> tuple[str, int, int]:
 
 @dataclass(frozen=True, slots=True)
 class TextPage:
-    """A titled text whose lines can still change."""
+    """One text of the `FullScreenTextViewer`, with its title. `lines` is a callback, because the text can change."""
 
     title: str
     lines: Callable[[int], Sequence[str]]

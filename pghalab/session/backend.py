@@ -1,6 +1,9 @@
 """The interfaces through which a console's session uses a real lab or a recording.
 
 A lab is a named set of containers (nodes). Only one console controls a lab at a time, and any other is read-only.
+
+The session is the console's state behind its screens. The runner runs and checks the steps of lessons, and the monitor
+polls the cluster.
 """
 
 from __future__ import annotations
@@ -55,7 +58,7 @@ class SessionLab(Lab, Protocol):
     async def snapshot(
         self, name: str | None = None, report: Report = ..., *, remove: bool = False, place: CoursePosition = ...
     ) -> None:
-        """Save a snapshot with the position in the course, or remove the snapshot of this name."""
+        """Save a snapshot with the user's position in the course (`place`); with `remove`, delete it instead."""
 
     async def restore(self, name: str | None = None, report: Report = ..., *, on_start: OnStart = ...) -> None:
         """Restore a snapshot, by default the newest; `on_start` is called before the first change."""

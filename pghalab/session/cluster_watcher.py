@@ -1,5 +1,8 @@
 """Run the cluster monitor, store its reports in the session's state, and publish them as events.
 
+The monitor polls the nodes, etcd and Patroni. The session's state is the data that all screens of the console share,
+including the panes, which are live views such as Patroni's member list.
+
 Anything that would give away the answer to an exercise or a question is removed first. That includes the story, the
 narrated log of Patroni's decisions.
 """
@@ -69,7 +72,10 @@ class ClusterWatcher:
         self._state.bus.publish(ClusterUpdated(self._state.cluster, None))
 
     def _processes_listed(self, node: str, processes: Mapping[str, int]) -> None:
-        """Pass a check's list of processes on to the monitor, so that the panes agree with it."""
+        """Report the services that a lesson's check has just found running or stopped on a node to the monitor.
+
+        Otherwise the panes would contradict the check's result until the next poll.
+        """
         if self._monitor is not None:
             for service in SERVICES:
                 self._monitor.report_process(node, service, runs=service in processes, age=processes.get(service, 0))
@@ -105,7 +111,10 @@ class ClusterWatcher:
         return self._is_audience_asked or is_story_secret(self._state)
 
     def _update_concealment(self, event: SessionEvent) -> None:
-        """Hide or show the story at once. The next poll can be seconds away, and a recording has no polls."""
+        """Hide or show the story at once.
+
+        The next poll can be seconds away, and there are no polls while a recorded session is replayed.
+        """
         if isinstance(event, (QuestionShown, QuestionHidden)):
             self._is_audience_asked = isinstance(event, QuestionShown)
         elif not isinstance(event, (StepOpened, StatesChanged)):

@@ -1,7 +1,9 @@
 """The events that a console's session publishes, and the bus that delivers them to the screens.
 
-Packages that build on the session define further events. A lab command is an operation on the whole lab, such as `up`
-or a restore.
+The console is the interactive pghalab app, and its session holds the state of the course and the lab apart from any
+screen. The lab is the set of containers on which the cluster runs, and only one console at a time controls (may change)
+it. Packages that build on the session define further events. A lab command is an operation on the whole lab, such as
+`up` or a restore.
 """
 
 from __future__ import annotations
@@ -31,7 +33,7 @@ class CourseRead(SessionEvent):
 
 
 class LabOpened(SessionEvent):
-    """The lab is connected."""
+    """The console has connected to the lab."""
 
 
 class ControlChanged(SessionEvent):
@@ -68,12 +70,12 @@ class StatesChanged(SessionEvent):
 
 
 class ObstacleChanged(SessionEvent):
-    """The reason why the open lesson cannot begin has changed, or a message about an unplanned failover."""
+    """The reason why the open lesson cannot begin has changed, or the message about an unplanned failover has."""
 
 
 @dataclass(frozen=True, slots=True)
 class NoticesChanged(SessionEvent):
-    """New problems with the files of the lab or of the progress."""
+    """There are new warnings about the files in which pghalab stores the lab's state and the user's progress."""
 
     new: tuple[str, ...]
 

@@ -25,7 +25,7 @@ LOCKOUT_INTERVAL = 3.0
 
 
 class FailoverWatcher:
-    """Sets `leader_change` and `lockout` in the state."""
+    """Stores an unplanned failover and a lockout in the console's shared state, as `leader_change` and `lockout`."""
 
     def __init__(self, state: SessionState, task_runner: TaskRunner) -> None:
         self._state = state
@@ -70,7 +70,7 @@ class FailoverWatcher:
             )
 
     def _expects_same_leader(self) -> bool:
-        """Return whether the user is in a lesson that builds the cluster. None of them changes the leader."""
+        """Return whether the user is in a lesson that builds the cluster. No such lesson changes the leader."""
         state = self._state
         if not state.current_step:
             return False

@@ -26,7 +26,10 @@ from pghalab.session.backend import Backend
 
 
 async def export(settings: LabSettings, folder: Path, report: Report) -> None:
-    """Write the deployment to a folder, as `pghalab export` does; raises LabError if a file exists."""
+    """Write a Compose file and a shell script that each create the lab's containers, as `pghalab export` does.
+
+    Raises LabError if one of the files already exists in `folder`.
+    """
 
     def write() -> tuple[Path, Path]:
         plan = plan_export(settings)
@@ -137,6 +140,7 @@ async def restart_lesson(runner: Runner, lesson: Lesson, report: Report = report
 async def retake_exercise(runner: Runner, exercise: Step, report: Report = report_nothing) -> None:
     """Reset a finished exercise, and run the steps before it again to recreate its fault; raises LabError.
 
+    An exercise is a step that the learner solves alone, such as repairing a fault that the steps before it have caused.
     All other steps stay done. If this fails or is cancelled, the exercise is marked as done again.
     """
     lesson = runner.course.lesson_of(exercise.id)

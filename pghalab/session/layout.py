@@ -66,7 +66,7 @@ class Layout:
         return layout
 
     def _migrate_to_map_pane(self) -> None:
-        """Migrate a layout from a release without the map pane.
+        """Migrate a layout from a release without the map pane, which draws the cluster as a diagram.
 
         If all tables were hidden, the map is hidden too. A zoomed pane that is now shown only on request stays visible.
         """

@@ -2,6 +2,8 @@
 
 Without that snapshot, the lab is prepared: the earlier steps that the lesson depends on are run, and the result is
 saved.
+
+The lab is the set of containers (nodes) on which the cluster runs, and a snapshot is a saved copy of their data.
 """
 
 from __future__ import annotations
@@ -56,7 +58,7 @@ class LessonStart:
 
     @property
     def stem(self) -> str:
-        """The name of its snapshot without the hash, as earlier releases saved it."""
+        """The first part of the snapshot's name, before the hash. Older releases used it as the whole name."""
         parts = ("after", *self.lesson.needs) if self.shared else (self.lesson.id,)
         return "-".join((self.purpose, *map(to_local_id, parts)))
 
@@ -86,8 +88,9 @@ async def return_to_start(
 ) -> None:
     """Restore the snapshot of a lesson's start, or prepare the lab and save one; raises LabError.
 
-    The preparation begins with new nodes if `wipe` is set, for which a `LabOwner` must have claimed the lab. Otherwise
-    the preparation continues on the lab's data, and the user's data is saved before a restore.
+    With `wipe`, the lab's data is disposable, and the preparation begins with new nodes. Set it only for a lab that is
+    reserved for a command which replaces the data at every start (a `LabOwner`). Without `wipe`, the preparation runs
+    on the existing data, and any data of the user is saved in a snapshot before a restore overwrites it.
     """
     snapshots = {snapshot.name: snapshot for snapshot in await lab.snapshots()}
     created = await lab.data_created()
@@ -131,7 +134,7 @@ async def return_to_start(
 
 @contextmanager
 def explain_failed_start(subject: str, again: str) -> Iterator[None]:
-    """Add advice to a LabError of `return_to_start` that has none.
+    """Add advice on what to do next to a LabError of `return_to_start`, unless the error already has some.
 
     `subject` completes "The lab for …", and `again` is the sentence that tells the user how to retry.
     """
@@ -160,9 +163,10 @@ async def _prepare(runner: Runner, lesson: Lesson, report: Report) -> None:
 
 @asynccontextmanager
 async def _report_causes(runner: Runner, report: Report, effects: frozenset[str]) -> AsyncIterator[Report]:
-    """Yield a wrapper of `report`. While it gets no new line, the lab is diagnosed and any cause is reported.
+    """Yield a wrapper of the progress callback `report`, which also reports why the progress has stalled.
 
-    Only causes with one of these `effects` count.
+    While no new progress line arrives, the lab is checked for known mistakes. A mistake is reported only if it causes
+    one of the cluster problems in `effects`, such as a missing leader.
     """
     last = ""
     shown = ""

@@ -70,7 +70,7 @@ class LiveRun(Run):
 
     @classmethod
     def restore(cls, run: Run, *, fails: bool) -> LiveRun:
-        """Return a run that was recorded or typed, with its output."""
+        """Return a `LiveRun` with the fields and the output of a saved `Run`, or of one that the user typed."""
         live = cls(run.step, fails=fails)
         for field in fields(Run):
             setattr(live, field.name, getattr(run, field.name))
@@ -113,8 +113,9 @@ class LiveRun(Run):
     def question(self, status: StepStatus) -> Literal["", "change", "without", "again"]:
         """Return the question that the user has to answer after the run, given the step's status; empty for none.
 
-        `change`: apply the change of the configuration? `without`: start without the nodes in `without`? `again`: run a
-        step that is already done?
+        `change` asks whether to apply a change of the configuration. `without` asks whether to start without the
+        unreachable nodes in `self.without`, which may lose rows. `again` asks whether to run a step that is already
+        done.
         """
         if self.waits_for_confirmation:
             return "change"
@@ -169,9 +170,10 @@ class LiveRun(Run):
 
 
 def describe_typed_command(step: Step, command: ShellCommand) -> tuple[str, str]:
-    """Return `user@node` where the user has typed a step's command, and the step's text of that command.
+    """Return the `user@node` of the shell in which the user typed a step's command, and the command to show for it.
 
-    Unlike the typed text, the step's text has no variables that the user has set for it, such as a password.
+    That is the command as the lesson has it. The typed text could include variables that the user has set, such as a
+    password.
     """
     assert command.step_target is not None
     return command.who, step.kind.to_shell_command(command.step_target.command)

@@ -23,7 +23,10 @@ class OverallProgress:
         self._done = 0.0
 
     def report(self, line: ReportLine) -> None:
-        """Forward a line with the overall percentage instead of its task's progress, and without a step's title."""
+        """Forward a line of a task's output. In a progress line, replace `n of m` by the overall percentage.
+
+        If the progress line is about a lesson's step, its label becomes "setting up the cluster".
+        """
         if isinstance(line, ProgressLine):
             if line.of != self._last.of or line.number < self._last.number:
                 self._before = self._done

@@ -2,6 +2,9 @@
 
 To prepare a lesson is to run the earlier steps that it depends on. A lesson is unfinished while its last step, which
 reverts the lesson's changes, has not run.
+
+The open lesson is the one on the screen. The image is the container image of the nodes, which a step of the course
+builds.
 """
 
 from __future__ import annotations
@@ -24,7 +27,7 @@ _STOPPED = ("exited", "created", "paused")
 
 @dataclass(frozen=True, slots=True)
 class Repair:
-    """The lab's most severe problem, and what helps."""
+    """The lab's most severe problem, and the kind of repair that the console offers for it."""
 
     problem: str
     by: Literal["prepare", "continue", "start", "rejoin", "doctor", "lesson"]
@@ -84,7 +87,10 @@ def find_early_build(state: SessionState) -> Step | None:
 
 
 def find_later_build(course: Course, lesson: Lesson) -> Step | None:
-    """Return a later lesson's step that builds the node image, if no command lies between `lesson`'s start and it."""
+    """Return the step that builds the image, if it is in a lesson after `lesson` and no command comes before it.
+
+    Only the commands from the start of `lesson` onwards count.
+    """
     later = course.steps[course.steps.index(lesson.steps[0]) :]
     first = next((step for step in later if step.kind.acts), None)
     return first if first is not None and first.kind == ActionStep("build") and first not in lesson.steps else None
@@ -102,10 +108,11 @@ def find_obstacle(state: SessionState) -> str:
 
 
 def find_step_to_continue(state: SessionState) -> Step | None:
-    """Return the step at which to resume an unfinished lesson that needs more than nodes, etcd and Patroni.
+    """Return the step at which to resume an unfinished lesson, if restarting the services is not enough; else None.
 
-    That is the step that the user has open, if it is in that lesson. Otherwise it is the step after the lesson's last
-    finished command.
+    It is not enough if a later step needs the effect of an earlier one, such as an injected failure. The result is the
+    step that the user has open, if it is in that lesson. Otherwise it is the step after the lesson's last finished
+    command.
     """
     if state.backend is None:
         return None

@@ -27,7 +27,10 @@ MAX_LOG_LINES = 5
 
 @dataclass(frozen=True)
 class ScratchLab:
-    """The settings of one command's lab, whose data is replaced at every start."""
+    """Describes and resets the disposable lab of `pghalab drill` or `pghalab play`.
+
+    The lab's data is replaced each time that the command starts.
+    """
 
     owner: LabOwner
     subject: str
@@ -38,7 +41,7 @@ class ScratchLab:
 
     @cached_property
     def start(self) -> LessonStart:
-        """The state to which `restore` returns."""
+        """The state to which `restore` resets the lab: the healthy cluster at the start of the lesson `LESSON`."""
         course = load_course(LESSONS_FOLDER)
         lesson = next(lesson for lesson in course.lessons if lesson.id == LESSON)
         return LessonStart(self.owner.purpose, course, lesson, shared=True)

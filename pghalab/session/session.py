@@ -3,6 +3,9 @@
 Screens call it and listen to its events. To prepare the lab is to run the earlier steps that a lesson or a step depends
 on. A lesson is unfinished while its last step, which reverts the lesson's changes, has not run. A notice is a short
 message for the user.
+
+A console is one running instance of pghalab's terminal app. Only one console controls a lab, and any others are
+read-only. The open step is the one on the screen. A task is a long operation on the lab, such as a step or a snapshot.
 """
 
 from __future__ import annotations
@@ -213,7 +216,7 @@ class Session:
         self._reopening = BackgroundTasks(self.bus).spawn(coroutine, name)
 
     async def _serve_ipc(self, folder: Path) -> None:
-        """Accept commands from shells in other terminals, and the presenter's notes and viewers."""
+        """Accept connections from other processes: shells, the presenter's notes, and the audience's web server."""
         try:
             await self.ipc_server.serve(folder)
         except OSError as error:
@@ -223,7 +226,11 @@ class Session:
             )
 
     async def _wait_for_other_console(self, backend: Backend) -> None:
-        """Take control when the other console closes soon after this one started; later, only report it."""
+        """Wait until the console that controls the lab closes.
+
+        If it closes within `TAKEOVER_WINDOW_SECONDS` of this console's start, take control. Otherwise, only notify the
+        user that they can take control.
+        """
         # There is no notification when another process releases a file lock.
         while await asyncio.to_thread(backend.is_controlled):
             await asyncio.sleep(CONTROL_INTERVAL)
@@ -346,7 +353,7 @@ class Session:
         return has_started
 
     def replace_lab(self, lesson: Lesson) -> bool:
-        """Replace the lab with a new one that is built up to a lesson.
+        """Replace the lab with a new one, and prepare that for the start of a lesson.
 
         Return False, with a notice, if that is not possible now.
         """
@@ -396,7 +403,10 @@ class Session:
     # Queries of the screens
 
     async def fetch_target(self, step: Step) -> CommandTarget:
-        """Query the cluster and return the command that a step would run now; raises LabError if a part is unknown."""
+        """Query the cluster and return the command that a step would run now, with its node and user.
+
+        Raises LabError if a value that it needs, such as the leader's name, cannot be determined.
+        """
         if self.state.backend is None:
             raise self.state.lab_error or LabError("the lab is not open yet.")
         return await self.state.backend.runner.fetch_target(step)

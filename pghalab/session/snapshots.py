@@ -1,6 +1,10 @@
 """Save and restore snapshots of the lab together with the user's progress in the course.
 
-A snapshot is also saved automatically before the first change in each lesson.
+The lab is the set of containers (nodes) on which the cluster runs, and a snapshot is a saved copy of their data. A
+snapshot is also saved automatically before a lesson's first command, so that the lesson can be restarted.
+
+The console is the interactive pghalab app, and only one console at a time controls (may change) a lab. Commands such as
+`pghalab restore` use the `*_without_console` functions instead. The journal is the log of the commands that ran.
 """
 
 from __future__ import annotations
@@ -125,7 +129,7 @@ class LessonRestart:
         return next((step for step in self.lesson.steps if step.id == self.lesson.end), None)
 
     def describe(self, text: Callable[[str], str]) -> str:
-        """Return what will happen and what will be lost, for the confirmation; `text` fills in the lab's names."""
+        """Return what will happen and what will be lost, for the confirmation; `text` fills node names into a text."""
         title = f"“{text(self.lesson.title)}”"
         if self.end is not None:
             return (
@@ -198,7 +202,7 @@ class SnapshotController:
         return plan_restart(state.course, lesson, backend.runner.progress.done(), await backend.lab.snapshots())
 
     def _require_backend(self) -> Backend:
-        """Return the open lab; raises LabError if no task can start now."""
+        """Return the open lab; raises LabError if no operation can start now, such as while a step is running."""
         refusal = self._task_runner.refusal()
         if refusal or self._state.backend is None:
             raise LabError(refusal)
@@ -226,7 +230,7 @@ class SnapshotController:
         )
 
     def restore_lesson(self, name: str, lesson: Lesson, keep: Collection[str]) -> bool:
-        """Start `restore_before` as a lab command."""
+        """Start `restore_before` as a background task, and return whether it has started."""
         return self._task_runner.run_lab_command(
             f"Restore {name}", lambda backend, report: self.restore_before(backend, name, lesson, keep, report)
         )
@@ -312,7 +316,10 @@ class AutoSnapshots:
         self._declined_lesson = ""
 
     async def save_before_step(self, backend: Backend, run: LiveRun) -> None:
-        """Save a snapshot before a step if its lesson begins with it; a failure is only reported."""
+        """Save a snapshot before a step runs, if it is the first command of its lesson.
+
+        If the snapshot cannot be saved, that is reported to the user, but no error is raised.
+        """
         run.preparation = "saving a snapshot"
         try:
             await self.wait()

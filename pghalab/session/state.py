@@ -3,6 +3,10 @@
 The user's position is the step that Continue opens; browsing another lesson does not move it. A route is a named
 selection of lessons. To prepare the lab is to run the steps that a lesson depends on automatically. A prediction is a
 question that a later step, its experiment, answers.
+
+An estimate is the user's guess at a number that a later step measures, such as an outage. An exercise is a step that
+the user solves without being given the command, such as repairing a fault. The open step and the open lesson are those
+on the screen, while the lab is open once the console has connected to it.
 """
 
 from __future__ import annotations
@@ -157,7 +161,10 @@ class SessionState:
         return self.statuses[step_id].done
 
     def is_due(self, step_id: str) -> bool:
-        """Return whether a step still has to run: it is not done, or it has to revert its lesson's changes again."""
+        """Return whether a step still has to run: it is not done, or it has to revert its lesson's changes again.
+
+        A lesson's cleanup step is due again if the lesson has changed the cluster since that step ran.
+        """
         return not self.is_done(step_id) or self.get_record(step_id).is_due_again
 
     def hides_answer(self, step_id: str) -> bool:
@@ -268,7 +275,7 @@ class SessionState:
         return "" if self.backend is None else self._find_id(self.backend.runner.progress.last)
 
     def _find_id(self, step_id: str) -> str:
-        """Return the current id of a step; empty if the course does not have it."""
+        """Return the current id for a saved step id, which the course may have renamed; empty if the step is gone."""
         return next(iter(self.course.to_current_ids([step_id])), "")
 
     def is_in_working_lesson(self, step_id: str) -> bool:
@@ -315,7 +322,7 @@ class SessionState:
 
     @property
     def members(self) -> dict[str, str]:
-        """The current leader and a streaming replica, by placeholder, as far as they are known."""
+        """The node names for the lessons' placeholders `leader` and `replica` (a streaming one), as far as known."""
         view = self.cluster.patroni.value if self.cluster.patroni.error is None else None
         if view is None:
             return {}
@@ -369,7 +376,7 @@ class SessionState:
         return list_failures(self.course, get_result)
 
     def find_earlier_guess(self, step: Step) -> Prediction | None:
-        """Return the user's earlier estimate that a question would repeat; None if the question is to be asked."""
+        """Return the user's earlier estimate of the number that a question asks about; None if it has to be asked."""
         if step.id == self.presented_question:
             return None
         repeated = find_repeated_estimate(self.course, step)

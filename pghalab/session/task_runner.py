@@ -1,6 +1,7 @@
 """Run one step or one lab command at a time, and tasks in the background.
 
-A lab command is an operation on the whole lab, such as `up` or a restore. A notice is a short message for the user.
+A step is one section of a lesson, usually with a command. A lab command is an operation on the whole lab (the
+containers of the cluster), such as `up` or a restore. A notice is a short message for the user.
 """
 
 from __future__ import annotations
@@ -179,7 +180,8 @@ class TaskRunner:
     def refusal(self, *, changes: bool = True) -> str:
         """Return why no task can start now, or an empty string.
 
-        With `changes=False`, the task must not change the lab or the progress.
+        Pass `changes=False` for a task that changes neither the lab nor the user's progress in the course. A read-only
+        console can run such a task.
         """
         state = self._state
         if state.read_only and changes:
@@ -193,7 +195,10 @@ class TaskRunner:
         return f"{self.running} is still running. {advice}"
 
     def request_backend(self, *, changes: bool = True) -> Backend | None:
-        """Return the open lab for a new task; None, with a notice, if no task can start now."""
+        """Return the backend, the object through which a task works on the lab.
+
+        If no task can start now, show the reason in a notice and return None.
+        """
         if refusal := self.refusal(changes=changes):
             self._state.bus.notice(refusal, "warning")
             return None
@@ -218,7 +223,10 @@ class TaskRunner:
         return True
 
     def restore_run(self, runner: Runner, step_id: str, recorded: Run | None) -> None:
-        """Use a run from a recording or the journal as the step's last run, unless the step already has one."""
+        """Use a saved run as the step's last run, unless the step already has one.
+
+        The run comes from a recorded session that is being replayed, or from the journal, the lab's on-disk log.
+        """
         if recorded is None or step_id in self.runs:
             return
         run = LiveRun.restore(recorded, fails=runner.course.step(step_id).kind.fails)

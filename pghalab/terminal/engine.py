@@ -84,7 +84,10 @@ def _scroll_viewport(ffi: Any, lib: Any) -> Any:
 
 
 def _with_point(ffi: Any, lib: Any, name: str, out: str) -> Any:
-    """Return the C function `name`, cast to take pyghostty's union-free point by value. `out` is its output type."""
+    """Return the C function `name`, cast so that it takes a cell position by value as a `GhosttyPointS`.
+
+    That is pyghostty's version of the position struct without a union. `out` is the C type of the function's output.
+    """
     return ffi.cast(f"GhosttyResult (*)(GhosttyTerminal, GhosttyPointS, {out}*)", ffi.addressof(lib, name))
 
 
@@ -119,7 +122,10 @@ _MAX_UNFINISHED_BYTES = 1024
 
 
 class CrashingModeFilter:
-    """Removes the escape sequences that set mode 2027, which can crash the engine, from a program's output."""
+    """Removes the escape sequences that set mode 2027, which can crash the engine, from a program's output.
+
+    This DEC private mode puts a grapheme cluster into one cell.
+    """
 
     def __init__(self) -> None:
         self._rest = b""

@@ -49,7 +49,7 @@ NO_MODIFIERS = Modifiers()
 
 
 class InputEncoder:
-    """Encodes input for the program on one screen."""
+    """Encodes input for the program that runs in one emulated terminal."""
 
     def __init__(self, screen: Screen) -> None:
         engine = load_engine()

@@ -85,7 +85,7 @@ class RowDecoder:
         return tuple(runs)
 
     def _read_cells(self, iterator: Any) -> list[int]:
-        """Return the packed cells of a row without the blank ones at its end."""
+        """Return a row's cells as the engine packs them, 64 bits each, without the blank ones at the end of the row."""
         engine = self._engine
         lib = self._lib
         lib.ghostty_render_state_row_get(iterator, lib.GHOSTTY_RENDER_STATE_ROW_DATA_CELLS_RAW, self._view)
@@ -126,7 +126,10 @@ class RowDecoder:
         return run._replace(text=" " * (stop - start), width=stop - start)
 
     def _read_special_cell(self, column: int, cell: int, has_tail: bool) -> CellRun:
-        """Return the run for a special cell; `has_tail`: the next cell is the second half of a wide character."""
+        """Return the run for a cell with a grapheme cluster, a wide character or only a background colour.
+
+        `has_tail` means that the next cell is the second half of a wide character.
+        """
         lib = self._lib
         content = self._engine.content.of(cell)
         if content == lib.GHOSTTY_CELL_CONTENT_BG_COLOR_PALETTE:

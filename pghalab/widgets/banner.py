@@ -1,7 +1,8 @@
-"""The banners of a screen: the lab's most severe problem, offers to the user, and the notice that it is a recording.
+"""The banners of a screen: the lab's most severe problem, key hints, and the notice that a recording is playing.
 
-The lab is the set of containers (nodes) on which the cluster runs. In this module, a `node` parameter is a Textual DOM
-node, through which the user's key bindings are found.
+The lab is the set of containers (nodes) on which the cluster runs. A recording is a saved run of the course that is
+replayed without a lab. In this module, a `node` parameter is a Textual DOM node, through which the user's key bindings
+are found.
 """
 
 from __future__ import annotations
@@ -54,7 +55,7 @@ def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bo
 def describe_return_key(node: DOMNode, state: SessionState) -> Content:
     """Return a hint with the key that returns to the user's position in the course.
 
-    It is empty unless the user is only browsing the open lesson.
+    It is empty unless the user is browsing a lesson other than the one that they are working on.
     """
     if (place := state.find_return_position(state.shown)) is None:
         return Content("")

@@ -123,7 +123,10 @@ class ScrollKeys(Widget):
 
 
 class KeyScroll(VerticalScroll, ScrollKeys, can_focus=True):
-    """A VerticalScroll with the keys of `ScrollKeys`, which keeps the same content at the top when it is resized."""
+    """A VerticalScroll with the keys of `ScrollKeys`, which keeps the same content at the top when it is resized.
+
+    The scroll anchor is the child widget at the top of the view, with the fraction of it that is scrolled out.
+    """
 
     _scroll_anchor: tuple[Widget, float] | None = None
     """The scroll anchor: the topmost visible child, and the fraction of its height that is scrolled out of view."""

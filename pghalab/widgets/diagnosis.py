@@ -14,7 +14,7 @@ _STYLES_BY_START = {"- ": BAD, "+ ": OK, "  ": ACCENT}
 
 
 def render_advice(advice: str, indent: str) -> Content:
-    """Return `Diagnosis.advice`, or any other fix, with `indent` before each line."""
+    """Return the evidence and fix of a diagnosis, or any other fix, as styled text with `indent` before each line."""
     lines = []
     for line in advice.splitlines():
         style = _STYLES_BY_START.get(line[:2])

@@ -1,4 +1,8 @@
-"""The list of the home screen, and the preview of its selected line."""
+"""The list of the home screen, and the preview of its selected line.
+
+Each line shows an entry, such as a lesson or a group of lessons. An entry's contents are the entries that its preview
+lists.
+"""
 
 from __future__ import annotations
 
@@ -24,6 +28,8 @@ BAR_WIDTH = 14
 
 
 class _Row(NamedTuple):
+    """One line of the list: its entry and its rendered text."""
+
     entry: HomeEntry | None
     """None for the empty line between two sections."""
     text: Content
@@ -75,7 +81,7 @@ class HomeList(Choices):
         self.show(self._sections)
 
     def watch_highlighted(self, highlighted: int | None) -> None:
-        """Move the cursor's symbol."""
+        """Redraw the lines, so that the cursor symbol is in front of the highlighted one."""
         super().watch_highlighted(highlighted)
         self._update_prompts()
 

@@ -1,6 +1,7 @@
 """Textual bindings for `pghalab.actions`, placeholders for keys in texts, and the key bar at the bottom of a screen.
 
-A key context, such as `lesson` or `shell`, is a group of actions. An action's id is `context.name`.
+An action is an operation that a key triggers. A key context, such as `lesson` or `shell`, is the group of actions of
+one screen or widget. An action's id is `context.name`.
 """
 
 from __future__ import annotations

@@ -389,7 +389,7 @@ class PaneColumn(KeyScroll, can_focus=False):
 
     @property
     def member_rows(self) -> int:
-        """The rows that the map and the members of Patroni and etcd had at the last layout."""
+        """The total height in rows of the visible map, Patroni and etcd panes at the last layout."""
         panes = (pane for pane in self.displayed_children if isinstance(pane, (MapPane, PatroniPane, EtcdPane)))
         return sum(pane.outer_size.height for pane in panes)
 

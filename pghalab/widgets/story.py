@@ -21,7 +21,7 @@ MAX_SCREEN_SHARE = 0.3
 
 
 class StoryView(Widget, can_focus=False):
-    """Shows the newest entries that fit its height, oldest first, and then the present state."""
+    """Shows the newest entries that fit its height, oldest first, and then explains the cluster's present state."""
 
     DEFAULT_CSS = "StoryView { height: auto; width: 1fr; text-wrap: nowrap; text-overflow: clip; }"
 

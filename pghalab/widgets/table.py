@@ -1,4 +1,7 @@
-"""A table that shows the columns that fit, and the others on further pages."""
+"""A table that shows the columns that fit, and the others on further pages.
+
+The lower a column's `rank`, the more useful it is, and the earlier the page on which it appears.
+"""
 
 from __future__ import annotations
 

@@ -49,7 +49,7 @@ def paragraph(text: str) -> Content:
 
 
 def wrap_after(sign: Content, text: Content, width: int) -> list[Content]:
-    """Wrap a text after a prefix such as a bullet. Further rows get a hanging indent of the width of `sign`."""
+    """Wrap `text` after the prefix `sign`, such as a bullet. Further rows are indented by the width of the prefix."""
     room = width - sign.cell_length
     wrapped = text.wrap(room) if room > 0 else []
     first, *others = wrapped or [text]

@@ -1,4 +1,8 @@
-"""The WebSocket connection of a browser that shows a participant's console."""
+"""The WebSocket connection of a browser that shows a participant's console.
+
+Besides the participant's own browser, the instructor's browsers can show the console. These watchers are read-only,
+unless the participant allows one to type. A handout is an HTML page of the participant's work.
+"""
 
 from __future__ import annotations
 

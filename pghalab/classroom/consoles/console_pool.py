@@ -1,4 +1,8 @@
-"""The consoles of all participants."""
+"""The consoles of all participants.
+
+In a class, each participant has a lab (a set of containers). Their console is a process that runs pghalab's terminal
+interface for that lab, and they use it through a web page.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +44,10 @@ class ParticipantConsoles:
             browser.send(kind, value)
 
     def remove(self, lab: str) -> None:
-        """Forget a closed console. Browsers that still show it do not see the next participant's."""
+        """Forget a closed console.
+
+        If the lab gets a new participant, browsers that still show the old console do not see the new one.
+        """
         self._consoles.pop(lab, None)
 
     def presence(self, lab: str) -> Presence:

@@ -1,6 +1,7 @@
 """Create and restore the labs of a class. Each is a clone of one snapshot, so that all are ready soon.
 
-Every function can be retried after an interruption, and resumes where it stopped.
+A class is a training in which each participant has a lab: a set of containers (nodes) with a cluster. Every function
+can be retried after an interruption, and resumes where it stopped.
 """
 
 from __future__ import annotations
@@ -62,7 +63,7 @@ async def create_labs(
     """Create the missing labs, as clones of a snapshot or without data; raises LabError after all were tried.
 
     `on_ready` is called with the name of each lab that is ready. The resource `limits` apply to each node; by default,
-    they are the limits of a class.
+    they are the standard limits for participants' labs.
     """
     with contextlib.closing(await asyncio.to_thread(Engine.connect)) as engine:
         survey = await planning.survey_engine(engine)
@@ -110,7 +111,10 @@ async def create_instructor_lab(name: str, snapshot: SnapshotInfo, report: Repor
 
 
 def plan_labs(stored: Iterable[LabSettings], survey: EngineSurvey, limits: NodeLimits) -> list[LabSettings]:
-    """Return the settings of labs, each with a free subnet; those with data keep theirs. Raises LabError."""
+    """Return the settings for these labs, each with a free subnet; raises LabError.
+
+    A lab that already has data keeps its stored settings.
+    """
     planned: list[LabSettings] = []
     for settings in stored:
         # Another lab may have taken the subnet of one whose creation was interrupted.
@@ -146,7 +150,10 @@ async def _create(lab: LocalLab, snapshot: SnapshotInfo | None) -> None:
 
 
 async def restore_lab(lab: LocalLab, snapshot: SnapshotInfo, report: Report) -> str:
-    """Restore a snapshot, and return its name in this lab."""
+    """Restore a snapshot in `lab`, and return the name that the snapshot has there.
+
+    A snapshot that `lab` cannot restore directly, such as another lab's, is first cloned into it.
+    """
     source = snapshot
     if not is_restorable(lab.settings, source):
         snapshot = await lab.clone(source, report)
@@ -165,8 +172,8 @@ async def restore_lab(lab: LocalLab, snapshot: SnapshotInfo, report: Report) -> 
 def _adopt_progress(lab: LocalLab, course: Course, source: SnapshotInfo) -> list[str]:
     """Adjust the learner's progress to another lab's snapshot, and return the steps that are no longer done.
 
-    Only steps that the learner sees are returned. Texts that the other lab's user has read and questions that they
-    answered do not count as done.
+    The steps that were done when the snapshot was taken become done here. Hidden setup steps are not returned. Texts
+    that the other lab's user has read and questions that they answered do not count as done.
     """
     place = source.place
     progress = _load_progress(lab.name, course)

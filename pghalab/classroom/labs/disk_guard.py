@@ -1,4 +1,4 @@
-"""Pause labs that fill the engine's disk.
+"""Pause the labs (each participant's set of containers) that fill the disk of the container engine, such as Docker.
 
 Docker limits the disk space of containers only on XFS with project quotas, and the size of volumes hardly anywhere. So
 the free space is checked, which costs nothing, and the labs are measured only when it runs out. Between two checks,
@@ -28,7 +28,7 @@ MEASURE = "du -sc --block-size=1 /pgha /pgdata /home /root /srv /tmp /var 2>/dev
 
 
 async def pause_large_labs(engine: Engine, labs: Collection[str]) -> dict[str, int]:
-    """If the engine's disk is almost full, pause the labs above the limit, and return their sizes.
+    """If the engine's disk is almost full, pause the labs larger than `MAX_LAB_BYTES`, and return their sizes.
 
     Without access to the engine's disk, nothing is checked. Raises LabError.
     """

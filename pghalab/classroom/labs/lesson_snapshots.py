@@ -2,8 +2,8 @@
 
 To prepare a lesson means to run the steps before it and take that snapshot. This happens in a separate lab, such as
 `class-lesson-failover`, whose nodes exist only meanwhile. That lab's progress file remains: a clone takes over the
-outputs of the steps that are done. All lessons that begin with the complete cluster share the snapshot of the first
-one.
+outputs of the steps that are done. All lessons that begin with the complete cluster, as the user has it after building
+it, share the snapshot of the first one.
 """
 
 from __future__ import annotations
@@ -42,9 +42,9 @@ POLL_SECONDS = 0.5
 async def prepare_lesson(lesson: str, report: Report, group: str = FIRST_GROUP) -> SnapshotInfo:
     """Return a snapshot of a lab at the start of a lesson, building it if necessary; raises LabError.
 
-    `group` is the letter in the names of the class's labs. The first call runs everything before the lesson, which
-    takes minutes. It begins with the nearest prepared lesson before this one. After an interruption, the next call
-    continues.
+    `group` is the letter in the names of the class's labs, such as `a` in `class-a1`. The first call runs everything
+    before the lesson, which takes minutes. It begins with the nearest prepared lesson before this one. After an
+    interruption, the next call continues.
     """
     course = load_course()
     shared = find_snapshot_lesson(course, lesson)
@@ -163,7 +163,7 @@ async def build_nodes_image(name: str, course: Course, report: Report) -> str:
 
 
 def _report_progress(activity: str, report: Report) -> Report:
-    """Return a function that reports only the progress of a command, as part of an activity."""
+    """Return a callback that drops all output but progress lines, and reports those as `ACTIVITY: 2 of 5, …`."""
 
     def report_line(line: ReportLine) -> None:
         if isinstance(line, ProgressLine):

@@ -1,5 +1,8 @@
 """The instructor's board in the terminal: a dashboard of the participants, with commands for their labs.
 
+In a class, each participant has their own lab (a cluster in containers). The class's server process runs these labs and
+sends the board its data. The folder of the class is the directory with that server's state and socket.
+
 To move a lab means to restore it to the start of a lesson, after saving its state as a snapshot.
 """
 
@@ -73,7 +76,7 @@ class BoardScreen(Screen[None]):
         yield KeyLine()
 
     def on_mount(self) -> None:
-        """Follow the board."""
+        """Connect to the class's server, and start receiving updates of the board."""
         self.query_one(Choices).focus()
         self.run_worker(self._client.run(), group="follow")
 
@@ -156,7 +159,7 @@ class BoardScreen(Screen[None]):
     # Commands
 
     def _choose(self) -> BoardRow | None:
-        """Return the selected participant, with a notice if there is none."""
+        """Return the selected participant. If no row is selected, show a notification and return None."""
         if self._row is None:
             self.notify("No participant is selected.", markup=False)
         return self._row
@@ -164,7 +167,10 @@ class BoardScreen(Screen[None]):
     def _choose_participants(
         self, everyone: bool, name_for_all: str = "all participants"
     ) -> tuple[tuple[int, ...], str] | None:
-        """Return the numbers for a command, empty for everyone, and a name to show; None if no row is selected."""
+        """Return the numbers of the participants that a command applies to, and a name for them in messages.
+
+        No numbers means all participants. Return None if one participant is needed, but no row is selected.
+        """
         if everyone:
             return (), name_for_all
         row = self._choose()
@@ -282,7 +288,7 @@ class BoardScreen(Screen[None]):
         self.app.push_screen(Confirm(question, yes, danger=True), answered)
 
     def action_answers(self) -> None:
-        """Show the votes and estimates of the class."""
+        """Show the participants' answers to the lessons' questions: the votes for each choice, and guessed numbers."""
         polls = self._board.polls if self._board is not None else ()
         text = Content("\n\n").join(map(render_poll, polls)) if polls else plain("No question was answered yet.")
         self.app.push_screen(ClassText("Votes and estimates", text))

@@ -165,7 +165,10 @@ def _fit(text: str, width: int) -> str:
 
 
 def render_details(row: BoardRow) -> Content:
-    """Return more about one participant, in three lines, and a fourth for failed or skipped steps."""
+    """Return the details of one participant in three lines: their step, their cluster's health, and how they are doing.
+
+    A fourth line lists their failed or skipped steps, if there are any.
+    """
     place = f"{row.lesson} › {row.step} (step {row.place})" if row.lesson else "has not opened a step yet"
     presence = {"here": "", "away": " · no browser is open", "closed": " · the console is closed"}[row.presence]
     facts = []
@@ -193,7 +196,7 @@ def render_details(row: BoardRow) -> Content:
 
 
 def render_poll(poll: Poll) -> Content:
-    """Return a question with the answers of the class."""
+    """Return a question from a lesson with the class's votes for each choice, or with the numbers that it guessed."""
     head = Content.assemble(plain(f"{poll.lesson}\n", QUIET), paragraph(poll.question).stylize("bold"))
     lines = [head]
     most = max((option.votes for option in poll.options), default=0)

@@ -1,4 +1,4 @@
-"""The help of a console in a class, in which participants ask the instructor for help."""
+"""The help screen of a class participant's console, which has a button to ask the instructor for help."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class ParticipantHelpScreen(HelpScreen):
     """
 
     def compose_introduction(self) -> ComposeResult:
-        """Create the button."""
+        """Create the button that asks for help or withdraws the request, as the introduction of the help screen."""
         waits = bool(self._reporter.help_since)
         with Horizontal(classes="ask"):
             text = "I no longer need help" if waits else "Ask for help"

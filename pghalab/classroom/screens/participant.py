@@ -1,6 +1,7 @@
 """The console of a participant in a class.
 
-A participant reaches their own lab, and nothing else of the server: no file, program or setting, and no other lab.
+A class is a training session in which all consoles run on the instructor's server. A participant can access their own
+lab (a cluster in containers), and nothing else of that server: no file, program or setting, and no other lab.
 """
 
 from __future__ import annotations
@@ -117,7 +118,7 @@ class ParticipantApp(PghalabApp):
 
 
 def _continue(app: PghalabApp) -> None:
-    """Open the participant's last step, or the one that their lab was prepared for."""
+    """Open the lesson step at which the participant left off, or the one for which their lab was set up."""
     if not isinstance(app.screen, HomeScreen):
         return
     if place := app.session.state.place:

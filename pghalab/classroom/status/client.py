@@ -1,4 +1,7 @@
-"""Follow the participants' consoles from the server of the class."""
+"""Follow the participants' consoles from the server of the class.
+
+A console is the terminal app in which a participant works on their own lab.
+"""
 
 from __future__ import annotations
 
@@ -81,7 +84,10 @@ class StatusClient:
             self._queued_notice = time.monotonic(), text
 
     def set_question(self, step: str) -> None:
-        """Let the console hide the right answer to this step's question; an empty id shows it again."""
+        """Make the console hide the right answer to this step's question, while the instructor asks the class.
+
+        An empty `step` ends that.
+        """
         self._question = step
         if self._console is not None:
             self._console.send({"question": step})
@@ -91,7 +97,7 @@ class StatusClient:
         return self._console is not None and self._console.send({"help" if needed else "helped": True})
 
     async def diagnose(self) -> tuple[LabProblem, ...]:
-        """Return the problems that the console finds; raises LabError."""
+        """Ask the console to check the participant's lab, and return the problems that it finds; raises LabError."""
         if self._diagnosis is None or self._diagnosis.done():
             if self._console is None or not self._console.send({"diagnose": True}):
                 raise _closed_error()

@@ -1,9 +1,11 @@
 """What a participant's console reports to the server of the class, and the notices that it receives.
 
-The server connects to the console's control socket as `class` and sends `{"last": …}`, the last status that it knows,
+A class is a training in which each participant has a console and a lab (a cluster in containers). Its server connects
+to the console's control socket under the client name `class`, and sends `{"last": …}`, the last status that it knows,
 or null. It then receives `{"status": …}` after each change. It may send `{"notice": TEXT}`, `{"help": true}` or
-`{"helped": true}` to set or clear the request for help, `{"question": STEP}` while the instructor presents this
-question, and `{"diagnose": true}`, which the console answers with `{"problems": …}`.
+`{"helped": true}` to set or clear the participant's request for help, `{"question": STEP}` while the instructor
+presents the quiz question with this step id, and `{"diagnose": true}`, which makes the console look for mistakes in the
+lab and reply with `{"problems": …}`.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ MAX_TEXT_CHARACTERS = 5000
 
 @dataclass(frozen=True, slots=True)
 class LabProblem:
-    """A problem of a participant's lab or of their step."""
+    """A problem that the console has found in a participant's lab or current step, and how to fix it."""
 
     text: str
     fix: str = field(default="", metadata={STORED_NAME: "todo"})

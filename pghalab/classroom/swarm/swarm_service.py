@@ -25,10 +25,10 @@ from pghalab.lab.types import LabError
 
 
 class SwarmService(ClassService):
-    """Adds the other machines to the board, and sends them participants and commands."""
+    """Adds the other machines to the board, and sends them new participants and the instructor's commands."""
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
-        """See `ClassService`."""
+        """Take the arguments of `ClassService`, and create a client for each of the other machines."""
         super().__init__(*arguments, **options)
         self._others = [
             MachineClient(self.classroom, machine, self._explain_lost) for machine in self.classroom.machines

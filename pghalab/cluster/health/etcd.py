@@ -108,7 +108,10 @@ def _unstarted_alert(member: EtcdMember, view: EtcdView) -> ClusterAlert:
 
 
 def describe_wait(view: EtcdView) -> str:
-    """Return a text such as `is waiting for a majority, 1 of 3`, or one saying that a majority has no leader yet."""
+    """Return what a starting etcd is waiting for, as the rest of a sentence whose subject the caller adds.
+
+    Examples: `is waiting for a majority, 1 of 3` and `has a majority but no leader yet`.
+    """
     if not view.members:
         return "is waiting for a majority"
     if view.alive >= view.majority:

@@ -1,4 +1,4 @@
-"""Does exactly one server accept writes, and does a new client on another node reach it?"""
+"""Check that exactly one server accepts writes, and that a new client on another node can reach it."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ from pghalab.text import join_words
 
 
 def assess_writes(cluster: ClusterState) -> Verdict:
-    """Return whether clients can write to the leader, and to no other server.
+    """Assess whether clients can write to the leader and to no other server; return the problems and the unknowns.
 
-    In a standby cluster, return whether the standby leader is receiving WAL from its upstream instead.
+    In a standby cluster, assess whether the standby leader is receiving WAL from its upstream instead.
     """
     rows = cluster.nodes.value or ()
     view = get_current_patroni_view(cluster)

@@ -198,7 +198,10 @@ class _Drawing:
         ]
 
     def _draw_scopes(self, top: int, *, has_writers: bool) -> None:
-        """Label the second row with the scopes of other Patroni clusters: on its left, or in the bottom borders."""
+        """Label the boxes in the second row that belong to other Patroni clusters with their scopes (cluster names).
+
+        The labels are on the left of that row, or in the bottom borders of the boxes.
+        """
         scopes = {machine.name: one_line(machine.scope) for machine in self._rows[1] if machine.scope}
         room = min(self._left[name] for name in self._lower) - 1
         # A writer's arrow ends in the lower frame.

@@ -1,4 +1,7 @@
-"""Derive the contents of the cluster map: the texts in each machine's box, and the replication links between them."""
+"""Derive the contents of the cluster map: the texts in each machine's box, and the replication links between them.
+
+The cluster map is the console's diagram of the lab, with a box for each machine (node).
+"""
 
 from __future__ import annotations
 
@@ -157,7 +160,10 @@ def _describe_machine(row: NodeHealth, cluster: ClusterState) -> MapNode:
 
 
 def _draw_star(name: str, other: PatroniMember | None, cluster: ClusterState) -> Cell:
-    """Return the star if the node holds the leader key; `other` is its member in another cluster."""
+    """Return the star that marks the holder of the leader key, or an empty cell for any other node.
+
+    If the node belongs to a Patroni cluster other than the lab's main one, `other` is its member there.
+    """
     if other is not None:
         return Cell("★", "accent") if other.role.endswith("Leader") else NOTHING
     if cluster.patroni.value is None or cluster.patroni.value.leader != name:
@@ -166,7 +172,7 @@ def _draw_star(name: str, other: PatroniMember | None, cluster: ClusterState) ->
 
 
 def _describe_node(row: NodeHealth, cluster: ClusterState) -> tuple[Cell, Cell] | None:
-    """Return the two texts for the box of a machine that is down, unreachable or without a running database.
+    """Return a state and a detail for the box of a machine that is down, unreachable or without a running database.
 
     Return None for any other machine: its box shows the roles of Patroni and PostgreSQL.
     """

@@ -1,4 +1,7 @@
-"""Draw the strip: a compact form of the cluster map, of up to three lines, for a small terminal."""
+"""Draw the strip: a compact form of the cluster map, of up to three lines, for a small terminal.
+
+The cluster map is a text diagram with a box for each machine, that is, each container of the cluster.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Summarize the cluster for a screen without room for the map: one line, and more during writes or problems."""
+"""Summarize the cluster for a screen without room for the map: one line, and more during writes or problems.
+
+The map is the text diagram of the cluster, with a box for each node.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,10 @@ _TROUBLE = ("bad", "warn")
 
 
 def draw_summary(cluster: ClusterState, width: int) -> Line:
-    """Return `★ pgha1  ● pgha2  ● pgha3  etcd ●●●●●`. If that is too long, each node has only its number."""
+    """Return `★ pgha1  ● pgha2  ● pgha3  etcd ●●●●●`. If that is too long, each node has only its number.
+
+    ★ marks the leader, and the symbols after `etcd` stand for etcd's members.
+    """
     machines = _list_servers(cluster)
     if all(machine.role == NO_MACHINE for machine in machines):
         return (Cell("no nodes", "quiet"),)

@@ -67,7 +67,8 @@ def draw_story(entries: Sequence[StoryEntry], now: Situation | None, since: floa
 def omit_minor_blocks(entries: Sequence[StoryEntry], blocks: Sequence[Block], height: int) -> list[Block]:
     """Return the blocks of `draw_story`, after dropping less important entries until they fit into `height` rows.
 
-    The newest entry and all important ones stay, so the result can still be too high.
+    Only entries about the decisions listed in `_MINOR` are dropped, and never the newest entry. So the result can
+    still be too high.
     """
     kept = dict(enumerate(blocks))
     rows = sum(map(len, blocks))
@@ -100,7 +101,7 @@ def fit_blocks(blocks: Sequence[Block], height: int) -> list[Line]:
 
 
 def _format_time(event: ClusterEvent, since: float | None) -> str:
-    """Return when an event happened; empty if only a poll has noticed it.
+    """Return when an event happened; empty if pghalab has only noticed it by polling the cluster.
 
     A poll can be seconds late, or find a member's port closed before its process has ended. Its time would contradict
     the durations that a lesson measures on the nodes.

@@ -27,7 +27,7 @@ _LINE: Final = re.compile(r"(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}) ([A-Z]+): (.+
 
 @dataclass(frozen=True, slots=True)
 class LogLine:
-    """A message of Patroni, not yet cleaned or redacted; `at` is `time.time` on the host."""
+    """A raw message of Patroni, which may contain control characters and secrets; `at` is `time.time` on the host."""
 
     node: str
     at: float

@@ -1,4 +1,7 @@
-"""Infer the reasons for Patroni's decisions that it does not log, from the leader key and the replication state."""
+"""Infer the reasons for Patroni's decisions that it does not log, from the leader key and the replication state.
+
+A decision is an action of one node's Patroni that its log reports, such as to promote or to step down.
+"""
 
 from __future__ import annotations
 
@@ -63,7 +66,10 @@ def add_reason(decision: Decision, node: str, cluster: ClusterState) -> Decision
 
 
 def _find_winner(loser: str, view: PatroniView, cluster: ClusterState) -> str:
-    """Return the node that won the leader race; empty if none has, or if `view` may still show the failed leader."""
+    """Return the node that won the leader race against `loser`.
+
+    The result is empty if none has, or if `view`, Patroni's cluster state, may still name the failed leader.
+    """
     if view.leader is None or view.leader == loser or view.lease_left is not None:
         return ""
     return "" if is_patroni_down(view.leader, cluster) else view.leader

@@ -1,6 +1,7 @@
 """Resolve a reference to a step's command, so that an answer page or the cheat sheet can quote it.
 
-Values that exist only in the lab are replaced by generic names, such as `LEADER`.
+An answer page is a help article of `pghalab ask`. A reference is the id of a lesson's step, optionally with words that
+select a part of its command. Values that exist only in the lab are replaced by generic names, such as `LEADER`.
 """
 
 from __future__ import annotations
@@ -29,7 +30,8 @@ class UnknownCommand(Exception):
 def find_command(course: Course, reference: str) -> tuple[Step, str]:
     """Return the step and the command for `STEP`, `STEP: first words` or `STEP: first words … last words`.
 
-    Another course may also refer to a command that a built-in step had in an earlier release. Raises UnknownCommand.
+    A course that extends the built-in one may also refer to a command that a built-in step had in an earlier release.
+    Raises UnknownCommand.
     """
     name, _, words = (part.strip() for part in reference.partition(":"))
     try:

@@ -1,4 +1,8 @@
-"""Write an expected output into a lesson file, and change nothing else in it."""
+"""Write an expected output into a lesson file, and change nothing else in it.
+
+Each step (section) of a lesson has a YAML block with its id and its command. The key `expect` in that block has the
+output that the command should print.
+"""
 
 from __future__ import annotations
 

@@ -16,7 +16,10 @@ _NO_IDS: Final = (BUILTIN, "true", "false", "null")
 
 
 def write_course(folder: Path) -> list[Path]:
-    """Write a small working course into a directory, whose name it takes, and return its files; raises OSError."""
+    """Write a small working course into a directory, and return its files; raises OSError.
+
+    The course's id and title are derived from the directory's name.
+    """
     name = folder.absolute().name
     course_id = re.sub(r"[^a-z0-9]+", "-", name.lower()).strip("-") or "my-course"
     if course_id in _NO_IDS or not course_id[0].isalpha():

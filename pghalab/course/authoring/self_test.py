@@ -1,5 +1,8 @@
 """Test the steps of a course on a lab: their checks fail before the run and pass after it, and they are idempotent.
 
+A check is an assertion about the cluster, and a goal is the sentence that labels it. A `wait` step only waits for its
+checks to pass.
+
 A successful step must not trigger the diagnosis of a common mistake either. `tests/live/test_diagnoses.py` tests that
 real mistakes are found.
 """
@@ -87,7 +90,10 @@ async def prove_steps(runner: Runner, steps: Sequence[Step], reporter: Reporter)
 
 
 async def prove_course(runner: Runner, lessons: Sequence[Lesson]) -> AsyncGenerator[Proof, None]:
-    """Test the steps of some lessons like `prove_steps`, and their outputs. The prerequisites of each run first."""
+    """Test the steps of some lessons like `prove_steps`, and compare their outputs with the expected ones.
+
+    Before each lesson, the lab is brought to that lesson's starting state.
+    """
     reporter = SilentReporter()
     for lesson in lessons:
         lines: list[str] = []

@@ -32,7 +32,7 @@ class Param:
 
 @dataclass(frozen=True, slots=True)
 class CheckContext:
-    """What a check needs: the probe that queries the lab, the lab's node names, and the last output of its step."""
+    """What a check needs: a `ClusterProbe` to query the lab, the lab's node names, and its step's last output."""
 
     probe: ClusterProbe
     names: LabNames = field(default_factory=LabNames)
@@ -41,7 +41,11 @@ class CheckContext:
     """False in a read-only console, in which checks must not change the databases."""
 
     async def targets(self, on: Any) -> list[Node]:
-        """Return the nodes that `on` names; raises LabError if they cannot be determined."""
+        """Return the nodes that a check's parameter `on` selects; raises LabError if they cannot be determined.
+
+        `on` is a node's name, a list of names, `all` (the default), `data` (the PostgreSQL nodes), `leader` or
+        `replicas`.
+        """
         nodes = self.probe.lab.nodes
         if on is None or on == "all":
             return list(nodes.values())

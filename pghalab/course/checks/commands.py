@@ -32,7 +32,10 @@ _PSQL_PREFIX = re.compile(r"^psql: error: (?:connection to server .* failed: (?=
 
 
 async def command(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
-    """Check that a command exits with 0 and prints a text or a pattern; `words` describe that to the user."""
+    """Check that a command exits with 0, and that its output has the text `prints` or the pattern `matches`.
+
+    The optional parameter `words` describes the expected result, for the message that the user sees.
+    """
     text = str(params["command"])
     prints = str(params.get("prints", "")).strip()
     matches = str(params.get("matches", ""))

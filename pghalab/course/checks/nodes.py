@@ -21,7 +21,7 @@ from pghalab.text import join_words
 
 
 async def image(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
-    """Check that the lab's image is built and lists its versions."""
+    """Check that the nodes' container image is built, and reports the versions of the software in it."""
     versions = await ctx.probe.image()
     if versions is None:
         finding = "not built"
@@ -112,7 +112,7 @@ _CREATED = "/pgdata/.initialised"
 
 
 async def emptied(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
-    """Check that a node's original data directory was deleted or emptied.
+    """Check that the PostgreSQL data directory with which a node was created has been deleted or emptied.
 
     The check also passes if Patroni is filling a new one, or manages it by now.
     """
@@ -244,7 +244,8 @@ _ABSENT = object()
 def describe_value_differences(data: Any, values: Mapping[str, Any], *, more: bool = False) -> str:
     """Return how data differs from the expected values (keys are dotted paths), or an empty string.
 
-    With `more`, a list may have other entries around the expected ones, and `pg_hba` is compared by its effect.
+    With `more`, a list may have other entries around the expected ones, and a `pg_hba` list is compared by the
+    connections that its rules allow, not by its text.
     """
     differences: list[str] = []
     for key, expected in values.items():

@@ -24,7 +24,7 @@ async def search_text(pattern: str, text: str) -> bool:
 
 
 def is_printed(params: Mapping[str, Any], printed: str) -> bool:
-    """Return whether a stored output passes the check with these parameters."""
+    """Return whether the output `printed` has all texts of `params["contains"]`, and matches `params["matches"]`."""
     text = CONTROL.sub("", printed)
     try:
         has_texts = all(str(item) in text for item in params.get("contains", []))

@@ -1,4 +1,7 @@
-"""Checks of Patroni: members, replication and dynamic configuration."""
+"""Checks of Patroni: members, replication and dynamic configuration.
+
+A check is an assertion about the live cluster that a lesson's step names. The step is done when its checks pass.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,8 @@ from pghalab.text import format_count, join_words
 async def patroni(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
     """Check the role and state that each node's REST API reports; a streaming replica counts as running too.
 
-    The role `member` matches a leader and a streaming replica, unless it publishes the address of another node.
+    A lesson can expect the role `member`, which accepts either a leader or a streaming replica. It does not accept a
+    member that publishes another node's address in etcd.
     """
     expected_role = params.get("role")
     expected_state = params.get("state")

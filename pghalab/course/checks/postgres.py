@@ -1,4 +1,7 @@
-"""Checks of PostgreSQL: settings, pg_hba rules, logins, replication, databases and roles."""
+"""Checks of PostgreSQL: settings, pg_hba rules, logins, replication, databases and roles.
+
+The arguments in backticks are the parameters that a lesson gives a check. `on` selects the nodes to check.
+"""
 
 from __future__ import annotations
 

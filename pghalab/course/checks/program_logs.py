@@ -86,6 +86,8 @@ class Exit:
 
 @dataclass(frozen=True, slots=True)
 class _Entry:
+    """One log message, with its severity and, if known, its time."""
+
     text: str
     level: Literal["info", "error", "fatal"] = "info"
     at: float | None = None
@@ -110,7 +112,10 @@ async def fetch_logs(probe: ClusterProbe, node: Node, paths: Sequence[str], patt
 
 
 async def read_exit(probe: ClusterProbe, node: Node, program: str) -> Exit | None:
-    """Return the error that ended a program's last start. None if it is running, was stopped, or never ran."""
+    """Return the error with which a program exited after its latest start.
+
+    Return None if it is running, was stopped on purpose, or never ran.
+    """
     if any(process.name == program for process in await probe.processes(node)):
         return None
     logs = await fetch_logs(probe, node, LOGS[program])

@@ -1,4 +1,8 @@
-"""Checks of running processes, and that a service does not exit soon after its start."""
+"""Checks of running processes, and that a service does not exit soon after its start.
+
+A check is an assertion about the live cluster that decides whether a step of a lesson is done. A service is etcd,
+Patroni or PostgreSQL on a node, and a member is one node's part of the etcd or Patroni cluster.
+"""
 
 from __future__ import annotations
 
@@ -76,7 +80,10 @@ async def service(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
 
 
 def _check_age(name: str, node: Node, process: Process, detail: str, seconds: int = 0) -> tuple[bool, str]:
-    """Accept a process that is not ready yet once it has run for some seconds."""
+    """Return whether a service that is not ready yet passes the check anyway, and the message for the result.
+
+    It passes once its process has run for `seconds`, by default for the service's time in `STABLE_AFTER`.
+    """
     if process.age >= (seconds or STABLE_AFTER[name]):
         return True, f"{LABELS[name]} is running on {node.name}; {detail}"
     return False, f"{LABELS[name]} was started {process.age} s ago on {node.name}; {detail}"

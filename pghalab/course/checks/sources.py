@@ -1,4 +1,7 @@
-"""The network requests to etcd, Patroni and PostgreSQL that `ClusterProbe` makes for the checks."""
+"""The network requests to etcd, Patroni and PostgreSQL that `ClusterProbe` makes for the checks.
+
+A check is an assertion about the live cluster that must pass for a step of a lesson to be done.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ class ProbeSources:
         await self._connections.aclose()
 
     async def endpoint(self, node: Node) -> EtcdEndpoint:
-        """Return the status of a node's etcd member. Its flag `waits` is set until the cluster has had a quorum."""
+        """Return the status of a node's etcd member. Its field `waits` is true until etcd has had its first quorum."""
         return (await etcd.fetch_member(node))[0]
 
     async def members(self, node: Node) -> Sequence[EtcdMember]:

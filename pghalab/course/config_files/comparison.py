@@ -42,12 +42,14 @@ class ConfigDifference:
     """The difference makes the file invalid YAML."""
 
     def concerns(self, sections: Sequence[Key]) -> bool:
-        """Return whether the difference is within one of these sections, or in the key of a parent section."""
+        """Return whether the differing key is one of these sections, lies within one, or is a parent key of one."""
         return bool(self.key) and any(self.key[: len(section)] == section[: len(self.key)] for section in sections)
 
 
 @dataclass(frozen=True, slots=True)
 class _Line:
+    """A line of the file that is being compared."""
+
     number: int
     """The line's number in the file before any correction."""
     text: str
@@ -72,7 +74,7 @@ class _Trial:
 
 @dataclass(frozen=True, slots=True, order=True)
 class _Distance:
-    """How far a file is from the reference."""
+    """How far a file is from the reference: first the lines that a syntax error hides, then the differing values."""
 
     unread_lines: int = 0
     """The number of lines from the first syntax error to the end of the file."""
@@ -167,7 +169,7 @@ class _Comparison:
             yield from self._replace_line(texts, index, missing)
 
     def _insert_headings(self, texts: Sequence[str], missing: Sequence[int]) -> Iterator[_Trial]:
-        """Yield trials that put a missing heading above the first line of its section."""
+        """Yield trials that insert a missing section key, such as `postgresql:`, above its section's first line."""
         contents = list(map(_get_content, texts))
         expected_contents = list(map(_get_content, self._texts))
         for index in missing:

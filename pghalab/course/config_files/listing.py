@@ -38,7 +38,7 @@ def is_named_in_error(difference: ConfigDifference, error: str) -> bool:
 
 
 def _list_words(lines: Sequence[str]) -> set[str]:
-    """Return the parts of the values that are long enough to recognise."""
+    """Return the words in the values of these `key: value` lines that are long enough to look for in an error."""
     values = " ".join(line.split(": ", 1)[-1] for line in lines if not line.rstrip().endswith(":"))
     words = {word.rstrip("/") for word in re.split(r"https?://|[\s,='\"]", values)}
     return {word for word in words if len(word) >= _MIN_WORD_CHARACTERS}
@@ -134,7 +134,11 @@ def _list_written_secrets(lines: Sequence[str]) -> list[str]:
 
 
 def _may_have_password(difference: ConfigDifference, differences: Sequence[ConfigDifference]) -> bool:
-    """Return whether the user's lines stand where a password belongs, so that they must be redacted in any case."""
+    """Return whether a difference's lines in the current file may contain a password, whatever their keys are.
+
+    That is so if the known-good copy has a password there. For added lines, it is so if they are under
+    `authentication`, or if another difference concerns a password.
+    """
     if difference.expected:
         return _is_password(difference.expected[0])
     lacks_password = any(_is_password(line) for other in differences for line in other.expected)

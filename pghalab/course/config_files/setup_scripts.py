@@ -29,7 +29,10 @@ def _name_members(lab: Lab, *, aliases: bool) -> dict[str, str]:
 
 
 def render_etcd_yaml(lab: Lab, node: Node, *, aliases: bool = False) -> str:
-    """Return what `/etcdSetup.sh -y` writes; `aliases` is its option `-e`."""
+    """Return what `/etcdSetup.sh -y` writes.
+
+    `aliases` is its option `-e`, which names the etcd members `etcd1`, `etcd2` and so on, instead of after their nodes.
+    """
     members = _name_members(lab, aliases=aliases)
     hosts = members if aliases else {name: other.address for name, other in lab.nodes.items()}
     etcd_yaml, _, _ = _read_templates("etcdSetup.sh")

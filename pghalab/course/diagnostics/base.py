@@ -281,7 +281,7 @@ async def find_process_user(probe: ClusterProbe, node: Node, name: str) -> str:
 
 
 def list_hosts(probe: ClusterProbe, node: Node) -> tuple[str, ...]:
-    """Return the name, the alias and the address of a node."""
+    """Return the three ways to address a node: its name, its etcd alias such as `etcd1`, and its IP address."""
     return node.name, f"etcd{list(probe.lab.nodes).index(node.name) + 1}", node.address
 
 
@@ -391,7 +391,7 @@ TRACE_PATHS = (ETCD_YAML, ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, *LOGS["etcd"], *
 
 
 async def no_nodes(probe: ClusterProbe) -> Sequence[Node]:
-    """Return no nodes, so that the mistake is checked only for a step that lists it."""
+    """Return no nodes. A mistake with this node selection is checked only for a step that lists the mistake."""
     return []
 
 

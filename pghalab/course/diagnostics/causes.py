@@ -1,4 +1,8 @@
-"""Tell causes from their effects, so that each cause is reported once."""
+"""Tell causes from their effects, so that each cause is reported once.
+
+A mistake is a common error in the lab's setup that pghalab can detect. An alert is an observed problem of the cluster,
+such as a missing leader. Either can be the effect of a mistake.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ from pghalab.course.diagnostics.base import Detection, MistakeType
 
 
 class DetectedMistake(Protocol):
-    """A detected mistake, with or without its texts."""
+    """A mistake that was found in the lab, whether or not its messages for the user have been filled in yet."""
 
     @property
     def nodes(self) -> tuple[str, ...]:
@@ -19,7 +23,7 @@ class DetectedMistake(Protocol):
 
     @property
     def explains(self) -> tuple[str, ...]:
-        """The mistakes and alerts that follow from it."""
+        """The names of the mistakes and alerts that follow from it."""
 
 
 def find_unexplained(name: str, nodes: tuple[str, ...], causes: Iterable[DetectedMistake]) -> tuple[str, ...] | None:

@@ -2,6 +2,8 @@
 
 A file (etcd.yaml or patroni.yaml) has drifted if it differs from its reference, the last known-good copy. Drift is only
 a clue: it is shown beside a problem, and is never a problem itself.
+
+A diagnosis is the message about a detected mistake, with its evidence and its fix.
 """
 
 from __future__ import annotations
@@ -31,7 +33,7 @@ DifferenceFilter = Callable[[ConfigFile, ConfigDifference], bool]
 
 
 def show_all(file: ConfigFile, difference: ConfigDifference) -> bool:
-    """Accept every difference."""
+    """Return True. This is the default `DifferenceFilter`, which lets the user see every differing line."""
     return True
 
 
@@ -122,7 +124,7 @@ def describe_other_drift(causes: Sequence[Detection], drifts: Sequence[ConfigDri
 
 
 def _list_named_sections(drift: ConfigDrift, text: str) -> list[Key]:
-    """Return the keys of the differences within a section that a text names, such as pg_hba."""
+    """Return the key path of each differing setting whose name or subsection, such as `pg_hba`, occurs in `text`."""
     words = set(re.findall(r"[\w-]+", text))
     return [difference.key for difference in drift.differences if not words.isdisjoint(difference.key[1:])]
 

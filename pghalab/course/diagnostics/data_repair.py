@@ -18,10 +18,10 @@ _COMPARE = (
 
 
 async def describe_fresh_start(probe: ClusterProbe, node: Node, *, may_recreate: bool = False) -> str:
-    """Return the advice for restarting a server with an empty data directory, as a replica or as a new cluster.
+    """Return instructions for restarting a server with an empty data directory, as a replica or as a new cluster.
 
-    `may_recreate` means that the cluster in etcd is known to be unusable. The advice may then replace that cluster,
-    provided that no other server has data.
+    `may_recreate` means that the cluster in etcd is known to be unusable. The instructions can then replace that
+    cluster with a new one, provided that no other server has data.
     """
     situation = await result_or_unknown(read_start_context(probe))
     if situation is UNKNOWN or not situation.etcd_answers:

@@ -61,7 +61,10 @@ async def setting_misplaced(context: DiagnosisContext, *, of_postgres: bool) -> 
 
 
 async def rules_misplaced(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect a pg_hba list in the wrong section. No command is offered, because moving it would replace all rules."""
+    """Detect a pg_hba list in the wrong section.
+
+    The result suggests no command as a fix, because moving the list would replace all the rules that are in effect.
+    """
     misplaced = await _find_misplaced(context.probe)
     return [Symptom((), _describe_section(stray.key)) for stray, home in misplaced if home == _RULES]
 
@@ -87,7 +90,10 @@ def _describe_section(key: Key) -> str:
 
 
 def _format_change(probe: ClusterProbe, values: Mapping[Key, object]) -> str:
-    """Return the command that sets these keys, or opens the editor if no option can. None removes a key."""
+    """Return the `patronictl edit-config` command that sets these keys. The value None removes a key.
+
+    If `-s` and `-p` cannot express a key, or the command would show a secret, return the form that opens the editor.
+    """
     options = []
     for key, value in values.items():
         text = value if isinstance(value, str) and _PLAIN_TEXT.fullmatch(value) else json.dumps(value)

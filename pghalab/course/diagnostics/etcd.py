@@ -1,4 +1,8 @@
-"""Mistakes in starting etcd, in its data, and in its member list."""
+"""Mistakes in starting etcd, in its data, and in its member list.
+
+A detector returns None or no symptoms if its mistake is absent. Otherwise it can provide a *detail*, a text that is
+inserted into the message about the mistake. *Advice* is the instructions for the repair.
+"""
 
 from __future__ import annotations
 
@@ -114,7 +118,7 @@ async def lost_data(probe: ClusterProbe, node: Node) -> Symptom | None:
 
 
 async def lost_volumes(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect a node that has been a member of the running etcd, but has neither its data nor its configuration."""
+    """Detect a node whose volumes were lost: etcd lists it as a started member, but it has no data or etcd.yaml."""
     if await find_process_user(probe, node, "etcd"):
         return None
     if any([await probe.file(node, path) for path in (ETCD_YAML, ETCD_MEMBER_DIR, PATRONI_MARKER_PATH)]):

@@ -1,4 +1,4 @@
-"""The fix for a member of etcd whose data is lost, damaged or from another cluster."""
+"""Build the advice on how to replace an etcd member whose data is lost, damaged or from another cluster."""
 
 from __future__ import annotations
 
@@ -32,7 +32,10 @@ def find_member(probe: ClusterProbe, view: EtcdView, node: Node) -> EtcdMember |
 
 
 async def describe_replacement(probe: ClusterProbe, node: Node) -> str:
-    """Return the advice, with the remaining commands, for re-adding a node to etcd with an empty data directory."""
+    """Return the advice for re-adding a node to etcd with an empty data directory.
+
+    It leaves out the commands that are no longer needed, such as `member remove` if the member is already removed.
+    """
     view = await result_or_unknown(probe.etcd_view())
     if view is UNKNOWN or not view.has_quorum:
         return _NO_QUORUM

@@ -116,7 +116,7 @@ async def _has_created_cluster(
     *,
     has_data: bool,
 ) -> bool:
-    """Return whether the wrong lines are part of a new cluster that no other server has joined."""
+    """Return whether Patroni has bootstrapped a cluster from the wrong lines, and no other server has data yet."""
     is_alone = all(member.data == "empty" for member in situation.members if member.name != file.node.name)
     if not (is_alone and situation.etcd_answers and "initialize" in await probe.dcs()):
         return False

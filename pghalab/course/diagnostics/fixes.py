@@ -1,4 +1,4 @@
-"""The commands and sentences that several fixes share."""
+"""Shared commands and sentences for the advice that tells the user how to fix a detected mistake."""
 
 from __future__ import annotations
 

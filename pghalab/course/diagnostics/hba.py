@@ -1,4 +1,8 @@
-"""Mistakes in the pg_hba rules."""
+"""Detect common mistakes of learners in the pg_hba rules.
+
+Each function whose docstring begins with “Detect” returns the symptoms (affected nodes and evidence) of one mistake, or
+nothing if the mistake is absent.
+"""
 
 from __future__ import annotations
 
@@ -103,7 +107,7 @@ async def rules_outdated(probe: ClusterProbe, node: Node) -> Symptom | None:
 
 
 async def application_refused(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect that the servers refuse the sample application's login from its client node."""
+    """Detect that servers refuse the login of `bubba`, the course's application user, from the workload's node."""
     via = find_writer_node(context.probe.lab.nodes, len(context.probe.data_nodes())) or context.all_nodes[-1]
 
     async def try_login(probe: ClusterProbe, node: Node) -> Symptom | None:

@@ -1,5 +1,8 @@
 """Check a whole lab for common mistakes, whatever step is open.
 
+The lab is the set of containers with the cluster. A detector is a function that searches for one known mistake, and a
+diagnosis is a mistake that was found, with its evidence and fix.
+
 The result is shown by `pghalab doctor --lab` and `pghalab status`. It is merged with the alerts, the problems that the
 cluster monitor observes, so that an alert is omitted if a diagnosis explains it.
 """
@@ -128,9 +131,10 @@ async def diagnose_lab(
 ) -> LabDiagnosis:
     """Run all detectors on the lab in parallel, with a timeout of a few seconds.
 
-    `lessons` are the ids of the open lessons; mistakes that they cause on purpose are not reported. `shows` filters the
-    differences in configuration files. With `step_nodes`, the advice is worded for an open step about these nodes.
-    `conceals` omits the mistakes that would reveal the cause of an exercise's fault.
+    `lessons` are the ids of the lessons in progress; mistakes that they cause on purpose are not reported. `shows`
+    selects which differences between a configuration file and its last working copy are reported. `step_nodes` are the
+    nodes of the lesson step on the screen, if any; the advice is then worded for that step. `conceals` omits the
+    mistakes that would reveal the cause of an exercise's fault.
     """
     nodes = list(probe.lab.nodes.values())
     answers = await asyncio.gather(
@@ -205,7 +209,11 @@ async def _describe_unread_keys(probe: ClusterProbe) -> str:
 
 
 def _describe_failures(probe: ClusterProbe, detections: Sequence[Detection]) -> list[str]:
-    """Return a line for each program whose query failed, except for definite errors that are reported otherwise."""
+    """Return a line for each program whose query failed, except for definite errors that are reported otherwise.
+
+    An error is definite if it shows the program's state, like a refused connection. It is left out if it comes from
+    etcd, which then has an alert, or from a node on which a mistake was found.
+    """
     mistaken = {node for detection in detections if detection.mistake.severity != "notice" for node in detection.nodes}
     groups: dict[tuple[str, str], list[str]] = {}
     for (node, program), error in sorted(probe.failures.items()):
@@ -237,7 +245,7 @@ async def _detect_in_scope(name: str, probe: ClusterProbe, faulty: list[str]) ->
 
 
 def to_findings(lab_diagnosis: LabDiagnosis, alerts: Sequence[ClusterAlert]) -> list[DoctorFinding]:
-    """Return the doctor's findings about a lab, the most severe first: the mistakes, and the alerts without a cause.
+    """Return the findings for `pghalab doctor`, the most severe first: the mistakes, and the alerts that none explains.
 
     Mistakes with the same fix are one finding.
     """

@@ -1,7 +1,13 @@
-"""Stopped nodes, and mistakes in their hosts file, directories, configuration files and shells.
+"""Detect stopped nodes, and mistakes in their hosts file, directories, configuration files and shells.
 
 The course's script /etcdSetup.sh writes etcd.yaml and patroniVars, a file of shell variables from which
 /patroniSetup.sh writes patroni.yaml. ENDPOINTS is the environment variable with etcd's client addresses.
+
+NODELIST is the environment variable with the `name:address` pairs that /etcdSetup.sh reads. createRoles.sh is Patroni's
+post-bootstrap script. The etcd aliases are host names such as `etcd1`.
+
+A detector for one node returns a text with the evidence, which can be empty, or None if the mistake is absent. A
+detector for all nodes returns a list of symptoms, which is empty if the mistake is absent.
 """
 
 from __future__ import annotations
@@ -71,7 +77,7 @@ async def node_stopped(context: DiagnosisContext) -> Sequence[Symptom]:
 
 
 async def nodes_outdated(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect nodes that were created from an image of another release."""
+    """Detect nodes that were created from the container image of another release of pghalab."""
     names = tuple(container.name for container in await context.probe.containers() if container.outdated)
     return [Symptom(names)] if names else []
 
@@ -302,7 +308,11 @@ _TRACES = {"etcd": {*LOGS["etcd"], ETCD_MEMBER_DIR}, "patroni": {*LOGS["patroni"
 def started_elsewhere(
     service: Literal["etcd", "patroni"], intended: Callable[[DiagnosisContext], Sequence[Node]]
 ) -> Detector:
-    """Return a detector for a service that was started on a higher-numbered node instead of the `intended` nodes."""
+    """Return a detector for a service that the learner started on the wrong node.
+
+    It reports the mistake if the service has never run on some of the `intended` nodes, but has run on a node with a
+    higher number than those.
+    """
 
     async def detect(context: DiagnosisContext) -> Sequence[Symptom]:
         nodes = list(context.all_nodes)

@@ -1,4 +1,8 @@
-"""Mistakes in starting Patroni, and replicas that cannot follow."""
+"""Detect mistakes in starting Patroni, and replicas that cannot follow the leader.
+
+A detector returns a `Symptom` if it finds its mistake. A symptom has the affected nodes, and a `detail` that is
+inserted into the message for the user. The step's nodes are those that the current step of the lesson is about.
+"""
 
 from __future__ import annotations
 

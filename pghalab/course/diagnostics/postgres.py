@@ -1,6 +1,9 @@
 """Detect faults of a running PostgreSQL server: split brain, hangs, failing WAL archiving and unused slots.
 
 This module also checks where the writer is running, the sample workload with which lessons measure write outages.
+
+A detector returns None or no symptoms if its fault is absent. Otherwise it provides the *detail*, a text that is
+inserted into the message about the fault. Some also provide *advice*, the instructions for the repair.
 """
 
 from __future__ import annotations
@@ -50,7 +53,8 @@ done 2> /dev/null; true"""
 async def writes_beside_leader(probe: ClusterProbe, node: Node) -> str | None:
     """Detect a server that accepts writes without the leader key, while another one does too.
 
-    The detail is the other server and the changed tables. Without a leader, any of the servers may lose its rows.
+    The detail is the other server and the changed tables. If the cluster has no leader, every server that accepts
+    writes beside another one is reported, because any of them may lose its rows.
     """
     leader = (await probe.dcs()).get("leader", "")
     if leader == node.name or not await _accepts_writes(probe, node):
@@ -218,7 +222,10 @@ async def writer_missing(probe: ClusterProbe, node: Node) -> str | None:
 
 
 async def writer_elsewhere(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that the writer is running on the wrong node; the detail is the node on which it belongs."""
+    """Detect that the writer is running on another node than the one that the lab assigns to it.
+
+    The detail is the name of the assigned node.
+    """
     home = _find_workload_node(probe)
     return home.name if home is not None and await _runs_writer(probe, node) else None
 

@@ -76,7 +76,7 @@ async def find_refusing_host(probe: ClusterProbe, node: Node) -> str:
 
 
 async def is_locked_out(probe: ClusterProbe, node: Node) -> bool:
-    """Return whether Patroni would rewind a server now, if the leader accepted the login."""
+    """Return whether only the leader's refusal of the login keeps Patroni from rewinding this server."""
     if not await find_process_user(probe, node, "patroni") or await is_working(probe, node, "patroni"):
         return False
     host = await find_refusing_host(probe, node)
@@ -104,7 +104,7 @@ async def _has_bootstrap_rules(probe: ClusterProbe) -> bool:
 
 
 async def rewind_refused(probe: ClusterProbe, node: Node) -> Symptom | None:
-    """Detect a server whose login for pg_rewind was refused; the detail is the leader's name."""
+    """Detect a server whose login for pg_rewind was refused. The result's `detail` is the leader's name."""
     if not await is_locked_out(probe, node):
         return None
     leader = await probe.leader()

@@ -80,7 +80,7 @@ async def _read_failed_start(probe: ClusterProbe, node: Node) -> str:
 
 
 async def find_file_fix(probe: ClusterProbe, node: Node, error: str) -> str:
-    """Return the command for an error about a file of this node; empty if the cause is not certain."""
+    """Return advice with a shell command for a PostgreSQL error about a file; empty if the cause is not certain."""
     for pattern, command in _FILE_FIXES:
         if match := re.search(pattern, error):
             return f"Run this as root on {node.name}: {command} {shlex.quote(posixpath.join(PGDATA, match[1]))}"

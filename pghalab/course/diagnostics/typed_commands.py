@@ -1,4 +1,7 @@
-"""Mistakes in typed commands that show in the command itself or in its output."""
+"""Mistakes in typed commands that show in the command itself or in its output.
+
+A diagnosis describes one such mistake and its fix.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,10 @@ _LABELS = {**LABELS, "postgresql": "PostgreSQL", "pgbouncer": "PgBouncer", "hapr
 
 
 def get_node_role(node: str, nodes: Sequence[str], data_nodes: int) -> Role:
-    """Return what the lessons run on a node besides etcd; the first `data_nodes` of `nodes` are servers."""
+    """Return what the lessons use a node for besides etcd: `server` (PostgreSQL), `proxy` or `client`.
+
+    The first `data_nodes` of `nodes` are servers. Of the others, the last one is the proxy.
+    """
     if node not in nodes[data_nodes:]:
         return "server"
     return "proxy" if node == nodes[-1] else "client"

@@ -33,7 +33,7 @@ class Typo:
     expected: str
 
     def to_diagnosis(self, node: str) -> Diagnosis:
-        """Return the line with marks below the word."""
+        """Return the report of this typo for the user: the typed line, with `^` marks below the mistyped word."""
         end = self.column + len(self.word)
         start = min(self.column, max(0, end - MAX_SHOWN_CHARACTERS + 2))
         before = "…" * bool(start) + self.line[start : self.column]
@@ -45,7 +45,10 @@ class Typo:
 
 
 def find_typo(typed: str, expected: str) -> Typo | None:
-    """Return the first near miss of a word in `expected`; None if there is none, or if the commands are unrelated."""
+    """Return the first typed word that is spelled almost like a word of the lesson's command, `expected`.
+
+    Return None if there is none, or if the two commands are unrelated.
+    """
     if len(typed) > MAX_COMMAND_CHARACTERS:
         return None
     words = _WORD.findall(typed)
@@ -69,7 +72,8 @@ def find_typo(typed: str, expected: str) -> Typo | None:
 def find_uncorrected_typo(commands: Sequence[str], expected: str) -> tuple[int, Typo] | None:
     """Return the latest typo in a series of commands that no later one has corrected, with its command's index.
 
-    A word counts only where it first appears. A later command may need it to remove what the typo has created.
+    A mistyped word is reported only for the first command that has it. A later command may repeat it on purpose, for
+    example to delete a file that was created under the mistyped name.
     """
     first_typos: dict[str, tuple[int, Typo]] = {}
     for index, command in enumerate(commands):

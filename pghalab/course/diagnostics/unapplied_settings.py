@@ -233,7 +233,10 @@ async def reload_failed(probe: ClusterProbe, node: Node) -> Symptom | None:
 
 
 async def edit_not_loaded(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect an edit that the running program has not loaded, unless etcd.yaml is back at its known-good content."""
+    """Detect an edit of a configuration file that the running program has not loaded.
+
+    An etcd.yaml is not reported if its content is again that of its reference, the last copy that worked.
+    """
     found = []
     for file in await read_config_files(context.probe):
         if file.text is None or file.reference is None:

@@ -1,4 +1,8 @@
-"""Reasons why a leader that runs accepts no writes."""
+"""Reasons why a leader that runs accepts no writes.
+
+A function that detects a mistake returns None or an empty sequence if the mistake is absent. The detail of a result is
+the text that fills `{detail}` in the message about that mistake.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +51,10 @@ select 'ALTER SYSTEM' from pg_file_settings
 
 
 async def _read_leader_role(probe: ClusterProbe) -> tuple[Node, ServerRole | None]:
-    """Return the leader, and its role if it is a primary; raises LabError."""
+    """Return the leader's node and the role that its PostgreSQL reports; raises LabError.
+
+    The role is None unless the server is a primary.
+    """
     leader = await probe.leader()
     rows = await probe.query(leader, ROLE_QUERY)
     role = parse_role(rows[0]) if rows else None

@@ -1,7 +1,8 @@
 """Find out from a journal which steps were done, and by which commands.
 
-A step is done when the console has found it done, never because a command has succeeded. The journal stores each typed
-command under the step that was open, so most of them are not the command of that step.
+The journal is a lab's persistent log of commands and results. A step is done when the console has found it done, never
+because a command has succeeded. The journal stores each typed command under the step that was open, so most of them are
+not the command of that step.
 
 A verdict is the journal's record that the console checked a step and found it done or not done. A run is one command
 with its result.
@@ -27,7 +28,7 @@ MAX_CANDIDATES = 40
 
 @dataclass(frozen=True, slots=True)
 class StepAttempt:
-    """An attempt at a step, with its result."""
+    """One try at a step: whether it ended with the step done, and the commands that belong to it."""
 
     step: str
     """The present id of the step."""
@@ -53,7 +54,7 @@ def choose_attempts(attempts: Iterable[StepAttempt]) -> dict[str, StepAttempt]:
 
 
 def is_lesson_command(step: Step, names: LabNames, text: str) -> bool:
-    """Return whether a command is that of the lesson, with any values for its placeholders."""
+    """Return whether `text` is the command that the lesson gives for this step, with any values for placeholders."""
     command = names.adapt_command(step.kind.target.command)
     words = " ".join(split_command(text))
     for form in {command, step.kind.to_shell_command(command)}:

@@ -209,7 +209,7 @@ MAX_MOMENTS = 200_000
 
 
 class _Track:
-    """The lines of one source, and the indexes of the complete states."""
+    """The lines of `lab.jsonl` for one source, with their times and the indexes of those that have a complete state."""
 
     def __init__(self) -> None:
         self.times: list[float] = []

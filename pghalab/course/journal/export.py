@@ -1,4 +1,7 @@
-"""Select the part of a journal to export, and export it as JSON."""
+"""Select the part of a journal to export, and export it as JSON.
+
+The journal is a lab's log of the commands that ran (runs), the user's answers and the events of the cluster.
+"""
 
 from __future__ import annotations
 
@@ -85,7 +88,7 @@ class JournalExport:
         return [entry for entry in self.entries if isinstance(entry, ClusterEvent)]
 
     def step(self, step: str) -> Step | None:
-        """Return the step with this id or alias, or None if the course does not have it."""
+        """Return the step with this id, or former id (alias); None if the course does not have it."""
         try:
             return self.course.step(step)
         except KeyError:
@@ -128,7 +131,7 @@ class JournalExport:
         return command_pattern(step, self.names).fullmatch(run.command) is not None
 
     def names_a_member(self, run: Run) -> bool:
-        """Return whether the lesson has a placeholder for a member, such as the leader, in the command."""
+        """Return whether a run's step has a placeholder for a member, such as the leader, in its command or node."""
         step = self.step(run.step)
         return step is not None and has_member_placeholder(step.kind.target.node, step.kind.target.command)
 
@@ -137,7 +140,7 @@ class JournalExport:
         return read_output(self.journal, run, self.secrets)
 
     def join_outputs(self, lines: Iterable[Run]) -> str:
-        """Return the output of a command that may have been typed in several lines."""
+        """Return the joined outputs of several runs, which are the separately typed lines of one command."""
         return "\n".join(filter(None, map(self.output, lines)))
 
     def describe_check(self, result: CheckResult) -> str:
@@ -171,7 +174,7 @@ def select_entries(
     whole: bool = False,
     rehearsals: bool = False,
 ) -> JournalExport:
-    """Select the entries of the current nodes, or of all earlier ones too if `whole`.
+    """Select the journal's entries since the lab's nodes were last created, or all entries if `whole`.
 
     `since` and `until` are lessons or times and are included; raises LabError if they are neither. Commands from
     rehearsals are only included with `rehearsals`.
@@ -226,7 +229,7 @@ def _time_of(place: RangeBoundary, entries: Sequence[JournalEntry], otherwise: f
 
 
 def _describe_gaps(gaps: Sequence[JournalGap], begin: float, end: float) -> Iterable[str]:
-    """Yield a sentence for each gap between two times."""
+    """Yield sentences about the damaged or unreadable parts of the journal between the times `begin` and `end`."""
     damaged: Counter[str] = Counter()
     for gap in gaps:
         if gap.until < begin or gap.since > end:

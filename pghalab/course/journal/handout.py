@@ -1,4 +1,8 @@
-"""Export a journal as an HTML handout: the lessons that were begun, with the user's commands, outputs and answers."""
+"""Export a journal as an HTML handout: the lessons that were begun, with the user's commands, outputs and answers.
+
+The journal is the lab's history of commands and their output. An estimate is a number that a lesson asks the user to
+guess before a later step measures it. A prediction question is a multiple-choice question about a later step's result.
+"""
 
 from __future__ import annotations
 
@@ -166,7 +170,7 @@ class _Handout:
         return attempt is not None and attempt.done and not attempt.prepares
 
     def _describe(self) -> str:
-        """Describe when and on what the user worked."""
+        """Return a sentence with the lab's name, the dates of the journal, and the versions of the lab's programs."""
         entries = self._export.entries
         versions = self._export.versions
         days = dict.fromkeys(format_time(entry.at, "%Y-%m-%d") for entry in (entries[0], entries[-1]))
@@ -195,7 +199,7 @@ class _Handout:
             yield self._prose(step.after)
 
     def _render_attempt(self, step: Step, attempt: StepAttempt | None) -> Iterator[str]:
-        """Yield what the user did in a step, and the lesson's command unless that has done the step."""
+        """Yield what the user did in a step, and then the lesson's command unless running it completed the step."""
         if attempt is None or (attempt.prepares and not attempt.done):
             typed = step.id in self._typed_in
             yield _mark("Not done: no command that you typed completed this step" if typed else "Not run")
@@ -301,7 +305,7 @@ class _Handout:
         return [self._predict(step.id, step.kind) for step in lesson.steps if isinstance(step.kind, EstimateStep)]
 
     def _predict(self, step: str, question: EstimateStep) -> Prediction:
-        """Return the estimate with the measured value."""
+        """Return the user's estimate for a step, together with the value that the lab measured."""
         measured = find_measurement(self._export.course.lesson_of(step), question, self._get_output)
         return Prediction(step, question, self._estimates.get(step), measured)
 

@@ -38,7 +38,7 @@ MAX_DIFFERENCES = 20
 @wire_name("Answered")
 @dataclass(frozen=True, slots=True)
 class Answered:
-    """A question was answered with this choice, counted from 0."""
+    """The user answered a step's multiple-choice question; `choice` is counted from 0."""
 
     step: str
     choice: int
@@ -48,7 +48,7 @@ class Answered:
 @wire_name("Estimated")
 @dataclass(frozen=True, slots=True)
 class Estimated:
-    """A number was estimated."""
+    """The user guessed the number that a step asks for, such as the length of an outage."""
 
     step: str
     value: float
@@ -121,7 +121,7 @@ class Journal:
             self._write(self.commands_file, {**to_tagged_json(event), **mark}, time.time())
 
     def record(self, cluster: ClusterState, change: Change) -> None:
-        """Add a change that the cluster monitor reports, if it is relevant."""
+        """Add a cluster event, or a polled state that is worth storing, to the file of cluster states."""
         if self.read_only or change is None:
             return
         if isinstance(change, ClusterEvent):

@@ -1,4 +1,8 @@
-"""Read commands, outputs and results back from a journal."""
+"""Read commands, outputs and results back from a journal.
+
+The journal is the on-disk log of a lab (set of containers). One file records the commands and the user's answers in
+lessons. Another records the cluster's events and the state of each source: the nodes, etcd, Patroni and the workload.
+"""
 
 from __future__ import annotations
 
@@ -51,7 +55,7 @@ _OTHER_STATES = re.compile(rb'\{"at": [\d.]+, "event": "Cluster(?:Stood|Moved)",
 
 @dataclass(frozen=True, slots=True)
 class GivenAnswer:
-    """An answer to a question."""
+    """The choice that the user selected in a lesson's multiple-choice question, and whether it was right."""
 
     at: float
     step: str
@@ -61,7 +65,7 @@ class GivenAnswer:
 
 @dataclass(frozen=True, slots=True)
 class GivenEstimate:
-    """An estimated number."""
+    """The number that the user guessed when a lesson asked for one, such as the duration of a failover."""
 
     at: float
     step: str
@@ -70,7 +74,7 @@ class GivenEstimate:
 
 @dataclass(frozen=True, slots=True)
 class LabCommandRun:
-    """A lab command, such as Restart, that was run."""
+    """A run of a lab command: an operation on the whole lab, such as Restart."""
 
     at: float
     title: str
@@ -125,7 +129,7 @@ class _NewestEntries(deque[JournalEntry]):
 
 
 def read_journal(journal: Journal, max_entries: int = MAX_ENTRIES) -> JournalContent:
-    """Read the newest commands and events of a journal, at most `max_entries` of each, without unknown ones."""
+    """Read the newest commands and events, at most `max_entries` of each. Entries of unknown types are skipped."""
     gaps: list[JournalGap] = []
     commands = _NewestEntries(maxlen=max_entries)
     events = _NewestEntries(maxlen=max_entries)
@@ -142,7 +146,11 @@ def read_journal(journal: Journal, max_entries: int = MAX_ENTRIES) -> JournalCon
 
 
 def _keep_typed_order(entries: Iterable[JournalEntry]) -> None:
-    """Keep pasted lines in their order. The start of a typed command is computed, so it is not exact."""
+    """Adjust the start times of commands typed in a shell, so that sorting by time keeps their order.
+
+    These times are computed, not observed. A line of a multi-line paste can therefore seem to start shortly before the
+    previous line.
+    """
     typed = (entry for entry in entries if isinstance(entry, Run) and entry.typed)
     for earlier, later in pairwise(typed):
         if earlier.at - START_TOLERANCE_SECONDS < later.at < earlier.at:
@@ -282,7 +290,7 @@ def _add_entry(
 
 
 def read_output(journal: Journal, run: Run, secrets: Secrets) -> str:
-    """Return the output of a command, clean and without secrets, or an empty string if it has no readable log.
+    """Return the output of a command without escape sequences and secrets; empty if it has no readable log.
 
     The middle of a long output is replaced by a note.
     """
@@ -392,7 +400,11 @@ def _find_first_time(newest: Iterable[bytes]) -> float:
 
 
 def _read_base_states(recent: Iterable[bytes], earlier: Iterator[bytes]) -> list[bytes]:
-    """Return the earlier lines that are needed to compute the state of each source, newest first."""
+    """Return the earlier lines that are needed to compute the state of each source, newest first.
+
+    A line has either a source's full state or only its changes. If a source's oldest line in `recent` is not a full
+    state, its lines in `earlier` are needed, back to the last full state.
+    """
     oldest = {match[2]: match[1] for line in recent if (match := _STATE.match(line))}
     incomplete = {source.encode() for source in SOURCES if oldest.get(source.encode()) != b"ClusterStood"}
     if b"writes" not in oldest:

@@ -1,4 +1,8 @@
-"""Append-only files of JSON lines and logs, with a limited size and age."""
+"""Append-only files of JSON lines and logs, with a limited size and age.
+
+They make up a lab's journal, the persistent log of its commands, their results and its cluster's states. An entry is
+one line of JSON.
+"""
 
 from __future__ import annotations
 
@@ -263,7 +267,7 @@ MAX_TOTAL_LOG_BYTES = 200_000_000
 
 
 class LogFile:
-    """A file with the output of one run, without secrets. If it reaches its limit, its last line says so."""
+    """A file with the output of one run of a step, without secrets. If it reaches its limit, its last line says so."""
 
     def __init__(self, path: Path, limit: int = MAX_LOG_BYTES, secrets: Secrets | None = None) -> None:
         self.path = path

@@ -64,7 +64,7 @@ class OutputLine:
 
     @property
     def table(self) -> str:
-        """The kind of table, if it is a known one."""
+        """The kind of the line's table: `etcd` (endpoints), `members` (of etcd) or `patroni`; else empty."""
         return _TABLES.get(self.columns[0], "") if self.columns else ""
 
     @property
@@ -150,7 +150,7 @@ class _Comparer:
     # Alignment
 
     def _get_key(self, line: OutputLine) -> tuple[str, str]:
-        """Return the kind of a line, and a text that is the same for lines that match."""
+        """Return the kind of a line, such as `row` or `text`, and a text that is the same for lines that match."""
         if line.cells:
             # If a step's rules allow other node names, Patroni's members are matched by position.
             types = self._rules.types(line.text, line.columns[0]) if line.table == "patroni" else AUTOMATIC
@@ -165,7 +165,10 @@ class _Comparer:
         return "text", line.section + self._mask(text, self._rules.types(text)).shape
 
     def _sort(self, expected: Sequence[OutputLine], printed: Sequence[OutputLine]) -> Sequence[OutputLine]:
-        """Reorder the printed lines whose order is free, so that they follow the order of the expected ones."""
+        """Reorder the printed lines that may appear in any order, so that they follow the expected ones.
+
+        These are the rows of etcdctl's tables, or all lines if the step's rules allow any order.
+        """
         free = [n for n, line in enumerate(printed) if self._rules.any_order or line.table in ("etcd", "members")]
         places: dict[tuple[str, str], list[int]] = {}
         for place, line in enumerate(expected):

@@ -1,4 +1,7 @@
-"""Explain why a line of a step's output differs from the expected one, for example because a node is down."""
+"""Explain why a line of a step's output differs from the expected one, for example because a node is down.
+
+A row (`DiffRow`) pairs a printed line with the expected line. For a table, it also lists the cells that differ.
+"""
 
 from __future__ import annotations
 
@@ -73,7 +76,7 @@ def _explain_node(row: DiffRow, name: str, nodes: Sequence[NodeHealth]) -> Itera
 
 
 def _explain_cells(row: DiffRow, name: str) -> Iterator[str]:
-    """Explain the role and state of a member."""
+    """Explain a differing role, state or error in the table of Patroni's or etcd's members."""
     for difference in row.differences:
         if difference.column in ("Role", "IS LEADER") and not difference.type:
             if difference.expected in ("Leader", "true"):
@@ -111,7 +114,7 @@ def _quote(text: str) -> str:
 
 
 def _explain_value(row: DiffRow) -> Iterator[str]:
-    """Explain a value that may differ."""
+    """Explain a differing timeline or replication lag, both of which also vary in a healthy cluster."""
     for difference in row.differences:
         if difference.column == "TL" and difference.printed:
             yield "the timeline increases with each failover or switchover"

@@ -1,4 +1,8 @@
-"""The result of comparing an output with the expected one."""
+"""The result of comparing an output with the expected one.
+
+A difference is *allowed* if the value may vary between labs, like a timestamp, or if the step's rules permit it. These
+rules can also make a whole line *optional*. Each line gets a verdict, such as `same`, `allowed` or `differs`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Find values that may differ in an output, and read a lesson's `match` rules about them.
+"""Read a lesson's `match` rules, which define how a command's output may differ from the expected output.
+
+Values such as node names, addresses and numbers are recognized by their type, and can be replaced by placeholders
+before the two outputs are compared. The rules have these forms:
 
 match:
   - typed node, address                     values of these types may differ
@@ -143,7 +146,7 @@ class MatchRules:
     more_columns: bool = False
 
     def adapt_to(self, names: LabNames) -> MatchRules:
-        """Return the rules with the names of a lab."""
+        """Return the rules with the lesson's node names and IP addresses replaced by those of the user's nodes."""
         # `LabNames` only replaces complete addresses, but a rule may have the beginning of one.
         lesson_prefix = f"{LabNames().subnet}."
         rules = []

@@ -46,7 +46,7 @@ def list_answer_files(course_folder: Path) -> list[Path]:
 
 
 def load_answer(path: Path, course: Course, report: ReportError = raise_error) -> Answer | None:
-    """Parse an answer file; return None if it has no front matter, like an author's notes on the solutions.
+    """Parse an answer file; return None for a file without front matter, which is not a help article.
 
     The callback `report` gets each recoverable error. If it does not raise, parsing continues without the invalid
     value. Raises LessonError, OSError or UnusableFile.
@@ -125,7 +125,7 @@ def _insert_command(course: Course, line: str, number: int, names: dict[str, str
 def add_answers_to_steps(course: Course) -> Course:
     """Return the course with the answers that a step names appended to that step's text.
 
-    Inherited lessons are not changed.
+    Lessons that the course inherits from the built-in course are not changed.
     """
 
     def add(step: Step) -> Step:

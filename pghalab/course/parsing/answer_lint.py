@@ -1,6 +1,7 @@
 """Lint a course's answers, its help articles: their commands must be tested, and must fit any cluster.
 
-A command counts as tested if a step of the course runs it, or if `tested_by` names its test.
+A command counts as tested if a step of the course runs it, or if the answer's key `tested_by` maps the command's first
+words to a test that runs it.
 """
 
 from __future__ import annotations
@@ -32,7 +33,8 @@ _PROGRAM: Final = re.compile(r"^(?:sudo )?([a-z][\w.-]*) ", re.MULTILINE)
 def check_answers(course: Course) -> Iterator[Problem]:
     """Yield the problems of a course's answers, of the steps that show them, and of its cheat sheet.
 
-    Inherited answers are not checked.
+    The cheat sheet is the list of commands under `sheet` in `course.yaml`. Answers that the course inherits from
+    another course are not checked.
     """
     answers = [answer for answer in course.answers if get_course_id(answer.id) == course.definition.id]
     for answer in answers:
@@ -101,7 +103,7 @@ def _check_commands(answer: Answer, proven: Sequence[list[str]], programs: set[s
 
 
 def _list_written_commands(answer: Answer, programs: set[str]) -> Iterator[str]:
-    """Yield the commands that an answer spells out instead of quoting a step.
+    """Yield the commands that an answer spells out rather than includes by a reference to a step.
 
     Inline code counts as a command if it begins with one of `programs`, or with a key of `tested_by`.
     """

@@ -1,6 +1,9 @@
 """Parse the directory of a course: `course.yaml`, the lessons, and the answers (help articles).
 
 A course that extends the built-in one is merged with it here.
+
+A lesson is a Markdown file, and each of its sections is a step. A cheat sheet is the list of the course's commands that
+a user can export.
 """
 
 from __future__ import annotations
@@ -178,7 +181,10 @@ def _to_problem(path: Path, error: LessonError | OSError | UnusableFile) -> Prob
 
 
 def _apply_definition(lesson: Lesson, definition: CourseDefinition, report: ReportError) -> Lesson:
-    """Return a lesson with the course's default part and credit, and report a part or widget that is not declared."""
+    """Return a lesson with the defaults of `course.yaml` for its part (chapter) and its credit (attribution).
+
+    A part or a widget that `course.yaml` does not declare is reported as an error.
+    """
     part = lesson.part or next(iter(definition.parts), "")
     if part and part not in definition.parts:
         names = ", ".join(definition.parts)
@@ -283,7 +289,10 @@ def _arrange(lessons: Sequence[Lesson], definition: CourseDefinition, problems: 
 
 
 def _qualify_lesson(lesson: Lesson, definition: CourseDefinition, qualify: Callable[[str], str], offset: int) -> Lesson:
-    """Return a lesson with fully qualified ids for itself, its steps and their references, renumbered by `offset`."""
+    """Return a lesson with `offset` added to its number, and with the course's id as a prefix of its ids.
+
+    That applies to the ids of the lesson and its steps, and to the ids that they refer to, as in `needs`.
+    """
 
     def qualify_all(names: Iterable[str]) -> tuple[str, ...]:
         return tuple(map(qualify, names))

@@ -11,9 +11,10 @@ _DIFFERS = "Open it on a new lab: pghalab --lab NAME"
 
 
 def fit_settings(settings: LabSettings, course: CourseDefinition) -> LabSettings:
-    """Return the settings of a new lab as the course needs them; an existing lab with other settings gets a notice.
+    """Return the lab's settings, adapted to the course if the lab is new; raises LabError for invalid values.
 
-    Raises LabError for invalid values.
+    An existing lab keeps its settings. If it has too few nodes or lacks packages, a warning for the user is added to
+    their `notices`.
     """
     if settings.origin == "defaults":
         repository, _, tag = DEFAULT_IMAGE.partition(":")

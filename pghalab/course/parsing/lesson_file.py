@@ -1,6 +1,7 @@
 """Parse a lesson file: its front matter, and a step for each `##` section.
 
-A *night* is a lesson that is played as an on-call incident exercise, and ends with a debrief.
+A *night* is a lesson that is played as an on-call incident exercise. It ends with a debrief, a report that comments on
+what the player did. A check is an assertion about the cluster.
 """
 
 from __future__ import annotations
@@ -277,7 +278,7 @@ def _read_end(front: LocatedMapping, lesson: Lesson, sections: Sequence[Section]
 def _read_debrief_patterns(front: LocatedMapping, lesson: Lesson) -> Mapping[str, str]:
     """Return `moments`: regular expressions for the player's commands, each with the debrief's comment on a match.
 
-    A lesson with this key is a night, and must have exactly five steps.
+    A lesson with this key is a night, and must have exactly five steps, one for each step field of `Night`.
     """
     moments = front.data.get("moments") or {}
     if not isinstance(moments, dict) or not all(isinstance(text, str) for text in (*moments, *moments.values())):

@@ -1,4 +1,8 @@
-"""Lint a course: find the errors that parsing alone does not detect, such as unknown checks and broken references."""
+"""Lint a course: find the errors that parsing alone does not detect, such as unknown checks and broken references.
+
+Words in backticks, such as `keeps`, are mostly keys in a lesson file; docs/course-reference.md describes them. A check
+is an assertion about the live cluster, and a placeholder is a name such as `{{leader}}` that pghalab fills in.
+"""
 
 from __future__ import annotations
 
@@ -182,7 +186,7 @@ def find_blocking_errors(lesson: Lesson, definition: CourseDefinition) -> Iterat
 
 
 def _check_plain_commands(lesson: Lesson) -> Iterator[tuple[int, str]]:
-    """Check that the lesson shows only commands that a DBA would type."""
+    """Check that the commands which the learner sees are single commands as a DBA would type them, not scripts."""
     allows_ssh = lesson.number in SSH_LESSONS
     for step in lesson.steps:
         command = step.kind.target.command
@@ -245,7 +249,10 @@ def _check_repeats(lesson: Lesson, course: Course) -> Iterator[tuple[int, str]]:
 
 
 def _check_estimates(lesson: Lesson) -> Iterator[tuple[int, str]]:
-    """Check that a later step measures each estimate. Without a measured value, the lesson is still usable."""
+    """Check that a later step measures each number that the learner is asked to estimate.
+
+    Without a measured value, the lesson is still usable.
+    """
     if lesson.has_unread_steps:
         return
     for number, step in enumerate(lesson.steps):
@@ -272,7 +279,10 @@ def _check_estimate(estimate: EstimateStep, later: Sequence[Step]) -> Iterator[s
 
 
 def _check_node_files(course: Course) -> Iterator[Problem]:
-    """Report files for the nodes that are not copied: links, and all of them if they are too large."""
+    """Report the course's files that are meant for the nodes, but would not be copied there.
+
+    Symbolic links are never copied, and no file is copied if their total size exceeds `MAX_TOTAL_BYTES`.
+    """
     folder = course.definition.path.parent
     for path in (folder / FOLDER, *(folder / FOLDER).rglob("*")):
         if path.is_symlink() and not is_junk_file(path):
@@ -304,7 +314,10 @@ def _check_needs(
 
 
 def _suggest_id(name: str, ids: Collection[str]) -> str:
-    """Return the end of a message about an unknown id, with the ids as the files have them."""
+    """Return the end of a message about an unknown id, which suggests a similar one of `ids`.
+
+    The suggestion is spelled as in the lesson files, without the prefix that pghalab adds to an id.
+    """
     return suggest(to_local_id(name), map(to_local_id, ids))
 
 
@@ -325,7 +338,10 @@ def _check_order(lesson: Lesson, order: dict[str, int], *, ids_known: bool) -> I
 
 
 def _check_aliases(lesson: Lesson, ids: Container[str], taken: dict[str, str]) -> Iterator[tuple[int, str]]:
-    """Check that aliases are unique. `taken` maps the aliases of earlier lessons to their steps, and is updated."""
+    """Check that aliases, the ids that a step had in earlier releases, are unique.
+
+    `taken` maps the aliases of earlier lessons to their steps, and is updated.
+    """
     for step in lesson.steps:
         for alias in step.aliases:
             if alias in ids:
@@ -336,7 +352,7 @@ def _check_aliases(lesson: Lesson, ids: Container[str], taken: dict[str, str]) -
 
 
 def _check_notes(lesson: Lesson) -> Iterator[tuple[int, str]]:
-    """Check that the presenter's notes cover the opening, common questions and enough steps."""
+    """Check that the presenter's notes cover the lesson's first step, enough other steps, and a common question."""
     if "notes" in lesson.unread_step_keys:
         return
     noted = [step for step in lesson.steps if step.notes]
@@ -363,7 +379,10 @@ def _find_missing_goals(lesson: Lesson) -> Iterator[tuple[int, str]]:
 
 
 def _check_output(step: Step) -> Iterator[str]:
-    """Check `expect` and the keys that depend on it. These problems do not keep the lesson from running."""
+    """Check a step's expected output, `expect`, and the keys that depend on it: `silent`, `mark` and `match`.
+
+    These problems do not keep the lesson from running.
+    """
     if "expect" in step.unread_keys:
         return
     if step.kind.target.command and not step.expect and not step.silent:
@@ -380,7 +399,10 @@ def _check_output(step: Step) -> Iterator[str]:
 
 
 def find_unused_rules(expected: str, rules: MatchRules) -> list[str]:
-    """Return a message for each `match` rule that applies to no line, column or value of the expected output."""
+    """Return a message for each `match` rule that applies to no line, column or value of the expected output.
+
+    Such a rule controls how a part of the actual output is compared with the expected output.
+    """
     lines = expected.split("\n")
     columns = {column for line in parse_lines(lines) for column in line.columns}
     return [words for rule in rules.all if (words := _explain_unused(rule, lines, columns))]
@@ -402,7 +424,7 @@ def _explain_unused(rule: MatchRule, lines: list[str], columns: set[str]) -> str
 
 
 def _check_definition(definition: CourseDefinition) -> Iterator[tuple[int, str]]:
-    """Check the diagnoses that a course defines."""
+    """Check the course's own diagnoses, its detectors for mistakes: each needs an unused name and valid checks."""
     for name, spec in definition.diagnoses.items():
         if name in MISTAKES:
             yield spec.line, f"`diagnoses`: pghalab has a diagnosis `{name}` already; choose another name"

@@ -16,7 +16,7 @@ _LIKE_PLACEHOLDER = re.compile(r"\{\{\s*([A-Za-z_][\w-]*)\s*\}\}")
 
 
 def find_warnings(course: Course) -> list[Problem]:
-    """Return the warnings about a course's lessons, except those that it inherits."""
+    """Return the warnings about a course's own lessons. Lessons inherited from another course are not checked."""
     warnings = []
     for lesson in course.own_lessons:
         for line, message in (*_check_placeholders(lesson, course), *_check_recordings(lesson)):
@@ -33,9 +33,9 @@ def _check_recordings(lesson: Lesson) -> Iterator[tuple[int, str]]:
 
 
 def _check_placeholders(lesson: Lesson, course: Course) -> Iterator[tuple[int, str]]:
-    """Yield a warning for each placeholder that would not be replaced.
+    """Yield a warning for each `{{name}}` placeholder that pghalab would not replace.
 
-    It may be meant for a program such as Ansible.
+    This is not an error, because the braces may be meant for a program such as Ansible.
     """
     if "keeps" in lesson.unread_step_keys:
         return
@@ -64,7 +64,7 @@ def _check_placeholders(lesson: Lesson, course: Course) -> Iterator[tuple[int, s
 
 
 def _list_texts(step: Step) -> Iterator[tuple[str, str]]:
-    """Yield the texts of a step that the user reads, each with its key."""
+    """Yield the texts of a step that the user reads, each with its key in the lesson file, such as `hints`."""
     yield "prose", "\n".join((step.title, step.prose, step.after))
     yield "notes", step.notes
     yield "hints", "\n".join(step.hints)

@@ -12,7 +12,11 @@ from pghalab.course.yaml_lines import LessonError
 
 
 def load_course(folder: Path | None = None) -> Course:
-    """Return a course like `parse_course`, but also without the lessons that the linter finds unfit to run."""
+    """Parse the course in `folder`, by default the one that the user has chosen.
+
+    Like `parse_course`, it leaves out lessons that cannot be parsed. It also leaves out those in which the linter finds
+    a blocking error.
+    """
     return parse_course(folder, validate=_reject_faults)
 
 

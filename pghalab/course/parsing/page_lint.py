@@ -1,4 +1,7 @@
-"""Check that a built-in lesson's diagrams fit every screen, and that each step shows the live panes it mentions."""
+"""Check that a built-in lesson's diagrams fit every screen, and that each step shows the live panes it mentions.
+
+The live panes are the parts of the lesson screen that show the cluster's current state.
+"""
 
 from __future__ import annotations
 

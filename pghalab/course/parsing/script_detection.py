@@ -26,8 +26,9 @@ _SINGLE_QUOTED: Final = re.compile(r"""("(?:[^"\\]|\\.)*")|'[^']*'""")
 def find_script_parts(command: str, *, is_solution: bool = False, allows_ssh: bool = False) -> Iterator[str]:
     """Yield a description of each construct that makes a command a script.
 
-    With `is_solution`, the command solves an exercise: it may have any number of parts, and may run `orders test`. With
-    `allows_ssh`, a plain command may run on another node, or in a loop over some nodes.
+    With `is_solution`, the command solves an exercise: it may consist of any number of commands. One of them may be
+    `orders test`, the course's failover test of its sample client. With `allows_ssh`, a plain command may run on
+    another node, or in a loop over some nodes.
     """
     if allows_ssh and (loop := NODE_LOOP.fullmatch(command)):
         command = loop["body"]

@@ -45,9 +45,10 @@ def talk_time(step: Step) -> int:
 
 
 def pause_time(step: Step) -> int:
-    """Return the seconds that an automatic presentation pauses after a step: its `pause`, or the reading time.
+    """Return the seconds that an automatic presentation pauses after a step: its key `pause`, or the reading time.
 
-    The audience reads the output with its explanation and correction, or a page's text, or a question's explanations.
+    After a command, the audience reads the output, its explanation, and any correction of the tutorial on which the
+    lesson is based. Otherwise it reads the step's text, or the explanations of a question's choices.
     """
     if step.pause is not None:
         return step.pause
@@ -64,7 +65,7 @@ def pause_time(step: Step) -> int:
 
 
 def plan_times(lesson: Lesson) -> Mapping[str, float]:
-    """Return the planned seconds of each step, by its id. Their sum is the lesson's planned time.
+    """Return the planned seconds of each step, by its id. Their sum is the lesson's duration, its key `minutes`.
 
     Each step gets a share in proportion to its `talk_time` and `pause_time`. The first one includes the introduction.
     """

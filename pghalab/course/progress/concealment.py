@@ -1,8 +1,11 @@
 """Decide what an exercise hides from the learner, so that screens, checks and diagnoses all hide the same.
 
-An exercise is a step that the learner must solve. It hides its solution until its last hint is shown. If pghalab has
-injected a fault for it, the cause is part of that solution. If the exercise directly follows a disruption (a step that
-breaks something on purpose), the views of the cluster also hide the fault until it is repaired.
+An exercise is a step of a lesson that the learner must solve. Its checks are assertions about the cluster, and a
+diagnosis is a mistake that pghalab has detected, with its evidence and fix. Both could give the answer away.
+
+An exercise hides its solution until its last hint is shown. If pghalab has injected a fault for it, the cause is part
+of that solution. If the exercise directly follows a disruption (a step that breaks something on purpose), the views of
+the cluster also hide the fault until it is repaired.
 """
 
 from __future__ import annotations
@@ -19,7 +22,7 @@ GetRecord = Callable[[str], Record]
 
 @dataclass(frozen=True, slots=True)
 class Concealment:
-    """What is concealed now."""
+    """Which parts of an exercise are currently hidden from the learner: its solution, its cause and its fault."""
 
     solution: bool = False
     """Hide the command, the fixes, the expected values, and the diff of the file that the learner is to write."""
@@ -31,6 +34,8 @@ class Concealment:
 
 @dataclass(frozen=True, slots=True)
 class _Exercise:
+    """An exercise and the step before it, which may have injected the fault that the learner must find."""
+
     step: Step
     previous: Step
     """The last step before the exercise that acts on the lab; the exercise itself if there is none."""
@@ -39,7 +44,8 @@ class _Exercise:
     def has_hidden_cause(self) -> bool:
         """Whether the previous step injects a fault.
 
-        Only the built-in course is known to mark all such steps with `drill`. In other courses, any setup step counts.
+        Only the built-in course is known to mark all such steps with the lesson key `drill`. In other courses, any
+        setup step (a script that pghalab runs for the learner) counts.
         """
         may_be_unmarked = self.previous.kind.is_setup and get_course_id(self.step.id) != BUILTIN
         return self.previous.disrupts or may_be_unmarked

@@ -1,6 +1,9 @@
 """The state of each lesson, the next step, and a summary of the course.
 
 A *route* is a named selection of lessons, and a *page* is a step that the learner sees.
+
+A *setup step* is a hidden script between two pages, and a *lab command* is a step that manages the containers. A *part*
+is a group of lessons in the course.
 """
 
 from __future__ import annotations
@@ -37,7 +40,8 @@ def exclude_prepared_steps(course: Course, states: States, prepared: Collection[
 def lesson_state(lesson: Lesson, states: States, skipped: Container[str] = ()) -> tuple[str, str]:
     """Return a lesson's state and its label.
 
-    The state is `unseen`, `todo`, `begun`, `done` or `skipped`. Steps in `skipped` are skipped unless they are done.
+    The state is `unseen`, `todo`, `begun`, `done` or `skipped`. `unseen` means that `states` has none of the lesson's
+    steps, as before the progress is loaded. Steps in `skipped` are skipped unless they are done.
     """
     if not any(step.id in states for step in lesson.steps):
         return "unseen", "…"
@@ -95,8 +99,9 @@ def next_step(
 ) -> tuple[Lesson, Step] | None:
     """Return the lesson and step at which the user continues; None if all is done.
 
-    That is `last`, the step that they last opened, unless it is finished and other steps are open. Even a finished
-    `last` is returned while no later step is done, because its result may be unread. On a route, no lesson is optional.
+    That is `last`, the step that they last opened, unless it is finished and other required steps are still to do. Even
+    a finished `last` is returned while no later step is done, because its result may be unread. On a route, no lesson
+    is optional.
     """
     on_route = route in course.definition.routes
     places = [(lesson, step) for lesson in course.find_route(route) for step in lesson.steps]

@@ -3,6 +3,8 @@
 A lesson can name a cleanup step (`Lesson.end`) that reverts its changes. From its first command until that step, the
 lesson is *unfinished*. A *setup step* is a script that pghalab runs for the learner, and a *preparation* is pghalab
 running earlier steps to bring the lab into the state that a lesson needs.
+
+To *reopen* a step is to mark it as not done because its effect is gone, while remembering that the user had done it.
 """
 
 from __future__ import annotations
@@ -27,7 +29,10 @@ def list_required_commands(lesson: Lesson) -> list[Step]:
 
 
 def has_begun(progress: Progress, lesson: Lesson) -> bool:
-    """Return whether a step of a lesson was run on this cluster, and the cluster still exists."""
+    """Return whether the lesson has run a step that acts on the lab, and the cluster has not been removed since.
+
+    The cleanup step does not count.
+    """
     if progress.cluster_removed:
         return False
     records = [progress.record(step.id) for step in lesson.steps if step.kind.acts and step.id != lesson.end]
@@ -147,9 +152,9 @@ def restore_progress(
     """Reset the progress of a lab whose data is replaced, and return the steps that are no longer done.
 
     Every replacement of the data goes through this function. Afterwards, a step that acts on the lab is done only if it
-    is in `done`, the steps that produced the new data. Their ids may be those of an earlier release. Pages read and
-    questions answered are kept. `last` is the user's new position, `values` are the values that steps captured from
-    their output, and `prepared` are the steps in `done` that pghalab ran.
+    is in `done`, the steps that produced the new data. Their ids may be those of an earlier release. Steps that only
+    show a text or ask a question stay done. `last` is the user's new position, `values` are the values that steps
+    captured from their output, and `prepared` are the steps in `done` that pghalab ran.
 
     If the user continues the course on the new data, pass the result of `list_surviving_steps` as `lasting`. Those
     steps stay as they are. The others are reopened, but are remembered as the user's work.
@@ -169,7 +174,8 @@ def restore_progress(
 def _skip_new_setup_steps(progress: Progress, lesson: Lesson) -> None:
     """Mark new setup steps of a finished lesson as skipped, so that the lesson stays finished.
 
-    This covers a lesson that has gained steps twice, of which the user has done the first additions.
+    This covers a lesson to which two updates have added steps. The user has done those of the first update, and only
+    setup steps of the second one are missing.
     """
     if not lesson.end or not progress.record(lesson.end).done or progress.record(lesson.end).prepared:
         return

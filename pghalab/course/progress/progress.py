@@ -2,6 +2,9 @@
 
 The file has a `Record` for each step. It tells the user's work from that of a *preparation*, in which pghalab runs
 earlier steps to bring the lab into the state that a lesson needs.
+
+A *notice* is a message for the user about a problem with the file. It is added to `Progress.notices` instead of being
+raised.
 """
 
 from __future__ import annotations
@@ -206,7 +209,10 @@ class Progress:
         return {step: record.values for step, record in self._records.items() if record.values}
 
     def migrate_aliases(self, step: Step) -> None:
-        """Move the state saved under a step's aliases to its id."""
+        """Move the state saved under a step's aliases to its id.
+
+        The aliases are the step's ids in earlier releases, and the ids of the steps that were merged into it.
+        """
         if self.last in step.aliases:
             self.last = step.id
         old = [self._records.pop(alias) for alias in step.aliases if alias in self._records]
@@ -244,7 +250,10 @@ class Progress:
             record.at = time.time()
 
     def set_cluster(self, cluster: str, nodes: str) -> bool:
-        """Set the current cluster and its containers, and return whether it replaces another cluster."""
+        """Record which cluster the progress belongs to, and return whether it belonged to another one before.
+
+        `cluster` identifies that cluster, and `nodes` the containers in which it was found.
+        """
         before = self.cluster
         self.cluster = cluster
         self.nodes = nodes

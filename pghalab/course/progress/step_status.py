@@ -1,4 +1,7 @@
-"""The in-memory status of each step, shared by the console, presentations, the audience's web page and all commands."""
+"""The in-memory status of each step, shared by the console, presentations, the audience's page and the subcommands.
+
+A step is one section of a lesson. Its checks are assertions about the live cluster, and it is done when they pass.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,7 @@ class StepStatus:
 
     @property
     def done(self) -> bool:
-        """Whether it is done."""
+        """Whether the step is done."""
         return self.state == "done"
 
 
@@ -43,12 +46,12 @@ class StepStatuses:
 
     @property
     def states(self) -> Mapping[str, StepState]:
-        """The state of every step, by id."""
+        """The field `state` of each step's status, such as `todo` or `done`, by step id."""
         return {step: status.state for step, status in self._statuses.items()}
 
     @property
     def prepared(self) -> set[str]:
-        """The ids of the steps that pghalab ran to prepare the lab, and that the user has not done."""
+        """The ids of the steps that pghalab ran to set up a later lesson, and that the user has not done."""
         return {step for step, status in self._statuses.items() if status.prepared}
 
     def update(self, statuses: Mapping[str, StepStatus]) -> None:

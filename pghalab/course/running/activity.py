@@ -18,7 +18,10 @@ UPDATE_SECONDS = 0.25
 
 
 class ActivityBar(ProgressBar):
-    """A progress bar that can also show the current activity without a terminal."""
+    """A progress bar that can also show the current activity without a terminal.
+
+    The activity is a text such as `Connecting to the nodes`. Without a terminal, it is printed periodically as a line.
+    """
 
     def __init__(self, total: int | None = None, to: TextIO | None = None, activity: str = "") -> None:
         super().__init__(total, to)

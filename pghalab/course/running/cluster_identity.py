@@ -50,7 +50,8 @@ class ClusterIdentity:
     async def forget_removed(self) -> None:
         """Forget a cluster whose data was deleted or replaced, and which steps were run on it.
 
-        Call this only before a new cluster is built: the user may have chosen another engine by mistake.
+        Call this only before a new cluster is built. Until then, the cluster may only seem to be gone, because the user
+        has selected another container engine by mistake.
         """
         await self.recognise()
         if not self._progress.read_only and self._progress.cluster_removed:
@@ -105,7 +106,10 @@ async def _is_removed(evaluator: StepEvaluator) -> bool:
 
 
 def _has_configuration(course: Course, progress: Progress) -> bool:
-    """Return whether a step has set up etcd or Patroni. A lesson that has ended may be from an earlier cluster."""
+    """Return whether the saved progress has a done step that set up etcd or Patroni.
+
+    Lessons whose cleanup has run do not count, because they may have been done on an earlier cluster.
+    """
     steps = (step for lesson in course.lessons if not has_ended(progress, lesson) for step in lesson.steps)
     return any(progress.record(step.id).done and _leaves_configuration(step) for step in steps)
 

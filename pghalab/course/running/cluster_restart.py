@@ -77,7 +77,10 @@ async def _was_restarted(runner: Runner, lesson: Lesson) -> bool:
 
 
 def _has_custom_course_changes(runner: Runner) -> bool:
-    """Return whether a lesson of another course may have changed the cluster for good, as with a third replica."""
+    """Return whether a command of a course that is not built in has run.
+
+    It may have changed the cluster permanently, for example by adding a third replica.
+    """
     return any(
         get_course_id(step.id) != BUILTIN and step.kind.acts and runner.statuses[step.id].done
         for step in runner.course.steps

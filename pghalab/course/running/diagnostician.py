@@ -2,6 +2,9 @@
 
 The open lessons are the one with the current step, and any lesson whose changes were not yet reverted. "The doctor" is
 the whole-lab diagnosis of `pghalab doctor --lab`.
+
+To diagnose is to search the lab for known mistakes, such as a wrong setting. An exercise is a step in which the user
+has to find and repair a fault. It conceals that fault, so that a diagnosis does not give the solution away.
 """
 
 from __future__ import annotations
@@ -61,7 +64,10 @@ class Diagnostician:
         return (*listed, *found, *lab.drifts)
 
     async def find_listed(self, step: Step) -> tuple[Diagnosis, ...]:
-        """Check for the mistakes that the step lists under `diagnoses`, and return those found, or their causes."""
+        """Check for the mistakes that the step lists under its key `diagnoses`, and return those that are found.
+
+        If such a mistake is the effect of another one, that cause is returned.
+        """
         return await self._find(step, step.diagnoses)
 
     async def find_program_errors(self, step: Step, *, with_settings: bool = False) -> tuple[Diagnosis, ...]:
@@ -104,7 +110,7 @@ class Diagnostician:
         ]
 
     def _get_current(self, step: Step | None) -> str:
-        """Return the id of a step: by default, of the one that was last on the screen."""
+        """Return the id of `step`; if it is None, the id of the step that was last on the screen."""
         return self._progress.shown or self._progress.last if step is None else step.id
 
     def _list_open_lessons(self, step: Step | None) -> list[Lesson]:

@@ -79,7 +79,10 @@ class StepEvaluator:
 
     @property
     def names(self) -> LabNames:
-        """The lab's current names. They can change while the lab is not deployed."""
+        """The lab's node name prefix, subnet, network and authentication method.
+
+        They can change while the lab is not deployed.
+        """
         return LabNames.from_lab(self.lab)
 
     @property

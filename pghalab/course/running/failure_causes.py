@@ -1,4 +1,7 @@
-"""Find out why a step fails, or what is wrong with a lab."""
+"""Find out why a step fails, or what is wrong with a lab.
+
+Each cause is returned as a diagnosis: a detected mistake with its evidence and its fix.
+"""
 
 from __future__ import annotations
 
@@ -63,7 +66,8 @@ async def find_causes_while_preparing(runner: Runner, run: Run) -> tuple[Diagnos
 async def _find_left_out_step(runner: Runner, step: Step) -> tuple[Diagnosis, ...]:
     """Return a diagnosis for the first skipped step of the lesson whose effect or captured value is missing.
 
-    Optional steps, steps that only read, and steps that break the cluster on purpose are ignored.
+    A captured value is a part of a step's output that later commands use. Optional steps, steps that only read, and
+    steps that break the cluster on purpose are ignored.
     """
     lesson = runner.course.lesson_of(step.id)
     for earlier in lesson.steps[: lesson.steps.index(step)]:
@@ -77,7 +81,11 @@ async def _find_left_out_step(runner: Runner, step: Step) -> tuple[Diagnosis, ..
 
 
 async def diagnose_lab_once(lab: Lab) -> LabDiagnosis:
-    """Check a lab without a runner; the open lessons are read from the saved progress."""
+    """Check a lab for all known mistakes, for a caller that has no `Runner` of the course.
+
+    The saved progress shows which lessons the user is working on. If the course cannot be loaded, the lab is checked
+    without it.
+    """
     with suppress(LabError):  # A mistake in the course must not prevent the diagnosis.
         return await Runner.open(lab, lab_folder(lab.name), read_only=True).diagnose_lab()
     async with aclosing(ClusterProbe(lab)) as probe:

@@ -2,7 +2,8 @@
 
 The only changes are to start stopped services and to end maintenance mode. Neither deletes data.
 
-A disruption is a step that injects such a failure.
+A disruption is a step that injects such a failure. Its `process` checks are assertions that a process is running or
+stopped on a node.
 """
 
 from __future__ import annotations
@@ -77,7 +78,10 @@ async def find_unintended_stops(runner: Runner, step: Step, *, has_run: bool) ->
 
 
 async def repeats_failure(runner: Runner, step: Step) -> bool:
-    """Return whether preparing the lab for a step would run a disruption of its lesson."""
+    """Return whether bringing the lab to the state that `step` needs would run an earlier disruption of its lesson.
+
+    That is the case if such a disruption is not done, or if the effect of a step that is still needed is gone.
+    """
     lesson = runner.course.lesson_of(step.id)
     earlier = [other for other in lesson.steps[: lesson.steps.index(step)] if other.disrupts and not other.optional]
     if not earlier:

@@ -45,7 +45,8 @@ def write_report(path: str, text: str, mode: str = "w") -> None:
 def to_junit(course: Course, steps: Sequence[Step], reports: Sequence[StepReport]) -> str:
     """Return a JUnit report with a suite for each lesson and a case for each step.
 
-    Steps that did not run, or that `--prove` or `pghalab course test` could not test, count as skipped.
+    Steps that did not run count as skipped. So do those that could not be tested by `pghalab course test`, or by
+    `pghalab run --prove`, which tests each step on a new lab.
     """
     by_step = {report.step.id: report for report in reports}
     root = ElementTree.Element("testsuites", name="pghalab")

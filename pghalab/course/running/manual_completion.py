@@ -1,4 +1,8 @@
-"""Detect that the user completed a step with other commands than the lesson's, and waive its `output` checks."""
+"""Detect that the user completed a step with other commands than the lesson's, and waive its `output` checks.
+
+A step's checks are the assertions that decide whether it is done. An `output` check tests the output of the lesson's
+command, so it cannot pass if the user has reached the same state in another way.
+"""
 
 from __future__ import annotations
 
@@ -37,11 +41,14 @@ class ManualCompletion:
             self._typed = True
 
     def is_possible(self, step: Step) -> bool:
-        """Return whether the step may still be done without its output."""
+        """Return whether the step's `output` checks could be waived, because the user has typed another command in it.
+
+        They never are if the step captures values from its output for later steps.
+        """
         return self._typed and step.id == self._step and not step.keeps
 
     def accept(self, step: Step, results: Results) -> Results:
-        """Return the results of a step's checks, with the output accepted if it is not needed."""
+        """Return the results of a step's checks, with the `output` checks changed to passing if they are waived."""
         if step.id != self._step or not step.reads_output or step.keeps:
             return results
         checked = tuple(zip(step.checks, results, strict=True))

@@ -3,6 +3,9 @@
 A lesson's precondition is the state of the cluster that it needs at its start. Building steps are the steps of earlier
 lessons that create this state. A disruption is a step that breaks the cluster on purpose. A lesson is unfinished until
 its last step has reverted its changes.
+
+A step's checks are assertions about the live cluster or about the step's output. The key `needs` lists the lessons that
+a lesson builds on, or the steps that a step builds on. The target step is the one for which the lab is prepared.
 """
 
 from __future__ import annotations
@@ -67,7 +70,8 @@ def find_building_steps(course: Course, lesson: Lesson) -> list[Step]:
 def find_precondition(course: Course, lesson: Lesson) -> ClusterPrecondition | None:
     """Return a lesson's precondition, if it has one.
 
-    By default, it is the precondition of the first lesson that declares one after the lessons in `needs`.
+    A lesson that has `needs` but declares no precondition borrows one. It comes from the first lesson that declares one
+    and follows all lessons in `needs`.
     """
     if lesson.begins_with or not lesson.needs:
         return lesson.begins_with
@@ -91,7 +95,7 @@ def is_built(runner: Runner, steps: Sequence[Step]) -> bool:
 
 
 def find_built_precondition(runner: Runner) -> ClusterPrecondition | None:
-    """Return the most complete precondition whose building steps are done."""
+    """Return the furthest stage of the build, from `nodes` to `cluster`, whose building steps are done; else None."""
     for condition in _PERSISTENT_PRECONDITIONS:
         steps = _find_steps_for(runner.course, condition)
         if steps and is_built(runner, steps):
@@ -139,7 +143,7 @@ def _joins_with_own_file(step: Step) -> bool:
 
 
 def _needs_user(lack: UnmetPrecondition) -> bool:
-    """Return whether a diagnosed cause needs the user's action, because rerunning the building steps cannot fix it."""
+    """Return whether the precondition is unmet because of a mistake that rerunning the building steps cannot fix."""
     return any(cause.name not in FIXED_BY_REBUILD for cause in lack.causes)
 
 
@@ -171,7 +175,7 @@ class Preparation:
         `announce_repair` is called with the reason for a repair, before the lab changes.
 
         With `keeps_failure`, the last disruption stays even if no later step needs it. The last step of an unfinished
-        lesson of another course may delete data that the user needs, so it runs only with `ends_any`. Patroni is
+        lesson of another course may delete data that the user needs, so it runs only if `ends_any` is true. Patroni is
         started even if the nodes in `without` are unreachable.
         """
         self._runner = runner
@@ -247,7 +251,10 @@ class Preparation:
         return any(result.verdict == "fails" for result in await self._check_effect(step))
 
     async def _has_failure(self, earlier: Sequence[Step]) -> bool:
-        """Return whether the last disruption that was done is to be kept, and its checks still pass."""
+        """Return whether the failure that a disruption caused must be kept, and still exists.
+
+        Only the last disruption in `earlier` that is done counts. Its failure exists if its checks still pass.
+        """
         runner = self._runner
         disruptions = [step for step in earlier if step.disrupts and self._is_done(step)]
         if not (self._keeps_failure and disruptions and can_continue(runner.progress, runner.course, self._lesson)):
@@ -380,7 +387,10 @@ class Preparation:
         return [step for step in steps[: steps.index(self.goal)] if step.kind.acts and not step.optional]
 
     def _was_complete(self) -> bool:
-        """Return whether each server was started before. Then it may be starting again, as after a restore."""
+        """Return whether all building steps that start Patroni are done.
+
+        A server that is not ready may then just be starting again, as after a restore.
+        """
         servers = [step for step in self._building if step.kind.starts_patroni_on]
         return bool(servers) and all(map(self._is_done, servers))
 

@@ -1,4 +1,8 @@
-"""Notice that a program for which a step is waiting has exited."""
+"""Notice that a program for which a step is waiting has exited.
+
+A step of a lesson waits until its checks, assertions about the live cluster, pass. That is futile if a program that
+they need, such as etcd or Patroni, has exited.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +44,7 @@ async def describe_awaited_exit(evaluator: StepEvaluator, step: Step, groups: Re
 
 
 def list_starting(step: Step, groups: Results) -> set[tuple[str | None, str]]:
-    """Return the nodes on which the checks have seen etcd or Patroni starting, each with the program."""
+    """Return a (node, program) pair for each etcd or Patroni that the step's checks found to have just started."""
     pairs = zip(step.checks, groups, strict=True)
     services = [(spec.params["name"], group) for spec, group in pairs if spec.name == "service"]
     return {(result.node, name) for name, group in services for result in group if result.begins and name in PROGRAMS}

@@ -1,7 +1,8 @@
-"""Update the reference copies of etcd.yaml and patroni.yaml after a step has passed.
+"""Update the reference copies of etcd.yaml and patroni.yaml after a step of a lesson has passed.
 
-A reference is the last known-good copy of a file, against which diagnoses detect configuration drift. A changed file
-becomes the reference only if its program has loaded it and is working.
+A reference is the last known-good copy of a file. When pghalab diagnoses a problem, it compares the file with its
+reference to detect configuration drift. A changed file becomes the reference only if its program (etcd or Patroni) has
+loaded it and is working.
 """
 
 from __future__ import annotations

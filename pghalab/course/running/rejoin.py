@@ -138,7 +138,10 @@ async def _require_no_commits(evaluator: StepEvaluator, lockout: RewindLockout) 
 
 
 async def _have_tried_to_follow(probe: ClusterProbe) -> bool:
-    """Return whether each member is working or locked out. Without a promotion, none can have diverged."""
+    """Return whether each server with a running Patroni is either working, or was refused the login for its rewind.
+
+    Return True at once if the cluster has never had a promotion, because then no server can have diverged.
+    """
 
     async def has_tried(node: Node) -> bool:
         if not await find_process_user(probe, node, "patroni") or await probe.file(node, PATRONI_MARKER_PATH) is None:

@@ -1,4 +1,8 @@
-"""Run steps without a console and report the results as text or JSON."""
+"""Run steps without a console and report the results as text or JSON.
+
+A step is done when its checks, which test the live cluster, pass. To prepare the lab for a lesson is to run the earlier
+steps that the lesson depends on. The activity is the text beside the progress bar.
+"""
 
 from __future__ import annotations
 
@@ -76,7 +80,7 @@ class StepReport:
 
     @property
     def failed_checks(self) -> list[CheckResult]:
-        """The checks that did not pass in the last round."""
+        """The checks that did not pass when they were last evaluated."""
         return [result for result in self.run.results if not result.ok]
 
     @property
@@ -108,7 +112,7 @@ class Reporter:
         yield report_nothing
 
     def show_cause(self, cause: Diagnosis | None) -> None:
-        """Print why the lab is not ready, and how to fix that. None means that the cause has ended."""
+        """Print why the lab is not ready, and how to fix that. None means that this problem is gone."""
         if cause is not None:
             self.print_line(f"why: {one_line(cause.problem)}\n{indent(cause.advice, '    ')}")
 
@@ -135,7 +139,7 @@ class SilentReporter(Reporter):
 class TextReporter(ActivityBar, Reporter):
     """Prints a line for each step, and on a terminal a progress bar with the running step.
 
-    Steps for which `counts` is false are not numbered.
+    Steps for which the constructor's predicate `counts` returns False are not numbered.
     """
 
     def __init__(
@@ -310,9 +314,9 @@ async def run_steps(
 ) -> None:
     """Run steps in order until one fails, and add the result of each to `reports`.
 
-    Before the first missing step of each lesson, the lab is prepared for it. If no step is missing, what has stopped is
-    started again. Patroni is started even if the nodes in `without` are unreachable. `repeats` returns whether a step
-    runs although it is done.
+    The lab is prepared for each lesson before its first step that is not done yet. If all steps are done, only the
+    cluster's stopped services are started again. Patroni is started even if the nodes in `without` are unreachable.
+    `repeats` returns whether a step runs although it is done.
     """
     printed_notices = len(runner.progress.notices)
     prepared = ""

@@ -1,4 +1,4 @@
-"""The options with which a step is run."""
+"""The options for running a lesson's step, such as a replacement for its command."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Final
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunOptions:
-    """The options of one run of a step."""
+    """How one run of a step differs from the default: another command, a confirmation, a repetition, and so on."""
 
     command: str | None = None
     """Run this instead of the step's own command."""

@@ -3,6 +3,10 @@
 A step is done when its checks, which are assertions about the live cluster, pass. The progress stores which steps are
 done, and the journal is the log of commands and their results. A lesson's precondition is the state of the cluster that
 it needs at its start.
+
+A lesson is unfinished from its first change until its last step has reverted the changes. An exercise is a step in
+which the user solves a task without being shown the command. A replay is a subclass of `Runner` that plays back
+recorded runs instead of using a live lab.
 """
 
 from __future__ import annotations
@@ -121,7 +125,7 @@ class Runner:
 
     @property
     def names(self) -> LabNames:
-        """The names of this lab, for use in lesson texts."""
+        """The names that are specific to this lab, such as those of its nodes, to be filled into lesson texts."""
         return self.evaluator.names
 
     @property
@@ -177,7 +181,7 @@ class Runner:
     async def start_services(self, report: ReportText, without: Collection[str] = ()) -> bool:
         """Start the stopped nodes and services that have data, and return whether there were any; raises LabError.
 
-        Patroni is started even if the nodes in `without` are unreachable.
+        Patroni is started even if the nodes in `without` are unreachable. Rows that exist only there may then be lost.
         """
         started = await start_services(self.evaluator, self._start_order, report, without)
         with report_wait(report, CHECKING_IDENTITY):
@@ -189,11 +193,11 @@ class Runner:
         await start_only(self.evaluator, self._start_order, services, report)
 
     async def recognise_cluster(self) -> None:
-        """Forget what was done on an earlier cluster, if the lab has another one now."""
+        """Reset the progress that was made on an earlier cluster, if that cluster has been replaced by a new one."""
         await self.identity.recognise()
 
     def find_unfinished_lesson(self) -> Lesson | None:
-        """Return the lesson that was begun, and whose last step has not put everything back yet."""
+        """Return the lesson that was begun, and whose last step has not reverted the lesson's changes yet."""
         return find_unfinished_lesson(self.progress, self.course)
 
     async def _copy_files(self) -> None:
@@ -202,21 +206,27 @@ class Runner:
             await self._node_files.copy(self.names)
 
     async def diagnose(self, step_id: str) -> tuple[Diagnosis, ...]:
-        """Return the mistakes that may explain why a step is not done."""
+        """Return the mistakes found in the lab, such as a wrong setting, that may keep a step from passing."""
         return await self.diagnostician.diagnose_step(self.course.step(step_id))
 
     async def diagnose_lab(self, *, reveals: bool = False) -> LabDiagnosis:
-        """Check the lab for all known mistakes. `reveals` includes what an open exercise would conceal."""
+        """Check the lab for all known mistakes.
+
+        A fault that the user has to find in an unsolved exercise is left out, unless `reveals` is set.
+        """
         return await self.diagnostician.diagnose_lab(reveals=reveals)
 
     def fill_target(self, step: Step, members: Mapping[str, str]) -> CommandTarget:
-        """Return the step's command and its node; unknown placeholders stay in the text."""
+        """Return the step's command and the node on which it runs, with placeholders such as the leader filled in.
+
+        The cluster is not queried, and placeholders without a known value stay in the text.
+        """
         return fill_target(step, self.names, {**self.values, **members})
 
     async def fetch_target(self, step: Step, command: str | None = None) -> CommandTarget:
         """Query the cluster and return the step's command, or `command` instead, and its node.
 
-        Raises LabError if a part is unknown.
+        Raises LabError if the value of a placeholder, such as the leader, is unknown.
         """
         return await fetch_target(step, self.evaluator, command)
 
@@ -245,10 +255,11 @@ class Runner:
         return True
 
     def repeat(self, step_id: str) -> None:
-        """Reset the steps that the user has to do again, because a step is repeated on purpose.
+        """Mark the steps as not done that the user has to do again, because the step `step_id` is repeated on purpose.
 
-        A lesson that has ended begins again, since its steps need each other's effects. In other lessons, only the
-        exercise after the step is reset. No check, typed command or other run resets a finished step.
+        If the step's lesson has ended, the whole lesson begins again, since its steps need each other's effects.
+        Otherwise, only an exercise that directly follows the step is reset. No check, typed command or other run resets
+        a finished step.
         """
         step = self.course.step(step_id)
         lesson = self.course.lesson_of(step_id)
@@ -311,8 +322,8 @@ class Runner:
     ) -> AsyncGenerator[RunEvent, None]:
         """Decide whether a command that the user typed has completed a step, in the same way as after a run.
 
-        `command` is None if its result is unknown. `waited` is the number of seconds since it ended.
-        With a `refusal` of `patronictl`, the step fails without any check.
+        `command` is None if its result is unknown. `waited` is the number of seconds since it ended. `refusal` is the
+        message with which `patronictl` has rejected the command, if it has. The step then fails without any check.
         """
         if refusal:
             yield StepEnded(step_id, "failed", 0.0, refusal, "command")

@@ -193,7 +193,7 @@ def describe_services(services: Sequence[Service]) -> list[str]:
 async def remove_incomplete_cluster(evaluator: StepEvaluator, report: ReportText) -> bool:
     """Remove the data and the `initialize` key of an interrupted bootstrap, and return whether there were any.
 
-    Otherwise, all members wait for it for ever.
+    While that key exists in etcd, all Patroni members wait for the bootstrap to finish, which it never does.
     """
     removed: list[str] = []
     async with aclosing(evaluator.new_probe()) as probe:
@@ -206,7 +206,11 @@ async def remove_incomplete_cluster(evaluator: StepEvaluator, report: ReportText
 
 
 async def undo_start(evaluator: StepEvaluator, step: Step, report: ReportText) -> None:
-    """Stop the replicas that the user has started for a step, so that it can start them with a new file."""
+    """Stop Patroni on the replicas on which a lesson's step is about to start it.
+
+    The user may have started it there already, with an unfinished patroni.yaml. The step then starts it with the final
+    file. The leader is never stopped.
+    """
     names = [evaluator.names.adapt_text(name) for name in step.kind.starts_patroni_on]
     nodes = [node for node in evaluator.lab.nodes.values() if node.name in names]
     with report_wait(report, f"Making sure that Patroni is not running on {join_words(names)}"):
@@ -237,8 +241,8 @@ async def _start_nodes(evaluator: StepEvaluator, report: ReportText) -> bool:
 async def _run_on_all(nodes: list[Node], command: str, report: ReportText) -> None:
     """Run a command as postgres on some nodes at once, and report what each prints.
 
-    A busy node may answer late. One that does not answer is reported, but is not an error: the check of the lesson's
-    precondition decides later.
+    A busy node may answer late. One that does not answer is reported, but is not an error: pghalab checks afterwards
+    whether the cluster is in the state that the lesson needs.
     """
 
     async def run(node: Node) -> None:
@@ -260,7 +264,7 @@ async def _run_on_all(nodes: list[Node], command: str, report: ReportText) -> No
 
 
 async def _require_etcd(evaluator: StepEvaluator) -> None:
-    """Raise LabError if so many etcd members have stopped again that no Patroni can become the leader."""
+    """Raise ServiceError if etcd lacks a quorum because members have exited after they were started."""
     states = await _check_etcd(evaluator)
     stopped = [name for name, state in states.items() if state is False]
     if stopped and len(stopped) >= sum(state is True for state in states.values()):

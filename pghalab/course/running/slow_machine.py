@@ -24,7 +24,7 @@ def describe_timeout(deadline: Deadline) -> str:
 
 @asynccontextmanager
 async def watch_speed(speed: SpeedMeter, report: ReportText) -> AsyncIterator[None]:
-    """Measure the speed at intervals, and report once if the machine is slow."""
+    """During the block, measure at intervals whether the nodes are short of CPU time, and report that once."""
 
     async def watch() -> None:
         is_reported = False

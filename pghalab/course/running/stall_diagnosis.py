@@ -1,4 +1,8 @@
-"""Diagnose the lab in the background while a step, or the preparation of the lab for a lesson, makes no progress."""
+"""Diagnose the lab in the background while a step, or the preparation of the lab for a lesson, makes no progress.
+
+The lab is the set of containers with the cluster, and a step is one section of a lesson. To diagnose is to search the
+nodes for known mistakes, such as a stopped service. A `Diagnosis` is one such mistake with its evidence and fix.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +41,8 @@ async def watch_causes(
     """During the block, call `show` with the mistake that blocks progress, or None, whenever that changes.
 
     `get_activity` returns a label of the current work, or None while a step causes a fault on purpose. The lab is
-    diagnosed only while that label stays the same. Only mistakes that explain one of `effects` count.
+    diagnosed only while that label stays the same. `effects` are kinds of cluster problems, such as a member that is
+    down. Only mistakes that explain one of them count.
     """
 
     async def watch() -> None:
@@ -71,9 +76,11 @@ async def follow_errors(
     *,
     with_settings: bool = False,
 ) -> None:
-    """Call `show` once with each error of etcd, Patroni or PostgreSQL for which a step is waiting, until cancelled.
+    """While a step waits, call `show` once for each error that etcd, Patroni or PostgreSQL logs, until cancelled.
 
-    `clear` is called whenever the logs show no error. `with_settings` adds ignored settings, for typed commands.
+    `clear` is called whenever the logs show no error. `with_settings` also reports mistakes with which
+    `patronictl edit-config` still succeeds, such as an ignored setting. It is meant for commands that the user has
+    typed in a shell.
     """
     shown: set[tuple[str, tuple[str, ...]]] = set()
     first_seen: dict[tuple[str, tuple[str, ...]], float] = {}

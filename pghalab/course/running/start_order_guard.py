@@ -50,9 +50,10 @@ class StartOrderGuard:
         return {name: decide_start_order(situation, name, without) if name in stopped else START for name in names}
 
     async def wait_for_decision(self, step: Step, without: Collection[str] = ()) -> StartDecision:
-        """Return the decision, after waiting for a starting leader and for slow nodes.
+        """Return whether the step may start Patroni, after waiting for a leader that is starting and for slow nodes.
 
-        Nodes in `without` are ignored only if they are still unreachable after that.
+        `without` names the nodes that the user has agreed to ignore. They are ignored only if they are still
+        unreachable at the end of the wait.
         """
         speed = self._evaluator.lab.speed
         leader_deadline = Deadline(LEADER_TIMEOUT_SECONDS, speed)

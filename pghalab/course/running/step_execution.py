@@ -123,7 +123,8 @@ async def fetch_target(step: Step, evaluator: StepEvaluator, command: str | None
 async def stream_lab_command(command: Callable[[Report], Awaitable[None]]) -> CommandStream:
     """Yield the output and the result of a lab command, such as `up`, as a stream; re-raises its error.
 
-    Closing the generator cancels the command and waits for its clean-up.
+    A lab command acts on the containers themselves, instead of running in a shell on a node. Closing the generator
+    cancels the command and waits for its clean-up.
     """
     began = time.monotonic()
     lines: asyncio.Queue[ReportLine | None] = asyncio.Queue()
@@ -219,7 +220,11 @@ class StepExecution:
     # May it run?
 
     async def find_refusal(self) -> StepEnded | None:
-        """End the run if another lesson, the step's guard or the start order of Patroni forbids it now."""
+        """If the step may not run now, end the run as refused and return its last event; else return None.
+
+        A step is refused while another lesson has not yet reverted its changes to the cluster, or if its guard fails.
+        It is also refused if it would start Patroni on a node that must wait for the last leader.
+        """
         progress = self._evaluator.progress
         names = self._evaluator.names
         unfinished = find_unfinished_lesson(progress, self._course)
@@ -242,7 +247,7 @@ class StepExecution:
         return self.end("refused", message, code=code, first=first, without=ignorable)
 
     async def _check_guard(self) -> tuple[Code, str]:
-        """Return the code and the reason if the step's guard refuses the run, else two empty strings."""
+        """Return an error code such as `guard` and a message if the guard refuses the run, else two empty strings."""
         groups = await self._evaluator.wait_for_results(
             lambda: self._evaluator.run_checks(self.step.guard), chain.from_iterable
         )
@@ -329,7 +334,7 @@ class StepExecution:
         return node
 
     async def _fetch_changes(self, target: CommandTarget) -> str:
-        """Return the changes of the configuration that an edit would make; empty if there are none."""
+        """Return the diff that a step which edits the configuration would apply; empty if it would change nothing."""
         printed = await self._find_node(target).run(target.command, user=target.user, timeout=self.step.kind.timeout)
         if printed.exit_status:
             lines = [line.strip() for line in (printed.stderr or printed.stdout).splitlines() if line.strip()]

@@ -39,7 +39,7 @@ async def find_unstarted(evaluator: StepEvaluator) -> set[UnstartedService]:
 
 
 def list_started_by(step: Step, names: LabNames) -> set[UnstartedService]:
-    """Return the services that a step starts, as far as its checks name their nodes."""
+    """Return the services that a step starts: those of its `service` checks that list their nodes by name."""
     services: set[UnstartedService] = set()
     for spec in step.checks:
         nodes = spec.params.get("on")
@@ -49,7 +49,10 @@ def list_started_by(step: Step, names: LabNames) -> set[UnstartedService]:
 
 
 async def describe_unstarted(evaluator: StepEvaluator, condition: ClusterPrecondition) -> str:
-    """Return a message if a precondition needs etcd or Patroni on more nodes than ever started it; else empty."""
+    """Return a message if etcd or Patroni was started on fewer nodes than `condition` needs; else an empty string.
+
+    `condition` is the state of the cluster that a lesson needs at its start, such as `etcd` or `leader`.
+    """
     unstarted = await find_unstarted(evaluator)
     nodes = list(evaluator.lab.nodes)
     for program, needed in NEEDED_SERVICES.get(condition, {}).items():

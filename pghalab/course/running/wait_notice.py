@@ -15,7 +15,7 @@ NOTICE_AFTER_SECONDS: Final = 1.0
 
 @contextmanager
 def report_wait(report: ReportText, line: str) -> Iterator[None]:
-    """Report a line once, unless the block ends within `NOTICE_AFTER_SECONDS`."""
+    """Pass `line` to `report` once, if the `with` block is still running after `NOTICE_AFTER_SECONDS`."""
     timer = asyncio.get_running_loop().call_later(NOTICE_AFTER_SECONDS, report, line)
     try:
         yield

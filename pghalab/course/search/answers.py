@@ -1,6 +1,8 @@
 """Rank a course's answers (help articles) by their relevance to a query.
 
-An answer's *phrases* are its title, the other wordings of its question, and the log messages that it explains.
+An answer's title is a question. Its *phrases* are that title, other wordings of the question, and the log messages that
+it explains. A *term* is a word or a phrase of the query, with a search pattern for itself and for each synonym. A word
+is *significant* unless it is a stop word or too common to show the topic.
 """
 
 from __future__ import annotations

@@ -29,7 +29,7 @@ _MESSAGE_SYNTAX: Final = re.compile(r'\S[:=] ?\S|["\[{]')
 
 
 class KnownMessage(NamedTuple):
-    """A line, and the answer that explains it."""
+    """A line of the pasted text, and the answer (help article) that explains it."""
 
     answer: Answer
     line: str
@@ -37,7 +37,7 @@ class KnownMessage(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Recognition:
-    """The lines of a text, divided into faults, normal lines and unknown ones."""
+    """The lines of a pasted text, divided into known faults, messages of a healthy cluster, and unknown lines."""
 
     faults: tuple[KnownMessage, ...]
     """For each answer that explains a fault, the last line that matches it. The most severe comes first."""

@@ -51,7 +51,7 @@ class Term:
 
     @property
     def is_phrase(self) -> bool:
-        """Whether it has several words, which also count one by one."""
+        """Whether the term has several words. Each of these words is also searched for as a separate term."""
         return " " in self.text
 
 
@@ -66,7 +66,7 @@ def count_words(phrase: str) -> int:
 
 
 def has_significant_word(text: str) -> bool:
-    """Return whether a word of a text shows what it is about."""
+    """Return whether a text has a word that is neither a stop word nor too common to narrow a search."""
     return bool(set(split_words(text)) - _STOP_WORDS - _COMMON_WORDS)
 
 

@@ -1,4 +1,8 @@
-"""Rank the lessons and steps of a course for a question."""
+"""Rank the lessons and steps of a course for a search query.
+
+A course's definition also lists how-to questions, each with the lesson or step that answers it. These questions are
+searched too.
+"""
 
 from __future__ import annotations
 

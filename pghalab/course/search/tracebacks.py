@@ -14,7 +14,7 @@ _CLASS_NAME: Final = re.compile(r"(?:\w+\.)*[A-Z][a-z]\w*(?:: |$)")
 
 
 def reduce_tracebacks(text: str) -> tuple[list[str], list[str]]:
-    """Return the lines of a log without the call stacks, and the last line of each traceback.
+    """Return two lists: the log's lines without the call stacks, and the exception line of each traceback.
 
     journald may put a prefix before each line, and `tail` may have cut off the beginning. A traceback without its
     end stays as it is.

@@ -1,4 +1,9 @@
-"""The base class of all step types, and helpers that validate the keys in a step's YAML block."""
+"""The base class of all step types, and helpers that validate the keys in a step's YAML block.
+
+A step is one section of a lesson, such as a text, a question or a command. Its checks are assertions about the cluster
+that decide whether it is done. Its `Record` is the user's saved progress on it. To reject a key is to report an error
+at its line in the lesson file.
+"""
 
 from __future__ import annotations
 
@@ -190,7 +195,7 @@ class StepType:
         return False
 
     def is_still_completed(self, record: Record) -> bool:
-        """Return whether a record that an earlier release saved under an alias of this step still counts as done."""
+        """Return whether progress that an earlier release saved under a former id of this step still counts as done."""
         return self.is_completed(record)
 
     def mark_completed(self, record: Record) -> None:

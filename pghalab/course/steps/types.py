@@ -1,4 +1,9 @@
-"""The types of steps."""
+"""The types of steps, the sections of a lesson.
+
+A step's block is the YAML in its section, which `read` parses. Its checks are assertions about the live cluster. Its
+card is the box on the screen that shows its command, and the property `card` describes that box. The lab is the set of
+containers (nodes) on which the cluster runs.
+"""
 
 from __future__ import annotations
 
@@ -152,7 +157,10 @@ class QuestionStep(StepType):
 
     @property
     def right_label(self) -> str:
-        """The label of the correct choice. For a number it is “Expected”, because the measured one seldom equals it."""
+        """The label before the correct choice: “Answer”, or “Expected” if the question asks for a measured number.
+
+        The value that the user measures seldom equals the number in the choice.
+        """
         return "Expected" if self.repeats else "Answer"
 
     def is_completed(self, record: Record) -> bool:
@@ -165,7 +173,7 @@ class QuestionStep(StepType):
         return record.right
 
     def is_still_completed(self, record: Record) -> bool:
-        """Return whether the saved answer is still the correct one."""
+        """Return whether an answer that an earlier release saved under a former id of this step is still correct."""
         return record.right and record.choice == self.right
 
     def mark_completed(self, record: Record) -> None:
@@ -240,7 +248,10 @@ class EstimateStep(StepType):
         return record.read
 
     def is_still_completed(self, record: Record) -> bool:
-        """Return whether there is an estimate, or a correct answer from a release in which this was multiple choice."""
+        """Return whether a record that an earlier release saved under a former id of this step counts as done.
+
+        It does if the question was seen, or was answered correctly while it was still multiple choice.
+        """
         return record.read or record.right
 
     def mark_completed(self, record: Record) -> None:
@@ -328,7 +339,10 @@ class CommandStep(StepType):
 
 @dataclass(frozen=True, slots=True)
 class RepairStep(CommandStep):
-    """An exercise, such as repairing a fault. Its command is the solution, which automatic runs use."""
+    """An exercise, such as repairing a fault.
+
+    Its command is the solution, which pghalab runs when it goes through the lesson without the user.
+    """
 
     name: ClassVar[str] = "repair"
     keys: ClassVar[dict[str, Types]] = {
@@ -358,7 +372,7 @@ class LabStep(CommandStep):
 
     @property
     def card(self) -> StepCardSpec:
-        """Show that there is nothing to type. The editor shows the script."""
+        """Show that there is nothing to type. The script only appears if the user chooses to edit the command."""
         return StepCardSpec("lab", "pghalab does this for you.", editable=True, no_check=self.no_check)
 
 
@@ -408,14 +422,14 @@ class EditStep(StepType):
         return cls(patch, edit_command(patch), data.get("node", "{{leader}}"), user, read_timeout(block))
 
     def find_problems(self, step: Step) -> Iterator[str]:
-        """Yield the general problems, and reject `node: all`, because all nodes share the configuration."""
+        """Yield the problems that any step can have, and reject `node: all`: all nodes share the configuration."""
         yield from StepType.find_problems(self, step)
         if self.node == EVERY_NODE:
             yield "an edit needs a single node, not `node: all`"
 
     @property
     def target(self) -> CommandTarget:
-        """The command that prints the changes."""
+        """The command that previews the patch without applying it, with its node and user."""
         return CommandTarget(self.node, self.user, self.command)
 
     @property
@@ -428,11 +442,11 @@ class EditStep(StepType):
         return command.replace(EDIT, f"{EDIT} --force", 1)
 
     def is_alternative(self, text: str) -> bool:
-        """Return whether a typed command opens the configuration in an editor."""
+        """Return whether a command that the user typed is another way to do this step: any `edit-config` command."""
         return "edit-config" in text.split()
 
 
 def edit_command(patch: object) -> str:
-    """Return the command that prints the changes of a patch."""
+    """Return the `patronictl edit-config` command that previews a patch. It applies the patch only with `--force`."""
     text = yaml.safe_dump(patch, sort_keys=False, default_flow_style=False)
     return f"{EDIT} <<'PATCH'\n{text}PATCH"

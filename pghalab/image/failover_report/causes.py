@@ -34,6 +34,9 @@ class Evidence:
 
     Events from before the old leader's last heartbeat line ("the leader with the lock") prove nothing, and are left
     out.
+
+    An event is a recognized log line, and its kind names the message, such as `leads`. The attribute `decided` is the
+    time when the outage ended, but at most `MAX_STALE_SECONDS` after its start or the old leader's stated reason.
     """
 
     def __init__(self, outage: Outage, events: List[Event], times: List[float], logs: List[Log], until: float) -> None:

@@ -65,7 +65,10 @@ def _is_since(event: Event, since: Optional[Stamp], clocks: Clocks) -> bool:
 
 
 def _select_times(outages: List[Outage], clocks: Clocks) -> Callable[[Log, Stamp, Stamp], bool]:
-    """Return a predicate for whether the part of a log between two timestamps is near one of the outages."""
+    """Return a predicate for whether the part of a log between two timestamps is near one of the outages.
+
+    Near means from `BEFORE` seconds before a key event of an outage until a minute more than `AFTER` seconds after it.
+    """
     moments = sorted(
         event.when
         for outage in outages

@@ -136,7 +136,10 @@ def _unpack(name: str, raw: Any, depth: int) -> Iterator[Member]:
 
 
 def read_blocks(member: Member, offsets: Optional[List[int]] = None) -> Iterator[Tuple[int, bytes]]:
-    """Yield blocks of whole lines with their offsets: all, or those at `offsets`; raises UnreadableError."""
+    """Yield blocks of whole lines, each after its byte offset in the UTF-8 text; raises UnreadableError.
+
+    With `offsets` from an earlier pass, only the blocks that begin there are yielded.
+    """
     stream = member.stream
     assert stream is not None
     try:

@@ -15,7 +15,7 @@ _GENERIC = re.compile(
 
 
 def assign_nodes(logs: List[Log]) -> List[Event]:
-    """Return the events of all logs, each with its node, and set `nodes` on each log."""
+    """Return the events (recognized lines) of all logs, each with its node, and set `nodes` on each log."""
     streams: Dict[Tuple[Log, str], List[Event]] = defaultdict(list)
     for log in logs:
         for offset in sorted(log.events):

@@ -119,7 +119,7 @@ class Printer:
             yield ""
 
     def _list_obstacles(self, evidence: Evidence) -> List[str]:
-        """Return why no replica took over, unless one did so in time."""
+        """Return why no replica took over; nothing if one did within `MAX_STALE_SECONDS`."""
         outage = evidence.outage
         ended = outage.ended
         if not outage.is_certain or (outage.new != outage.old and ended - evidence.start <= MAX_STALE_SECONDS):
@@ -140,7 +140,10 @@ class Printer:
         return ["These logs do not show whether a replica could take over."]
 
     def _list_events(self, evidence: Evidence, proof: Sequence[Event], shift: int) -> Iterator[str]:
-        """Yield the timeline of an outage, with `>` before the events in `proof`. Repeated events appear once."""
+        """Yield the timeline of an outage, in which repeated events appear once.
+
+        The events in `proof`, on which the report's conclusions rest, are marked with `>`.
+        """
         healthy = evidence.outage.healthy
         events = [event for event in evidence.events if event.meaning and event.kind != "leads"]
         counts = Counter((event.node, self._format_meaning(event)) for event in events)

@@ -32,7 +32,11 @@ _STAMPS = [
 
 
 class Stamp(NamedTuple):
-    """A log timestamp: its wall-clock time read as Unix time, and its UTC offset in seconds (None if not stated)."""
+    """A log timestamp.
+
+    `wall` is the date and time as written, converted to Unix time as if it were UTC. `offset` is the UTC offset in
+    seconds, or None if the line does not state one.
+    """
 
     wall: float
     offset: Optional[int]
@@ -96,7 +100,7 @@ def has_time(wall: float) -> bool:
 
 
 def has_year(wall: float) -> bool:
-    """Return whether a timestamp named its year."""
+    """Return whether a timestamp had a year. One without, as in syslog, is parsed as a date in `NO_YEAR`."""
     return wall > (NO_YEAR + 1 - 1970) * 366 * DAY
 
 

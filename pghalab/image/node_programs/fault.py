@@ -134,7 +134,7 @@ def apply_patch(patch: str) -> None:
 
 
 def is_refused(node: str) -> bool:
-    """Return whether a server has no rule for the application on this node."""
+    """Return whether the server `node` rejects the application's user from this host for lack of a pg_hba rule."""
     try:
         psycopg.connect(host=node, user="bubba", dbname="postgres", connect_timeout=3).close()
     except psycopg.OperationalError as error:
@@ -412,7 +412,11 @@ def cause_unexplained_failover() -> None:
 
 @dataclass(frozen=True)
 class Fault:
-    """A way to break the cluster. `read` returns the original files and settings for `start` and `repair`."""
+    """A way to break the cluster.
+
+    `complaint` is the symptom as users would report it. `read` returns the original files and settings. They are passed
+    to `start`, which causes the fault, and to `repair`, which restores them.
+    """
 
     complaint: str
     read: Callable[[], dict[str, Any]]
@@ -452,7 +456,7 @@ def repair_all() -> None:
 
 
 def start(number: int) -> None:
-    """Cause a fault, after repairing the others, and print the complaint."""
+    """Cause a fault, after repairing the others, and print its symptom as users would report it."""
     if Path("/pgha/certs/ca.crt").exists():
         raise SystemExit("fault: the exercises work without TLS; run: tls off")
     repair_all()

@@ -1,7 +1,8 @@
 """Read a writer's record of acknowledged inserts, and compute the outages and the lost rows from it.
 
 A writer is the sample workload, which inserts numbered rows. In an on-call exercise, it is called the shop and runs as
-root, and its rows are called orders. Figures are the measured numbers of a report: the outage and the lost rows.
+root, and its rows are called orders. Figures are the measured numbers that a program prints about a failure: the outage
+and the lost rows.
 """
 
 from __future__ import annotations
@@ -78,7 +79,7 @@ def read_rows(name: str, since: float = 0.0) -> list[Row]:
 
 
 def read_resumes(name: str) -> list[float]:
-    """Return the times at which a snapshot with this writer was restored."""
+    """Return the times at which the writer `name` was resumed because a snapshot of the lab was restored."""
     path = find_file(name, "resumed")
     return [float(line) for line in path.read_text().split()] if path.exists() else []
 
@@ -107,7 +108,7 @@ def find_lost(connection: Connection, name: str, rows: Sequence[Row]) -> list[in
 
 
 def save_figures(figures: Mapping[str, Figures]) -> None:
-    """Save the measured numbers of a report, keyed by the printed line, so that pghalab need not parse the output."""
+    """Save the outages and lost rows as JSON, keyed by the line that prints them, so that pghalab need not parse it."""
     try:
         FIGURES.write_text(json.dumps(figures))
     except OSError as error:

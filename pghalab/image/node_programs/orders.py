@@ -35,7 +35,7 @@ TIMES = "select array_agg(extract(epoch from at)::float8 order by at) from web_o
 
 
 class NoVerdict(Exception):
-    """The test cannot be carried out."""
+    """The test can neither pass nor fail, for example because the cluster is not healthy."""
 
 
 def query(statement: str) -> Any:
@@ -131,7 +131,10 @@ def heal() -> None:
 
 
 def test() -> bool:
-    """Start the client, cut the leader's power, save and return whether the client recovered, and heal the cluster."""
+    """Start the client, cut the leader's power, and save and return whether the client recovered.
+
+    Before and after the test, the node's `heal` command makes the cluster healthy again.
+    """
     VERDICT.unlink(missing_ok=True)
     heal()
     client = start()
@@ -146,7 +149,7 @@ def test() -> bool:
 
 
 def run(action: str) -> bool:
-    """Carry out an action, and return whether it has succeeded; raises NoVerdict."""
+    """Run the subcommand `start`, `cut`, `test` or `stop`; return False only if `test` fails. Raises NoVerdict."""
     if action == "stop":
         stop()
         return True

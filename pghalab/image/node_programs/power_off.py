@@ -3,6 +3,8 @@
 On a dead node, all processes of the user postgres are killed, and the firewall drops all outgoing packets except those
 of ssh to the host. The shop is the sample workload of an on-call exercise, which inserts rows ("orders"). If it is
 running, its orders determine when the outage begins and ends.
+
+The command `shop count` reports the outage and the lost orders of such an exercise.
 """
 
 from __future__ import annotations
@@ -70,7 +72,7 @@ DEAF = "sudo iptables -I INPUT -p tcp --dport 5432 -j DROP || exit"
 
 
 class StillOn(Exception):
-    """A node has not lost its power."""
+    """The simulated power cut has failed on a node, so its processes may still be running."""
 
 
 @dataclass
@@ -92,7 +94,8 @@ class PowerCut:
     def print_event(self, text: str, at: float) -> None:
         """Print an event with its seconds since the start.
 
-        They are rounded relative to `stopped`, so that the printed outage is as long as the one in `shop count`.
+        They are rounded relative to `stopped`, the time at which the outage began, so that the printed outage is as
+        long as the one in `shop count`.
         """
         stopped_after = max(0, round(self.stopped - self.began))
         seconds = stopped_after + round(at - self.stopped)
@@ -114,7 +117,10 @@ def find_leaders(servers: Sequence[str]) -> list[str]:
 
 
 def find_victims() -> list[str]:
-    """Return the servers that accept writes. If none does, return the one that has stored the shop's last order."""
+    """Return the servers that lose power by default: those that accept writes.
+
+    If none does, return the one that has stored the shop's last order.
+    """
     victims = find_leaders(list_servers())
     if is_shop("shop"):
         _, at, seller, _ = read_rows("shop")[-1]
@@ -135,7 +141,9 @@ def answers(node: str, port: int) -> bool:
 
 
 def expect(sessions: dict[str, subprocess.Popen[bytes]], word: str, problem: str) -> None:
-    """Act as a barrier: wait until each node's script has printed `word`, and then let all of them continue.
+    """Act as a barrier for the scripts that cut the power, of which one runs on each node in an ssh session.
+
+    Wait until every script has printed `word`, and then let all of them continue.
 
     Raises StillOn with the message `problem` if a node times out or prints something else.
     """

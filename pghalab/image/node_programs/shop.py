@@ -4,7 +4,8 @@ The shop is a `writer` process that only root controls. It inserts numbered rows
 at which the player is paged, and from which the downtime counts. A copy is the data on one server.
 
 The shop's directory has the writer's files, the time of the alert, the row hashes of the tables from `shop record`, and
-the records of `power-off`.
+the records of `power-off`, the program that simulates a power cut. `shop record` saves the rows that a table has before
+the incident, so that their loss can be detected.
 """
 
 from __future__ import annotations
@@ -55,7 +56,7 @@ Span = tuple[float, float]
 
 @dataclass
 class Copy:
-    """The number of rows that one server's copy of the data lacks."""
+    """The numbers of orders and of other recorded rows that one server lacks."""
 
     orders: int
     tables: dict[str, int]
@@ -63,7 +64,7 @@ class Copy:
 
 
 class Table(TypedDict):
-    """A table as `shop record` found it."""
+    """A table's columns and row hashes at the time of `shop record`."""
 
     columns: list[str]
     rows: list[str]

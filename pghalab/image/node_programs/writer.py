@@ -166,7 +166,7 @@ class Writer:
                 time.sleep(max(0.0, due - time.time()))
 
     def insert(self, connection: Connection, number: int) -> str:
-        """Store a row. For an order of the shop, return its fingerprint."""
+        """Insert a row. For an order of the shop, return a hash of its timestamp, which exposes a forged copy."""
         query = "insert into writes (writer, id) values (%s, %s)"
         if not self.is_shop:
             connection.execute(query, (self.name, number))
@@ -283,7 +283,7 @@ def format_clock(at: float) -> str:
 
 
 def find_ranges(numbers: list[int]) -> str:
-    """Describe numbers as ranges: 3, 10 to 12."""
+    """Return a list of numbers as a text with ranges, such as `3, 10 to 12`."""
     ranges: list[list[int]] = []
     for number in numbers:
         if ranges and number == ranges[-1][1] + 1:
@@ -309,7 +309,7 @@ def wait_for_status(name: str, condition: Callable[[dict[str, Any]], bool]) -> d
 
 
 def wait_for_rows(name: str) -> None:
-    """Wait until a row is confirmed from now on: the last one may be from the moment before a crash."""
+    """Wait until the writer has a row confirmed after this call. An earlier row may date from just before a crash."""
     began = time.time()
     wait_for_status(name, lambda status: status["last"] > began)
 
@@ -337,7 +337,10 @@ def describe_gap(gap: Gap, *, is_longest: bool) -> str:
 
 
 def describe_gaps(rows: Sequence[Row], resumes: Sequence[float] = ()) -> list[tuple[str, Figures]]:
-    """Return a report line for the longest gap, for each other outage and for each snapshot restore in `resumes`.
+    """Return a report line for the longest gap, for each other outage, and for each gap with a snapshot restore.
+
+    A gap is the time between two confirmed rows. It is an outage if it lasts at least `LONG_GAP_SECONDS` or the server
+    has changed. `resumes` has the times at which the nodes were restored from a snapshot.
 
     Each line comes with the measured numbers that pghalab reads from it; only the longest gap has any.
     """
@@ -375,7 +378,11 @@ def report(arguments: argparse.Namespace) -> str:
 
 
 def find_interruptions(rows: Sequence[Row], now: float) -> list[Gap]:
-    """Return the outages, and the shorter gaps in which an insert failed. An ongoing gap has an empty `new_server`."""
+    """Return the gaps between confirmed rows that are outages, or in which an insert failed.
+
+    An outage is a gap of at least `LONG_GAP_SECONDS`, or one in which the server changed. An ongoing gap has an empty
+    `new_server`.
+    """
     interruptions = []
     for (old, new), gap in zip(pairwise(rows), find_gaps(rows), strict=True):
         if gap.is_outage or new.number != old.number + 1:

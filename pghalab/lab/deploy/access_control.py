@@ -2,6 +2,8 @@
 
 A node's packet filter is *closed* by default: from outside the lab, only its SSH port can be reached. An *open* filter
 allows every port. Keys are read and installed through the container engine (Docker or Podman), which needs no SSH.
+
+To pin a host key is to store it on this machine as the only key that SSH accepts from that container.
 """
 
 from __future__ import annotations
@@ -46,7 +48,7 @@ _EXPOSED = (
 class AccessControl:
     """Pin the host key of each container, and repair a refused login.
 
-    With `read_only` nothing is written, neither here nor on the nodes.
+    With `read_only` nothing is written, neither on this machine nor on the nodes.
     """
 
     def __init__(self, folder: Path, *, read_only: bool = False) -> None:

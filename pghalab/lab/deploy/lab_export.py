@@ -1,4 +1,7 @@
-"""Export a lab's containers, network and volumes as a compose file or a shell script that works without pghalab."""
+"""Export a lab's containers, network and volumes as a compose file or a shell script that works without pghalab.
+
+A deployment is the specification of these containers, their network and their volumes.
+"""
 
 from __future__ import annotations
 

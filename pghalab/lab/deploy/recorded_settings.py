@@ -123,7 +123,9 @@ def describe_differences(settings: LabSettings, stored: StoredSettings) -> tuple
 
 
 async def recover_settings(engine: Engine, survey: EngineSurvey, defaults: LabSettings) -> LabSettings | None:
-    """Return the settings of the lab `defaults.name`, or None if the engine has no part of it; raises LabError.
+    """Return the settings of the lab `defaults.name`, or None if it does not exist; raises LabError.
+
+    The lab exists if the container engine (Docker or Podman) has any part of it.
 
     The password can only be recovered from a container.
     """

@@ -65,10 +65,11 @@ class Cancellation:
 
 
 async def run_in_thread(work: Callable[[Report, Cancellation], None], report: ReportText) -> None:
-    """Run `work(report, cancel)` in a thread, and pass the text of each line that it reports to `report`.
+    """Run `work` in a thread. It gets a callback for lines of progress, and a `Cancellation`.
 
-    `report` is called in the event loop. Exceptions of `work` and of `report` are raised to the caller. If the caller
-    is cancelled, `work` is cancelled too, and gets `CANCEL_TIMEOUT_SECONDS` to end.
+    The text of each such line is passed on to `report`, which is called in the event loop. Exceptions of `work` and of
+    `report` are raised to the caller. If the caller is cancelled, `work` is cancelled too, and gets
+    `CANCEL_TIMEOUT_SECONDS` to end.
     """
     loop = asyncio.get_running_loop()
     items: asyncio.Queue[str | BaseException | None] = asyncio.Queue()
@@ -112,7 +113,7 @@ async def run_in_thread(work: Callable[[Report, Cancellation], None], report: Re
 
 
 def open_client(cancel: Cancellation, timeout: int | None = None) -> Any:
-    """Return a new client for the engine, whose running requests are aborted when `cancel` is cancelled.
+    """Return a new Docker API client, whose running requests are aborted when `cancel` is cancelled.
 
     `timeout` limits the time without data in seconds; None means no limit.
     """

@@ -41,6 +41,8 @@ _EMULATORS = (
 
 @dataclass(frozen=True, slots=True)
 class _Tool:
+    """A clipboard command, with the text encoding that it expects and the locale in which it runs."""
+
     words: tuple[str, ...]
     encoding: str = "utf-8"
     locale: str = "C.UTF-8"

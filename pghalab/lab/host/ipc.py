@@ -1,6 +1,9 @@
 """The console's control socket: a Unix socket through which other pghalab processes of the same user reach it.
 
 Each lab has one, in its state folder. It is served by the console that controls the lab, which means holding its lock.
+
+The length of a socket's path is limited. If the usual path is too long, the socket is put in a temporary folder, and a
+pointer file in the usual place has the path of that folder.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Marker files that show whether the holder of a lab's lock is still running, if its PID cannot be checked.
 
-That is the case for a holder in another PID namespace. The holder keeps an `flock` on its marker, which the system
-releases when the process ends. So every process with the same state folder can detect a stale lock, even after a
-restart of the container or WSL distribution, or under a new host name.
+A PID cannot be checked if the holder is in another PID namespace. The holder keeps an `flock` on its marker, which the
+system releases when the process ends. So every process with the same state folder (pghalab's data directory) can detect
+a stale lock, even after a restart of the container or WSL distribution, or under a new host name.
 """
 
 from __future__ import annotations
@@ -53,7 +53,11 @@ class LockMarker:
             log.warning("cannot remove the marker %s: %s", self._path, error)
 
     def is_abandoned(self) -> bool:
-        """Whether the marker proves that its lock is stale: it exists here, is not a copy, and is no longer locked."""
+        """Whether the marker proves that its lock is stale: the file exists, and no process has an `flock` on it.
+
+        A copy of the marker proves nothing, because it is never locked. It is recognised by its inode, which differs
+        from the one stored in the file.
+        """
         try:
             with open_regular(self._path) as file:
                 # In a copy of the state folder, the marker of a running holder is unlocked too.

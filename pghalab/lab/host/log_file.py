@@ -22,7 +22,8 @@ MAX_RECORD_CHARACTERS = 20_000
 def setup_logging(*, read_only: bool = False) -> None:
     """Write all log records to the log file and none to the terminal; raises LabError.
 
-    With `read_only` only errors are written.
+    `read_only` is for commands that change nothing: only errors are written, and the file is not created before the
+    first one.
     """
     root = logging.getLogger()
     path = state_root() / LOG_NAME if read_only else log_file()

@@ -111,7 +111,10 @@ def machine() -> str:
 
 
 def started(pid: int) -> str:
-    """Return the start time of a process, `gone` for a zombie, or an empty string if it is unknown."""
+    """Return the start time of a process, which tells it apart from a later process with the same PID.
+
+    The result is `gone` for a zombie, and empty if the time is unknown.
+    """
     try:
         # proc_pid_stat(5): the name in parentheses may hold anything, field 3 is the state, field 22 the start.
         fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()

@@ -1,6 +1,6 @@
 """Get the Debian base of the nodes' container image: pull it, or fall back to creating it with debootstrap.
 
-`api` is the low-level client of the Docker SDK.
+The engine is Docker or Podman, and `api` is the Docker SDK's low-level client for it.
 """
 
 from __future__ import annotations
@@ -316,7 +316,7 @@ def _read_blocks(source: IO[bytes], process: subprocess.Popen[bytes], cancel: Ca
 
 
 def remove_leftovers() -> None:
-    """Remove the folders of killed builds."""
+    """Remove the temporary debootstrap folders that killed builds have left behind."""
     for folder in SCRATCH.glob("pghalab-base.*"):
         owner = folder.name.split(".")[1]
         if owner.isdigit() and not Path(f"/proc/{owner}").exists():

@@ -16,7 +16,7 @@ _LOOPBACK = re.compile(r"localhost|127(\.\d+){3}|0\.0\.0\.0|\[::1\]", re.IGNOREC
 
 @dataclass(frozen=True, slots=True)
 class BuildNetwork:
-    """The network of a build."""
+    """The network mode and the proxy settings with which the engine builds an image."""
 
     variables: Mapping[str, str]
     """The proxy variables, in both letter cases."""

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class DownloadCause:
-    """A cause of failed downloads."""
+    """A known cause of failed downloads: the pattern of its error messages, an explanation, and the fixes."""
 
     pattern: str
     problem: str

@@ -1,5 +1,8 @@
 """Create a snapshot of a running lab.
 
+A lab is the set of containers (nodes) of one cluster, and the engine is Docker or Podman. A snapshot is a copy of the
+nodes' data in volumes of the engine.
+
 Most data is copied while the nodes run. The nodes are then paused together while the latest changes are copied. After a
 restore, etcd and PostgreSQL recover as from a power failure. The pause causes no failover, because it is much shorter
 than the 30 s TTL of Patroni's leader key, and etcd's election timers stop on all nodes as well.
@@ -47,7 +50,7 @@ MIN_FREE_BYTES = 512 * 1024 * 1024
 
 @dataclass(frozen=True, slots=True)
 class _Running:
-    """The nodes with running services."""
+    """For each service, the nodes on which it was running when the snapshot was taken, and the Patroni leader."""
 
     etcd: tuple[str, ...]
     patroni: tuple[str, ...]
@@ -68,9 +71,9 @@ async def create_snapshot(
 ) -> SnapshotInfo:
     """Create a snapshot of the lab and return its metadata; raises LabError.
 
-    Without a name, it is named after the lesson or the time. If it has no name or is `automatic`, it is pruned once
-    there are newer ones. `versions` are the program versions in the image, and `place` is the user's position in the
-    course; both are stored in the metadata.
+    If `name` is empty, a name is generated from the lesson or the time, and `automatic` is implied. An automatic
+    snapshot is pruned once there are newer ones. `versions` are the program versions in the image, and `place` is the
+    user's position in the course; both are stored in the metadata.
 
     If this fails or is cancelled, the nodes are resumed and the incomplete snapshot is removed.
     """

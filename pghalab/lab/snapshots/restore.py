@@ -47,11 +47,12 @@ async def restore(
     """Restore the snapshot `name`, by default the newest, and return its metadata; raises LabError.
 
     All checks run before the first change; then `on_start` is called. If the restore is interrupted after that, a later
-    lab command completes it. `up` creates and starts the nodes. `versions` are the program versions in the current
-    image, whose major versions must match the snapshot's.
+    lab command completes it. The callback `up` creates and starts the nodes. `versions` are the program versions in the
+    current image, whose major versions must match the snapshot's.
 
-    Commands such as `pghalab drill` may wipe volumes that are labelled as theirs. If the snapshot belongs to the user,
-    such volumes are therefore recreated with the user as their owner, which protects the restored data.
+    A volume has a label with its owner: the user, or a command such as `pghalab drill`, which may wipe its own volumes.
+    If the snapshot belongs to the user, a command's volumes are therefore recreated with the user as their owner, which
+    protects the restored data.
     """
     volumes = await engine.volumes()
     snapshot = store.find(volumes, settings.name, name)
@@ -139,7 +140,10 @@ async def _remove_data(
     volumes: Sequence[str],
     start: Callable[[], Awaitable[None]],
 ) -> None:
-    """Check that a snapshot fits on the disk, call `start`, and remove the nodes and these volumes; raises LabError."""
+    """Check that a snapshot fits on the disk, and then remove the nodes and these volumes; raises LabError.
+
+    The callback `start` is called after the check and before the first change.
+    """
     async with scripts.copy_container(engine, settings, snapshot.name, volumes, back=True) as copier:
         await _require_free_space(engine, copier, snapshot)
     await start()

@@ -60,7 +60,7 @@ def disk_usage(folder: Path) -> int:
 
 
 class AddressChange:
-    """Moves addresses from one subnet to another; both subnets are given as three octets."""
+    """Replaces the IP addresses of one subnet with those of another. A subnet is given like `192.168.50`."""
 
     def __init__(self, old: str, new: str) -> None:
         self._pattern = re.compile(rf"(?<![\d.]){re.escape(old)}(?=\.\d{{1,3}}(?!\d))".encode())
@@ -106,7 +106,7 @@ class AddressChange:
 
 
 def rename_volume(name: str, prefix: str) -> str:
-    """Return the name of a lab's volume with another prefix: `pgha1-pgdata`, `pgha-keys`."""
+    """Return a volume's name with another lab's prefix: with `demo`, `pgha1-pgdata` becomes `demo1-pgdata`."""
     match = re.fullmatch(r".*?(\d+-pgha|\d+-pgdata|-keys)", name)
     if match is None:
         raise UnusableSnapshot(f"The snapshot has an unknown volume {name}.")
@@ -155,7 +155,10 @@ def rewrite_keys_volume(volume: Path, change: AddressChange) -> None:
 
 
 def read_password(keys: Path) -> str:
-    """Return the password of the postgres superuser from a node's saved `.pgpass`; empty if no node had run."""
+    """Return the password of the postgres superuser; empty if no node's files were archived.
+
+    It is read from `.pgpass` in the nodes' tar archives in `keys`, the directory of the volume that the nodes share.
+    """
     for path in sorted(keys.rglob("*.tar")):
         with tarfile.open(path) as archive:
             try:

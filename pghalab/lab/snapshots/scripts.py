@@ -248,8 +248,8 @@ async def copy_container(
 ) -> AsyncGenerator[str, None]:
     """Run a helper container that mounts `volumes` and the volume of the snapshot `name`, and yield its ID.
 
-    `back` means a restore, for which the snapshot is mounted read-only. Otherwise `volumes` are. The container is
-    removed when the block exits. Raises LabError.
+    `back` means a restore, for which the snapshot is mounted read-only. Without `back`, the `volumes` are mounted
+    read-only. The container is removed when the block exits. Raises LabError.
     """
     api = engine.api
     snapshot_volume = data_volume(settings.name, name)

@@ -99,7 +99,7 @@ class SnapshotInfo:
 
     @property
     def belongs_to_user(self) -> bool:
-        """Whether the snapshot has the user's data, rather than reproducible data of a command such as `drill`."""
+        """Whether the snapshot has the user's own work, rather than data that a command like `drill` can rebuild."""
         if self.purpose:
             return self.purpose == USER_PURPOSE
         return _START_NAME.fullmatch(self.name) is None
@@ -223,7 +223,10 @@ def find_unfinished_volumes(volumes: Iterable[FoundVolume], lab: str) -> dict[st
 
 
 def list_data_purposes(volumes: Iterable[FoundVolume], lab: str) -> set[str]:
-    """Return the owners of a lab's data volumes, such as `user` or `drill`, with "" for a volume without an owner."""
+    """Return the owners of a lab's data volumes, such as `user` or `drill`, with "" for a volume without an owner.
+
+    The owner is stored in the volume's purpose label. It is the user, or the pghalab command that created the data.
+    """
     all_labels = [dict(volume.labels) for volume in volumes if volume.lab == lab]
     data_labels = [labels for labels in all_labels if SNAPSHOT_LABEL not in labels and RESTORE_LABEL not in labels]
     return {labels.get(PURPOSE_LABEL, "") for labels in data_labels}

@@ -316,7 +316,11 @@ class SshConnection:
             self._notify_all_waiters()
 
     async def _repair(self, failure: ConnectionFailure) -> bool:
-        """Try to repair the cause of a failure; return whether to reconnect at once."""
+        """Try to repair a refused login, and return whether to reconnect at once.
+
+        The callback `repair_login` does the repair, such as installing the SSH key on the node. It is not repeated for
+        a cause that was already tried.
+        """
         if not failure.cause or self._repair_login is None or failure.cause in self._repaired:
             return False
         self._repaired.add(failure.cause)

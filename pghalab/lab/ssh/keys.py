@@ -21,8 +21,8 @@ _log = logging.getLogger(__name__)
 def ensure_console_key(folder: Path) -> str:
     """Return the text of the public key, and create the key pair if it is missing.
 
-    A private key that others can read gets mode 0600. A damaged key is renamed and replaced, and the new one is later
-    installed on the nodes through the engine. Raises LabError.
+    A private key that others can read gets mode 0600. A damaged key is renamed and replaced, and other code installs
+    the new one on the nodes through the container engine. Raises LabError.
     """
     private = folder / KEY_NAME
     public = folder / f"{KEY_NAME}.pub"
@@ -72,7 +72,7 @@ def _make_key(private: Path) -> None:
 
 
 def public_key(folder: Path) -> str | None:
-    """Return the public key of the lab, or None if there is no valid key; raises LabError."""
+    """Return the console's public key from `folder`, or None if there is no valid key; raises LabError."""
     try:
         return _public_text(folder / KEY_NAME)
     except FileNotFoundError:

@@ -94,7 +94,9 @@ class SshNode:
         speed: SpeedMeter | None = None,
         expects_answer: SilenceCheck | None = None,
     ) -> None:
-        """`run_prefix` is the prefix of the run IDs: `controller_run_prefix`, or `l` for a read-only console.
+        """`run_prefix` starts each run ID, and identifies the console (pghalab process) that owns the run.
+
+        The console that holds the lab's lock passes the result of `controller_run_prefix`, and a read-only one `l`.
 
         `all_nodes` returns the lab's nodes, on which a stopped command's processes are killed, too. `SshConnection`
         explains the connection's arguments.

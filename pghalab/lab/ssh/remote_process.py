@@ -113,7 +113,8 @@ def build_follow_command(command: str) -> str:
 def build_login_shell_command(user: User) -> str:
     """Return the command that starts an interactive login shell of `user`.
 
-    As with `su -`, the shell of postgres gets a fresh environment without root's NODELIST, as lesson 7 describes.
+    As with `su -`, the shell of postgres gets a fresh environment without root's variable NODELIST (the names and
+    addresses of the nodes). Lesson 7 describes this behaviour.
     """
     if user == "root":
         return "exec /bin/bash -l"
@@ -132,7 +133,10 @@ def build_kill_command(run: str) -> str:
 
 
 def controller_run_prefix(lab: str, token: str) -> str:
-    """Return the run ID prefix of the console that holds the lab's lock; the random `token` identifies it."""
+    """Return the prefix of all run IDs of the console (the interactive pghalab process) that controls the lab.
+
+    The random `token` tells this console apart from earlier ones.
+    """
     return f"d.{lab}.{token}"
 
 

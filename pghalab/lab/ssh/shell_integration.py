@@ -3,6 +3,8 @@
 The marks are OSC 7717 escape sequences, similar to OSC 133. The parser turns them into events, and does not change the
 output. Any program in the terminal can forge a mark, so a mark may trigger a lesson's checks, but never proves that a
 step is done.
+
+Shells can be nested in one terminal, as after `su` or `ssh`. The innermost shell is the one that reads the input.
 """
 
 from __future__ import annotations
@@ -76,6 +78,8 @@ Mark = PromptMark | StartMark | OutputMark | EndMark
 
 @dataclass(slots=True)
 class _Shell:
+    """One of the nested shells in a terminal."""
+
     id: str
     user: str
     node: str

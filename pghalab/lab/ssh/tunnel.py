@@ -35,10 +35,14 @@ _log = logging.getLogger(__name__)
 
 
 class _Reader(Protocol):
+    """The reading half of an asyncio or asyncssh stream."""
+
     async def read(self, n: int = -1) -> bytes: ...
 
 
 class _Writer(Protocol):
+    """The writing half of an asyncio or asyncssh stream."""
+
     def write(self, data: bytes) -> None: ...
     async def drain(self) -> None: ...
     def close(self) -> None: ...
@@ -112,7 +116,7 @@ class Tunnels:
     """The tunnels of a node."""
 
     def __init__(self, connect: Callable[[str, int], Awaitable[Connection]]) -> None:
-        """`connect` connects the node to a host and port, and raises LabError or OSError."""
+        """`connect` opens a TCP connection from the node to a host and port, and raises LabError or OSError."""
         self._connect = connect
         self._tunnels: dict[tuple[str, int, bool], SshTunnel] = {}
         self._opening = asyncio.Lock()
@@ -160,7 +164,7 @@ async def wait_for_channel(connection: asyncssh.SSHClientConnection, opening: Aw
 
 
 async def open_channel(connection: asyncssh.SSHClientConnection, host: str, port: int) -> Connection:
-    """Connect a node to a host and port; raises ConnectionRefusedError or another OSError."""
+    """Open a TCP connection from a node to a host and port; raises ConnectionRefusedError or another OSError."""
     import asyncssh
 
     try:

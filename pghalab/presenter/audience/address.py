@@ -63,7 +63,11 @@ def _read_address(folder: Path) -> Address | None:
 
 
 def save_address(folder: Path, address: Address) -> Address:
-    """Save the address for a restart, and return it with the lab's old codes; raises OSError."""
+    """Save the address for a restart, and return it with `old_codes` filled in; raises OSError.
+
+    These are the codes of the page's earlier addresses. The server refuses a browser tab that still uses one, but does
+    not count that as an attempt to guess the code.
+    """
     last = _read_address(folder)
     codes = () if last is None else (*last.old_codes, last.code)
     old_codes = tuple(code for code in codes if code != address.code)[-MAX_OLD_CODES:]

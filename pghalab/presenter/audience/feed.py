@@ -1,8 +1,11 @@
 """The console's side of the audience's page: sends its content to every `pghalab serve` and receives votes.
 
-`pghalab serve` connects to the control socket as `viewers`. It receives `{"page": …}` with the state of the cluster
-and the current step, and `{"entry": …}` for each step that changed. Secrets are removed before anything is sent. It may
-send `{"votes": …}`, `{"estimates": …}`, `{"viewers": NUMBER}` and `{"address": URL}`.
+The audience's page is a web page on which viewers follow the lesson in their browsers, and `pghalab serve` is its web
+server. The page has an entry for each step, with that step's content.
+
+`pghalab serve` connects to the console's Unix socket as `viewers`. It receives `{"page": …}` with the state of the
+cluster and the current step, and `{"entry": …}` for each step that changed. Secrets are removed before anything is
+sent. It may send `{"votes": …}`, `{"estimates": …}`, `{"viewers": NUMBER}` and `{"address": URL}`.
 
 A goal is the author's sentence that labels some checks of a step. A prediction is a question whose answer a later step
 reveals. Setup steps, the scripts that pghalab runs for the user, normally get a line of progress and no entry.
@@ -90,7 +93,7 @@ class PageStatus:
 
 @dataclass(frozen=True, slots=True)
 class Votes:
-    """The number of votes for each option of a step's question."""
+    """The number of votes for each of the answers that a step's multiple-choice question offers."""
 
     step: str
     counts: tuple[int, ...]
@@ -98,7 +101,7 @@ class Votes:
 
 @dataclass(frozen=True, slots=True)
 class Estimates:
-    """All estimates that viewers gave for a step."""
+    """The numbers that viewers have guessed for a step that asks for an estimate, such as the length of an outage."""
 
     step: str
     values: tuple[float, ...]

@@ -1,4 +1,8 @@
-"""The connection of `pghalab serve` to the console."""
+"""The connection of `pghalab serve` to the console.
+
+The console runs a presentation. `pghalab serve` is a separate process that shows it to the audience on a web page,
+where viewers can also answer the lesson's questions.
+"""
 
 from __future__ import annotations
 

@@ -1,5 +1,8 @@
 """The content of the audience's page, and the viewers' answers.
 
+The audience's page is a web page on which viewers follow a presentation and answer its questions. It has a status line,
+and an entry for each step that was shown. The presenter's console supplies both.
+
 The content is stored as server-sent events, each with a version number, so a viewer receives only what has changed.
 """
 
@@ -19,7 +22,7 @@ from pghalab.presenter.audience.feed import MAX_ANSWERS, Estimates, PageStatus, 
 
 
 class Ballot:
-    """The viewers' answers to the question that is open: the index of an option, or an estimate."""
+    """The viewers' answers to the open question. Each is the index of a choice, or an estimate (a guessed number)."""
 
     def __init__(self) -> None:
         self.step = ""
@@ -46,7 +49,7 @@ class Ballot:
         self._question = question
 
     def read(self, given: object) -> float | None:
-        """Return the index of an option or the number that a viewer typed; None if the question has no such answer."""
+        """Parse a viewer's answer into the index of a choice or a number; None if it does not fit the open question."""
         if isinstance(self._question, PageEstimate):
             return read_estimate(given, self._question.unit) if isinstance(given, str) else None
         options = len(self._question.options) if self._question is not None else 0
@@ -103,7 +106,7 @@ class AudiencePageState:
         self._put_status()
 
     def set_status(self, status: PageStatus) -> None:
-        """Show this status; the console is connected."""
+        """Set the page's status line, which also marks the presenter's console as connected."""
         if self.notice:
             self.notice = ""
             self._connected_at = time.time()
@@ -112,7 +115,7 @@ class AudiencePageState:
         self._put_status()
 
     def set_entry(self, entry: PageEntry) -> None:
-        """Show a step, or its new state."""
+        """Add a step's entry to the page, or replace the entry that the step already has."""
         data = to_json(entry)
         data["text"] = parse_markdown(entry.text)
         data["explanation"] = parse_markdown(entry.explanation)

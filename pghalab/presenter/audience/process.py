@@ -1,4 +1,7 @@
-"""Run `pghalab serve` as a child process of the console."""
+"""Run `pghalab serve` as a child process of the console.
+
+That command serves the web page on which the audience follows a presentation in their browsers.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,7 @@ class PageProcess:
         return self._addresses if running else ()
 
     async def start(self, listen: str) -> tuple[str, ...]:
-        """Serve on this address of the machine and return the URLs; raises LabError."""
+        """Serve the page on the local address `listen`, and return the page's URLs; raises LabError."""
         await self.stop()
         process = await asyncio.create_subprocess_exec(
             *(sys.executable, "-u", "-m", "pghalab", "--lab", self._lab, "serve", "--listen", listen, "--until-eof"),

@@ -18,7 +18,7 @@ _COMMON = {"localhost", "/root", "/"}
 
 
 class AudienceRedactor:
-    """Finds secrets and private names in text."""
+    """Finds secrets and private names, such as the presenter's host name and home folder, in text."""
 
     def __init__(self, secrets: Iterable[str], names: Mapping[str, str]) -> None:
         """`names` maps each private name to its replacement."""

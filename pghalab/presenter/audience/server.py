@@ -1,4 +1,7 @@
-"""The web server of the audience's page: static files, changes as server-sent events, and the viewers' answers."""
+"""The web server of the audience's page: static files, changes as server-sent events, and the viewers' answers.
+
+The audience's page is a web page on which viewers follow a presentation and answer its questions.
+"""
 
 from __future__ import annotations
 
@@ -53,7 +56,11 @@ class PageServer(SecretCodeServer):
         guesses: GuessRateLimiter | None = None,
         old_codes: Collection[str] = (),
     ) -> None:
-        """Tabs that still ask for one of `old_codes` are refused, but not counted as guesses."""
+        """`guesses` rate-limits requests with a wrong code.
+
+        `old_codes` are the page's earlier codes. Browser tabs that still use one are refused, but do not count towards
+        that limit.
+        """
         super().__init__(code, guesses)
         self._page = page
         self._ballot = ballot

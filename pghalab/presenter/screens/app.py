@@ -1,4 +1,8 @@
-"""The part of the console's app for presentations, their notes and the audience's page."""
+"""The part of the console's app for presentations, their notes and the audience's page.
+
+The notes are the presenter's private view, which `pghalab notes` shows in a second terminal. The audience's page is a
+web page on which viewers follow the steps and vote. A separate process, `pghalab serve`, serves it.
+"""
 
 from __future__ import annotations
 
@@ -123,7 +127,10 @@ class PresentingApp(BaseApp):
             self.push_screen(PresentationScreen(playlist, speed, start=start, **how))
 
     def set_presentation(self, presentation: Presentation | None) -> None:
-        """Let notices, the notes and the audience's page follow this presentation; None when it is over."""
+        """Set the presentation from which the notes and the audience's page get their content; None when it is over.
+
+        While one is set, `notify` sends warnings and errors to the notes.
+        """
         self.presentation = presentation
         self.notes_server.set_presentation(presentation)
         self.page_feed.presentation = presentation

@@ -50,7 +50,7 @@ class PageAddress(Choose):
         self._can_stop = can_stop
 
     def compose(self) -> ComposeResult:
-        """Create the URL at full width, then the QR code beside the choices."""
+        """Create the URL at full width, and below it the QR code beside the dialog's list of options."""
         with Vertical(classes="box"):
             yield Static(plain(" or ".join(self._addresses), f"bold {ACCENT}"))
             is_local = is_local_url(self._addresses[0])

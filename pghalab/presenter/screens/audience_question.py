@@ -27,7 +27,10 @@ class AudienceQuestion(Static):
         self._state = state
 
     def show(self, votes: Sequence[int], *, is_closed: bool, note: str) -> None:
-        """Show the choices. Once the vote `is_closed`, show the votes with the answer, or a `note` in its place."""
+        """Show the choices. Once the vote `is_closed`, also show the votes and the right answer.
+
+        If there is a `note`, the right answer stays hidden, and the note is shown instead of its explanation.
+        """
         question = self._question
         text = self._state.text
         is_revealed = is_closed and not note

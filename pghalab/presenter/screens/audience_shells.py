@@ -26,7 +26,10 @@ _PIECE = re.compile(r"[^\x00-\x1f\x7f]+|[\x00-\x1f\x7f]+")
 
 
 class AudienceShells(ShellPane):
-    """Shows one shell at a time. It gets keyboard input only while the presenter has taken it over."""
+    """Shows one shell at a time.
+
+    The presenter's keys normally control the presentation. They go to the shell only after `give_keyboard_to_shell`.
+    """
 
     DEFAULT_CSS = """
     AudienceShells #shell-tabs { display: none; }

@@ -37,7 +37,7 @@ MAX_OUTPUT_LINES = 200
 
 
 class AudienceCard(Vertical):
-    """Shows the command, progress and output of a step while no live shell shows them."""
+    """Shows the command, progress and output of a step while the projector does not show the step's shell."""
 
     DEFAULT_CSS = """
     AudienceCard { height: 1fr; padding: 0 2; }
@@ -59,7 +59,11 @@ class AudienceCard(Vertical):
     def show(
         self, step: Step, command: StepCommand, run: LiveRun | None, recorded: StepRecording | None = None
     ) -> None:
-        """Show a step's command with its last run. While that is running, `recorded` can replace its output."""
+        """Show a step's command with the progress and output of its last run.
+
+        `recorded` is the step's output from an earlier recording. It replaces the output of a run that has not ended
+        yet.
+        """
         card = step.kind.card
         if card is None:
             return
@@ -97,7 +101,7 @@ class ExplainedOutput(Widget):
     """
 
     def __init__(self, lines: Sequence[str], words: OutputSearchTerms, *, is_wide: bool = False) -> None:
-        """`words` finds the lines that the step mentions. With `is_wide`, the output is as wide as the page."""
+        """`words` selects the output lines that the step's text mentions; `is_wide` uses the page's whole width."""
         super().__init__()
         self._lines = lines
         self._mentions = words.find(lines)
@@ -174,10 +178,10 @@ class AudiencePage(VerticalScroll, can_focus=False):
     _shows_end = False
 
     class Measured(Message):
-        """`preferred_rows` or `least_rows` has changed."""
+        """Posted when the height that the content needs, `preferred_rows` or `least_rows`, has changed."""
 
     def expect(self, key: object) -> bool:
-        """Note which content comes next; return False if it is shown already or about to be."""
+        """Note the `key` that identifies the next content; return False if it is the same as in the last call."""
         is_new = key != self._key
         self._key = key
         return is_new

@@ -1,7 +1,8 @@
 """Lay out the views of the cluster around a presented step: the map, the story and the tables.
 
-The map is a drawing of the nodes as boxes, or as a compact strip if rows are short. The story is the narrated log of
-Patroni's decisions during a failure. Each table, such as Patroni's member list, is a pane with live data.
+A presented step is the section of a lesson that the projector shows. The map is a drawing of the nodes as boxes, or a
+compact strip if the terminal has too few rows. The story is the narrated log of Patroni's decisions during a failure.
+Each table, such as Patroni's member list, is a pane with live data.
 """
 
 from __future__ import annotations
@@ -63,7 +64,7 @@ class StepViews:
 
 
 class ClusterViews(Vertical):
-    """Shows the map and tables below its children, in the rows that these leave free."""
+    """A container for the step's widgets. It shows the map and the tables below them, in the remaining rows."""
 
     shows_countdown = False
     """Whether the map or a table shows when the leader key expires."""

@@ -1,4 +1,7 @@
-"""The dialogs of a presentation."""
+"""The dialogs of a presentation.
+
+The presenter's notes are a view in a second terminal, from which the presentation can also be controlled.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ class RemoteConfirm(Confirm):
     BINDINGS: ClassVar[list[BindingType]] = bindings("demo-end")
 
     def action_end(self) -> None:
-        """Select the button for yes, or press it: one key alone must not confirm."""
+        """Focus the button for yes, or press it if it has the focus, so that confirming takes two key presses."""
         yes = self.query_one("#yes", Button)
         if yes.has_focus:
             self.dismiss(True)
@@ -51,6 +54,8 @@ def show_confirmation(app: App[Any], confirmations: Confirmations) -> None:
 
 
 class _ConfirmationDialog(RemoteConfirm):
+    """The dialog for one `Confirmation`, a question that the presentation asks the presenter."""
+
     def __init__(self, confirmation: Confirmation) -> None:
         super().__init__(confirmation.question, confirmation.yes, danger=True)
         self.confirmation = confirmation
@@ -103,7 +108,7 @@ class ChooseLesson(Choose):
 
 
 class PresenterWarnings(ModalScreen[None]):
-    """Shows the presenter's warnings."""
+    """Lists the current problems that the presenter should know about."""
 
     DEFAULT_CSS = BOX_CSS
     BINDINGS: ClassVar[list[BindingType]] = bindings("help")

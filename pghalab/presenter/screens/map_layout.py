@@ -2,6 +2,9 @@
 
 The map is a drawing of the cluster. It shows the nodes as boxes in one of several sizes, or as a compact strip if rows
 are short. The story, the narrated log of Patroni's decisions during a failure, can take rows too.
+
+The tables show the status of the cluster, such as Patroni's members. A row is a line of the terminal. A step's phase is
+what the audience sees of it, such as the typed command or its result.
 """
 
 from __future__ import annotations
@@ -41,7 +44,7 @@ def list_map_heights(cluster: ClusterState, width: int) -> tuple[int, ...]:
 
 @dataclass(frozen=True, slots=True)
 class StepRows:
-    """The rows that a step asks for."""
+    """The preferred and the smallest height of a step's content."""
 
     preferred: int
     """The rows with which the whole step is visible."""

@@ -1,4 +1,7 @@
-"""Show measured numbers, such as outage and lost rows, in large digits, and the audience's earlier guesses."""
+"""Show measured numbers, such as outage and lost rows, in large digits, and the audience's earlier guesses.
+
+A guess is a question that was asked before the measurement, with the votes or the estimated numbers that it got.
+"""
 
 from __future__ import annotations
 

@@ -102,7 +102,7 @@ def _compare_with_plan(status: PresentationStatus) -> list[Content]:
 
 
 def render_indicators(status: PresentationStatus) -> list[Content]:
-    """Return the phase of the step and unusual states."""
+    """Return labels for the step's phase, such as `typing the command`, and for modes such as `paused`."""
     label, style = _PHASES[status.phase]
     if status.wait is not None and status.phase in ("say", "typing", "ready"):
         label = "waiting"
@@ -127,7 +127,11 @@ def render_indicators(status: PresentationStatus) -> list[Content]:
 
 
 def render_notes(status: PresentationStatus) -> Content:
-    """Return the answer of the audience's question or their number of estimates, then the notes of the step."""
+    """Return the presenter's notes for the step, below the audience's response if the step asks for one.
+
+    For a multiple-choice question, that is the right answer with the votes. If the step asks the audience to estimate a
+    number, it is the count of the estimates that have arrived.
+    """
     parts = [_render_answer(status.question)] if status.question is not None else []
     if status.estimates:
         parts.append(plain(f"Estimates from the audience: {status.estimates}", ACCENT))
@@ -140,7 +144,7 @@ def render_notes(status: PresentationStatus) -> Content:
 
 
 def render_findings(findings: Iterable[FindingStatus], repair_key: str) -> Content:
-    """Return the problems that the diagnosis of the lab has found, each with its fix."""
+    """Return the mistakes that pghalab has detected in the lab's cluster, each with its fix."""
     lines = []
     for finding in findings:
         lines.append(Content.assemble(plain("Doctor: ", f"bold {WARN}"), plain(finding.problem)))
@@ -151,7 +155,7 @@ def render_findings(findings: Iterable[FindingStatus], repair_key: str) -> Conte
 
 
 def render_confirmation(status: PresentationStatus, next_key: str, back_key: str) -> Content:
-    """Return the question that the projector shows, with the keys that answer it here; empty if there is none."""
+    """Return the yes/no dialog on the projector, with the keys that answer it here; empty if none is open."""
     if status.confirmation is None:
         return Content("")
     keys = f"{back_key} twice: {status.confirmation.yes} · {next_key}: No"
@@ -159,7 +163,10 @@ def render_confirmation(status: PresentationStatus, next_key: str, back_key: str
 
 
 def render_lab_state(status: PresentationStatus, return_key: str) -> Content:
-    """Return whether the lab is ready for the first lesson with a command, and how to return from another lesson."""
+    """Return whether the lab is ready for the first lesson with a command, and the key that ends a detour.
+
+    In a detour, the presenter shows another lesson, and then returns to the same position in the talk.
+    """
     lines = []
     if status.readiness:
         lines.append(paragraph(status.readiness).stylize(f"bold {OK}" if status.readiness.startswith("✓") else WARN))
@@ -235,7 +242,7 @@ def render_next_action(status: PresentationStatus, key: str) -> Content:
 
 
 def render_wait(status: PresentationStatus, skip_key: str, leave_key: str) -> Content:
-    """Return what keeps the presentation from continuing, and the key that ends it; empty if nothing does."""
+    """Return what keeps the presentation from continuing, and the key that ends the wait; empty if nothing does."""
     if status.own_shell:
         return plain(f"The shell on the projector gets the keys. {leave_key} there leaves it.", WARN)
     if status.wait is None:
@@ -382,7 +389,7 @@ class NotesScreen(Screen[None]):
         widget.display = name in ("times", "words") or bool(content.plain)
 
     def action_order(self, order: str) -> None:
-        """Send a command to the presentation."""
+        """Send the command named `order` to the presenting console, or report why that is not possible."""
         if self._last_update is None or self._last_update.console == "idle":
             self.notify("No presentation is running.", markup=False, timeout=3)
         elif not self._client.order(order):

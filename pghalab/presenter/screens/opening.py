@@ -1,4 +1,4 @@
-"""The screen that the audience sees until the lab is open."""
+"""The screen that the audience sees while a presentation is connecting to its lab (the cluster's containers)."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class OpeningScreen(ConsoleScreen, ModalScreen[None]):
         self._wait = Wait("Opening the presentation")
 
     def compose(self) -> ComposeResult:
-        """Create the line."""
+        """Create the status line, which shows that the presentation is opening, and any error."""
         yield Static("", id="opening")
 
     def on_mount(self) -> None:

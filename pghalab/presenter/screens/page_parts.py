@@ -2,6 +2,9 @@
 
 A lesson ends with its conclusion, and the presentation with a recap of each lesson's rule to remember. A correction is
 a step's note about an error in the original tutorial; it is shown only `with_correction`.
+
+A prediction is a multiple-choice question about the result of a later step, its experiment. The audience's guesses are
+its votes on such a question, or its estimates of a number that a later step measures.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 It shows a page of text, or the work area with a step's command, beside the map of the cluster and its live panes
 (tables). Setup steps, the scripts that pghalab runs between pages, get only a line of progress. On a detour, the
 presenter shows another lesson and then returns.
+
+A step passes through phases, such as showing its text, typing its command and showing its result. The content is the
+main part of the screen in the current phase (see `ContentKind`). Content that is too long is split into pages.
 """
 
 from __future__ import annotations
@@ -211,7 +214,10 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         getattr(self.presentation, REMOTE_COMMANDS[order])()
 
     def action_out(self) -> None:
-        """Return to the current step, or from a detour. If it is shown already, ask whether to end the presentation."""
+        """Go back one level: from an earlier step to the current one, or from a detour to the original lesson.
+
+        If there is nothing to go back from, ask whether to end the presentation.
+        """
         if self.presentation.present() or self.presentation.end_detour():
             return
         if self.presentation.has_ended:
@@ -255,7 +261,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     # Content
 
     def action_recorded(self) -> None:
-        """Show the recorded run of the running step, or the real one."""
+        """Switch between the current step's real output and its output from a recording of the course."""
         self.presentation.toggle_recorded()
         self.draw()
 
@@ -406,7 +412,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     @property
     def _is_begun(self) -> bool:
-        """Whether the step on the screen is being checked before its command."""
+        """Whether the step on the screen was started, and pghalab is still preparing to enter its command."""
         presentation = self.presentation
         return presentation.player.preparing and presentation.history.page is None and not self._waits_for_setup_step
 
@@ -442,7 +448,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     @property
     def _awaited_lesson(self) -> Lesson:
-        """The lesson for which the lab is prepared."""
+        """The lesson that the audience is waiting for while the lab is brought to that lesson's starting state."""
         playlist = self.presentation.playlist
         page = self._next_page
         return playlist.lessons[0] if page is None else playlist.course.lesson_of(page.id)
@@ -484,7 +490,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     @property
     def _ends_lesson(self) -> bool:
-        """Whether the content is the last one of its lesson, and leaves no question open."""
+        """Whether the content is the last one of its lesson. A quiz question counts only once its vote is closed."""
         if not self.presentation.playlist.ends_lesson(self.step):
             return False
         match self.content:
@@ -523,7 +529,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     @property
     def _remark(self) -> str:
-        """The remark on the first page of a resumed presentation."""
+        """The note that the presentation continues an earlier one, for its first page; otherwise empty."""
         if not self.presentation.is_continued or self.step is not self.presentation.page:
             return ""
         remark = format_keys(self, "Continued where the last presentation ended. {demo.restart} restarts it.")
@@ -563,7 +569,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     @property
     def _is_revisited(self) -> bool:
-        """Whether the presenter has gone back to this step, so that its last page is due."""
+        """Whether the presenter has gone back to this step, which then opens at its last page instead of its first."""
         history = self.presentation.history
         return history.page is not None and history.moved_backward
 
@@ -597,7 +603,10 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     @property
     def _is_scrolled_to_answer(self) -> bool:
-        """Whether the audience has read the beginning of the content, and now needs the answer at its end."""
+        """Whether to show the end of a quiz question's content, which has the answer, because its vote is closed.
+
+        That does not apply to the last content of a lesson.
+        """
         return self._is_vote_closed and not self._ends_lesson
 
     def _update_page(self) -> None:
@@ -644,7 +653,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             view.set_text(Content("\n").join(lines))
 
     def _choose_views(self, height: int) -> StepViews:
-        """Return the views of the cluster that share a height with the content."""
+        """Return the views of the cluster (map and live panes) to show in `height` rows, shared with the content."""
         content = self.content
         step = self.step
         text_rows = self.page.preferred_rows

@@ -1,4 +1,4 @@
-"""Mask private data before the audience sees it: in the output of shells, and in every painted line."""
+"""Mask private data before the audience sees it: in the output of shells, and in every line that Textual renders."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class OutputRedactor:
         self._secrets = [secret.encode() for secret in secrets if len(secret) >= MIN_SECRET_CHARACTERS]
 
     def wrap(self, draw: Listener, draw_later: Callable[[bytes], object]) -> Listener:
-        """Return a listener that masks the secrets and passes the rest to `draw`.
+        """Return a callback that takes chunks of output, masks the secrets in them, and passes the result to `draw`.
 
         `draw_later` gets the held back beginning of a possible secret if nothing follows it.
         """
@@ -66,7 +66,7 @@ class OutputRedactor:
 
 
 class RedactionFilter(LineFilter):
-    """Masks private data in every painted line."""
+    """A Textual line filter that masks private data in every line before it is drawn."""
 
     def __init__(self, hidden: AudienceRedactor) -> None:
         super().__init__()

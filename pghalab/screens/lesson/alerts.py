@@ -28,7 +28,8 @@ class AlertController(LessonController):
     def list_alerts(self) -> list[Content]:
         """Return the alerts, the most urgent one first.
 
-        While the user is typing in a shell, there is room for only the last notification and one persistent alert.
+        While the user is typing in a shell, there is room for only the last notification and the most urgent other
+        alert.
         """
         screen = self._screen
         state = self._session.state
@@ -84,7 +85,11 @@ class AlertController(LessonController):
         return warnings
 
     def _describe_running_task(self) -> Content:
-        """Return an alert for a running command that the page does not show, or else for the page's setup steps."""
+        """Return an alert about background work; empty if there is none to show.
+
+        That is a running command whose output is not on the open page, or else a snapshot that is being saved, or else
+        the progress of the page's setup steps.
+        """
         task_runner = self._session.task_runner
         if task_runner.busy and not self._screen.shows_running_command:
             return self._add_key(plain(task_runner.activity(), WARN), "" if task_runner.stopping else _STOPS)

@@ -31,7 +31,7 @@ class ContinueKeyController(LessonController):
         return shell is None or shell.state == "opening" or shell.is_idle
 
     def read_shell(self) -> ShellState:
-        """Return the state of the current shell, on which the effect of the keys depends."""
+        """Return the facts that decide what the lesson's keys do in the current shell, such as an empty prompt."""
         screen = self._screen
         shells = self._shells
         if screen.focus_manager.is_page_covered:
@@ -127,7 +127,8 @@ class ContinueKeyController(LessonController):
     def _look_for_mistakes(self) -> None:
         """Look for common mistakes after the learner has typed a command.
 
-        In an exercise, only the last hint does that.
+        This is skipped in an exercise, where the learner is to find the mistake. There, the search runs only when they
+        ask for the last hint.
         """
         if self._screen.step_view.has_typed and not self._is_finished and not self._step.kind.exercise:
             self._screen.hint_controller.diagnose()

@@ -74,7 +74,7 @@ class HintController(LessonController):
                 self.diagnose()
 
     def watch_programs(self) -> None:
-        """Watch for errors of etcd, Patroni or PostgreSQL while the step is waiting for a command's effect."""
+        """Watch for errors of etcd, Patroni or PostgreSQL while the step waits for its checks to pass."""
         step = self._screen.step
         if step.kind.acts and not self._session.state.recorded:
             work = partial(self._watch_programs, step)

@@ -33,7 +33,7 @@ class Navigator(LessonController):
             self._screen.notify("This is the first step.", markup=False)
 
     def skip_step(self) -> None:
-        """Skip an optional step. On the last page of a lesson, show the conclusion first."""
+        """Skip an optional step. On the last page of a lesson, first scroll to the lesson's closing summary."""
         if self._step.optional or self._screen.lesson.optional:
             self._session.progress_actions.skip(self._step.id)
             self._screen.show_state()
@@ -69,7 +69,7 @@ class Navigator(LessonController):
         self._move_on_to(self._session.setup_steps.go_on(self._step, self._screen.console.prepare_lesson))
 
     def _ask_for_route_before(self, move: Callable[[], None]) -> None:
-        """Call `move`.
+        """Call `move`, which opens the next page.
 
         At the end of the introductory failover lesson, first ask a user without a route to choose one.
         """

@@ -4,6 +4,8 @@ A page is a step that the learner sees. A setup step is a script that pghalab ru
 view shows a step's text, command and goals in a few rows, and replaces the full page while the learner types in a
 shell. A goal is the author's sentence that labels some checks of a step. The lab is the set of containers on which the
 cluster runs.
+
+The screen has four areas that can get the focus: the lesson, the shells, the live panes and the course's outline.
 """
 
 from __future__ import annotations
@@ -430,7 +432,7 @@ class LessonScreen(PaneScreen):
         self.show_state()
 
     def on_screen_suspend(self) -> None:
-        """Report that no step is visible."""
+        """Record in the session's state that no step is visible, because another screen covers this one."""
         self.console.session.state.shown = ""
 
     # Navigation
@@ -452,11 +454,11 @@ class LessonScreen(PaneScreen):
         self.navigator.change_lesson(by)
 
     def action_return_to_place(self) -> None:
-        """Return to the user's current lesson."""
+        """Return from a lesson that the user is only browsing to the step at which they continue the course."""
         self.navigator.return_to_position()
 
     def action_go_on_typing(self) -> None:
-        """Continue to the next text or page without leaving the shell."""
+        """Handle the continue key in a shell: show the rest of the page or, if the step is done, the next page."""
         self.typing_controller.advance()
 
     # The step's command
@@ -470,7 +472,7 @@ class LessonScreen(PaneScreen):
         self.step_controller.run_step()
 
     def action_run_elsewhere(self) -> None:
-        """Run the step on another subnet."""
+        """Run the step that creates the lab's nodes on a free subnet, instead of the configured one."""
         self.step_controller.run_on_free_subnet()
 
     def action_edit_step(self) -> None:
@@ -592,7 +594,7 @@ class LessonScreen(PaneScreen):
         return isinstance(widget, LivePane) or self.has_class("-three")
 
     def report_not_hidden(self) -> None:
-        """Hide the shell. The lesson itself cannot be hidden."""
+        """Handle the Hide key outside the panes that can be hidden: hide the shell, or report that the lesson stays."""
         if not self.query_one(ShellArea).hide():
             self.show_notice("The lesson itself stays; {panes.hide} hides the pane that has the focus.")
 

@@ -27,6 +27,8 @@ _BEST_SCORE = 0.5
 
 
 class _Entry(NamedTuple):
+    """A row of the palette: its texts, its style, and the function that runs when the user selects it."""
+
     title: str
     description: str
     open: Callable[[], object]
@@ -121,7 +123,7 @@ def _describe_answer(course: Course, answer: Answer, results: Results) -> str:
 
 
 def _list_all_questions(course: Course) -> Results:
-    """Return all answers, with the questions that the course names first."""
+    """Return all answers. Those whose question is listed under `questions` in `course.yaml` come first."""
     places = {question: number for number, question in enumerate(course.definition.questions)}
     answers = sorted(course.answers, key=lambda answer: places.get(answer.question, len(places)))
     return Results(tuple(answers), tuple(list_questions(course)))

@@ -80,7 +80,7 @@ class ShellArea(ShellPane):
 
     @property
     def screen_command(self) -> ShellCommand | None:
-        """The command of the current shell, while its editor or pager fills the screen."""
+        """The command in the current shell that has opened a full-screen editor or pager; None if there is none."""
         return None if self.shell is None else self.shell.screen_command
 
     def _follow_program(self) -> None:
@@ -153,7 +153,7 @@ class ShellArea(ShellPane):
         return Content("")
 
     def _show_typed_run(self) -> None:
-        """Scroll once to the output of the command that the user typed, and to its comparison."""
+        """Scroll once to the output of the command that the user typed, and its comparison with the expected output."""
         screen = self._lesson
         run = screen.console.session.task_runner.runs.get(screen.step.id)
         if run is not None and run.typed is not None and run is not self._shown_run:
@@ -382,7 +382,7 @@ class ShellArea(ShellPane):
             self._report_failure(error)
 
     def _leave_placeholder(self) -> None:
-        """Return to the lesson if no shell could be opened."""
+        """Remove the empty terminal that stood in for a shell being opened. Without a shell, return to the lesson."""
         self.close_placeholder()
         if self.shell is None:
             self.leave()

@@ -1,7 +1,8 @@
 """Run, edit, copy and insert the command of the open step.
 
-The lab is the set of containers on which the cluster runs. A page is a step that the learner sees. A setup step is a
-script that pghalab runs between two pages.
+A step is one section of a lesson, and the open step is the one on the screen. Its checks are assertions about the live
+cluster that decide whether it is done. The lab is the set of containers on which the cluster runs. A page is a step
+that the learner sees. A setup step is a script that pghalab runs between two pages.
 """
 
 from __future__ import annotations
@@ -53,7 +54,11 @@ class StepController(LessonController):
         return True
 
     def run_step(self) -> None:
-        """Run the step, or open the confirmation dialog that its last run is waiting for."""
+        """Run the step, or open the confirmation dialog that its last run is waiting for.
+
+        An earlier run may have stopped to ask whether to apply a configuration change, or whether to start Patroni
+        without some nodes. If the lab is not ready for the lesson, it is prepared instead.
+        """
         screen = self._screen
         state = self._session.state
         step = self._step
@@ -81,7 +86,10 @@ class StepController(LessonController):
                 self._run()
 
     async def _offer_repeat(self) -> None:
-        """Offer to run a finished step again, or to restart the lesson if it has already reverted its changes."""
+        """Offer to run a finished step again.
+
+        If the lesson's cleanup has already reverted the lesson's changes, offer to restart the whole lesson instead.
+        """
         session = self._session
         press = self._screen.console.last_press
         lesson = self._screen.lesson
@@ -104,7 +112,7 @@ class StepController(LessonController):
         self._screen.show_state()
 
     def _confirm_without(self, run: LiveRun) -> None:
-        """Ask whether to start Patroni without the nodes that the run could not check."""
+        """Ask whether to start Patroni although some nodes are unreachable. Rows that only they have would be lost."""
         nodes = run.without
         names = " and ".join(run.without)
         # Ask only once: the next run tries all nodes again.
@@ -119,7 +127,7 @@ class StepController(LessonController):
         self._screen.show_state()
 
     def run_on_free_subnet(self) -> None:
-        """Create the nodes on the next free subnet."""
+        """Run the step that creates the nodes, on the next unused IP subnet instead of the configured one."""
         if not self._screen.focus_manager.reveal_step():
             self._run(RunOptions(free_subnet=True))
 
@@ -208,7 +216,7 @@ class StepController(LessonController):
                 self.run_step()
 
     def _waits_for_setup(self) -> bool:
-        """Start the setup steps that are due, and return whether the step's command has to wait for them."""
+        """Start any pending setup steps before this page, and return whether its command has to wait for them."""
         return self._session.setup_steps.debounce_enter(self._step) or self._start_due_setup_steps()
 
     def edit_command(self) -> None:

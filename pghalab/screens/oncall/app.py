@@ -1,6 +1,9 @@
 """The app of a night (on-call incident exercise), which shows the screen for each phase of an attempt.
 
 It exits only when the exercise's containers (nodes) have stopped.
+
+An attempt is one try at the exercise. Its phases are the setup of the cluster (`preparing`), the incident (`awake`),
+the evaluation (`ending`, `counting`) and the result (`over`).
 """
 
 from __future__ import annotations
@@ -50,7 +53,7 @@ class NightApp(ScratchLabApp):
         self.set_interval(UPDATE_SECONDS, self._update)
 
     def begin(self) -> None:
-        """Begin an attempt, as soon as the nodes of the last one have stopped."""
+        """Begin an attempt, as soon as the nodes of the previous attempt have stopped."""
         self.session = NightSession(NightAttempt(self._night, after_solution=self.has_seen_solution), self._open_lab)
         self._running_session = asyncio.create_task(self._run_session(self.session, self._running_session))
         self.close_screens_above(self.screen_stack[0])

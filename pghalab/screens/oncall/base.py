@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class NightScreen(Screen[None]):
-    """A screen that shows one attempt at the exercise."""
+    """A screen that shows the player's current attempt: one try at the exercise, from its setup to its result."""
 
     def __init__(self, session: NightSession) -> None:
         super().__init__()

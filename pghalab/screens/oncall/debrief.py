@@ -79,7 +79,7 @@ class DebriefScreen(AfterNightScreen):
 
 
 class SolutionScreen(AfterNightScreen):
-    """Shows the text and the command of the night's solution."""
+    """Shows the author's sample solution: its explanation, and the shell command that resolves the incident."""
 
     BINDINGS: ClassVar[list[BindingType]] = bindings("solution")
 

@@ -2,6 +2,9 @@
 
 After the player's time, a script plays the rest of the night to test whether the cluster is safe. A chart shows the
 orders, the rows that the sample workload inserts.
+
+If the workload does not recover, the player is paged again and gets more time. The debrief is the final review of the
+night, with its result and timeline.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """The incident screen of a night (on-call exercise): the alert, the shell, a chart of orders and the time left.
 
 Orders are the rows that the sample workload inserts. Pages are the documents beside the shell, such as the alert, the
-runbook and the hints. The "second call" pages the player again if the workload is down after they have gone to bed.
+runbook and the hints. The player "goes to bed" to declare the incident resolved. If the workload is down after that, a
+"second call" alerts them again.
 """
 
 from __future__ import annotations
@@ -145,7 +146,7 @@ class IncidentScreen(NightScreen):
         self.app.bell()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """Offer the solution only to a player who has seen it."""
+        """Enable the key that pastes the solution only if the player has seen the solution before this attempt."""
         return self.attempt.after_solution if action == "insert_solution" else True
 
     def action_turn_page(self) -> None:
@@ -163,7 +164,7 @@ class IncidentScreen(NightScreen):
         self.set_focus(self._view)
 
     def action_phone(self) -> None:
-        """Show the next hint, after confirmation."""
+        """Phone the simulated colleague: show the next hint, after confirmation."""
         taken = self.attempt.hints
         total = len(self.attempt.night.solution.hints)
         if taken < total:

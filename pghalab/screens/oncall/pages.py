@@ -1,6 +1,7 @@
 """The documents (pages) beside the shell in a night, an on-call incident exercise.
 
-They are the alert, a note, the runbook, the hints from a simulated colleague, and the solution.
+They are the alert that has woken the player, the exercise's text files (a note and the runbook), the hints from a
+simulated colleague, and the solution.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ class SidePage(Vertical):
 
 
 class PageScroll(KeyScroll):
-    """Scrolls the pages."""
+    """The scrollable container of the pages, with the key bindings that apply while it has the focus."""
 
     BINDINGS: ClassVar[list[BindingType]] = bindings("night-pages")
 

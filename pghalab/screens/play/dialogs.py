@@ -71,7 +71,7 @@ class MoveMenu(ModalScreen[Move | None]):
         return Option(plain(text), id=digit, disabled=bool(obstacle))
 
     def on_key(self, event: events.Key) -> None:
-        """Choose the move of a digit."""
+        """Choose a move by its shortcut, which is a digit key."""
         if event.key in _MOVES_BY_DIGIT:
             event.stop()
             self._choose(event.key)
@@ -93,7 +93,7 @@ class MoveMenu(ModalScreen[Move | None]):
 
 
 class GuessDialog(FormDialog[int]):
-    """Asks for a guess at an experiment's result: the outage, the lost rows or the number of writable servers."""
+    """Asks the user to predict a result of a failure: the outage, the lost rows or the number of writable servers."""
 
     BINDINGS: ClassVar[list[BindingType]] = bindings("guess")
 
@@ -117,7 +117,7 @@ class GuessDialog(FormDialog[int]):
 
 
 class PlayHelp(HelpScreen):
-    """The help, with an explanation of the three Patroni settings above the table of keys."""
+    """The help, which explains Patroni's synchronous mode, failsafe mode and `ttl` above the table of keys."""
 
     def compose_introduction(self) -> ComposeResult:
         """Create a sentence for each setting."""

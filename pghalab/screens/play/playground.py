@@ -1,8 +1,8 @@
 """The main screen of “What if?”, the sandbox in which the user injects failures into a cluster.
 
 It shows a map of the cluster, Patroni's settings, the story and the measured result. The story is the narrated log of
-Patroni's decisions during a failure. A move is an action on one node, such as a power cut. A question is a suggested
-experiment, with its moves.
+Patroni's decisions during a failure. A move is an action on one node (a "machine" on the map), such as a power cut. A
+question is an experiment that the screen suggests: a "what if" with the moves that answer it.
 """
 
 from __future__ import annotations
@@ -176,7 +176,10 @@ class PlaygroundScreen(Screen[None]):
         return bool(self._jobs.activity)
 
     def _refuse_without_question(self) -> bool:
-        """Return True, with a notice, if the suggested question is not on the screen, so that its keys are ignored."""
+        """Return True, with a notice, if the keys that act on the suggested question must be ignored now.
+
+        The question is not on the screen while a job is running, or while the result of a move is awaited.
+        """
         if self._refuse_if_busy():
             return True
         if self._awaits_result():
@@ -207,7 +210,7 @@ class PlaygroundScreen(Screen[None]):
             self.app.push_screen(MoveMenu(node, obstacles, is_presenting=self._is_presenting), make)
 
     def action_repair(self) -> None:
-        """Repair everything."""
+        """Undo all injected failures."""
         self._jobs.repair()
 
     def action_change(self, name: SettingName) -> None:

@@ -1,4 +1,4 @@
-"""Find out whether the user needs an earlier or a new cluster in order to build it themselves.
+"""Decide whether the lab must go back to a snapshot, or start empty, so that the user can build the cluster.
 
 In the building lessons, the user sets up etcd, PostgreSQL and Patroni. If the user opens a later lesson first, pghalab
 runs those steps automatically, and the building lessons then have nothing left to build.

@@ -2,6 +2,8 @@
 
 A route is a named selection of lessons, and a night is an on-call exercise. The "first failure" is the introductory
 lesson that shows a failover.
+
+A part is a group of lessons under one heading, like a chapter of the course.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ START = "start:"
 
 @dataclass(frozen=True, slots=True)
 class HomeEntry:
-    """A line of the home screen, and what it contains."""
+    """A line of the home screen's menu, such as a lesson, a route or a group, with the entries nested in it."""
 
     key: str
     """Its kind and name: `lesson:failover`, `route:evening`, `group:nights`."""
@@ -147,7 +149,7 @@ class HomeMenu:
         return [start, route, parts, [*ways, *on_call, *play, _SEARCH, *others]]
 
     def describe_retakes(self, exercises: Sequence[Step]) -> HomeEntry:
-        """Return the group that offers to repeat the exercises for which the user needed the solution."""
+        """Return the group that offers to repeat the exercises whose solution the user had to look at."""
         text = self._state.text
         lessons = [self._course.lesson_of(step.id) for step in exercises]
         about = "pghalab sets the exercise up again, and hides its solution. The rest of its lesson stays done."
@@ -247,7 +249,8 @@ class HomeMenu:
     def _get_optional_label(self, lesson: Lesson) -> str:
         """Return the label `optional` for an optional lesson, or an empty string.
 
-        A part with only optional lessons gets no labels, because it may still be what the user came for.
+        If all lessons of a part are optional, none gets the label, because that part's topic may be the user's main
+        interest.
         """
         course = self._course
         if not lesson.optional or lesson is course.first_failure:

@@ -19,8 +19,8 @@ MIN_SIMILARITY = 0.75
 def is_attempt(step: Step, target: CommandTarget, command: ShellCommand) -> bool:
     """Return whether a typed command was meant as the step's command, which `target` gives with its node and user.
 
-    Such an attempt has failed unless the step's checks pass after it. The exit status alone does not show that, because
-    it is 0 for any command that ends in `&`.
+    Such an attempt has failed unless the step's checks (assertions about the live cluster) pass after it. The exit
+    status alone does not show that, because it is 0 for any command that ends in `&`.
     """
     typed = _list_words(command.command)
     lines = [words for line in split_commands(target.command) if (words := _list_words(line))]

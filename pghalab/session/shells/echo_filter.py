@@ -1,7 +1,8 @@
 """Remove the echo of keys that were typed ahead from a command's output.
 
-A terminal mixes both into one stream, so the result is an estimate. Text counts as an echo only if it arrives after
-its keys, and is a chunk of its own, a line of its own, or the very next output.
+A terminal mixes the echo and the output into one stream, so the filter is a heuristic. Text counts as an echo only if
+it arrives after the same text was typed. It must also be a whole chunk (one read from the terminal), a whole line, or
+the very next output.
 """
 
 from __future__ import annotations
@@ -22,6 +23,8 @@ _CONTROL_ECHOES = str.maketrans({"\x7f": "\b \b", "\x1b": "^["})
 
 
 class _Echo(NamedTuple):
+    """Typed text whose echo is expected in the output."""
+
     text: str
     start: int
     """The length of the recent output when the keys were typed."""

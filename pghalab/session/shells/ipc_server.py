@@ -2,6 +2,9 @@
 
 A shell sends `{"show": …}` for output and `{"enter": …}` for input, both in base64. Other programs first send
 `{"iam": NAME}`, and the handler for that name takes over. Messages are untrusted, like any terminal output.
+
+The server runs in the controlling console, the pghalab process that has the lab open and runs its lessons. It thus sees
+the commands that the user types in other terminals.
 """
 
 from __future__ import annotations
@@ -56,7 +59,7 @@ class IpcServer:
 
 
 def _parse_message(message: Any, parser: ShellCommandParser) -> None:
-    """Pass a shell's message to its parser; raises ValueError for other messages."""
+    """Feed a shell's `show` or `enter` message to `parser`, which finds the commands; raises ValueError for others."""
     match message:
         case {"show": str(output)}:
             parser.feed(base64.b64decode(output, validate=True))

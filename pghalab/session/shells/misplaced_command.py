@@ -1,4 +1,8 @@
-"""Detect a step's command that was typed on the wrong node or as the wrong user, and explain how to recover."""
+"""Detect a step's command that was typed on the wrong node or as the wrong user, and explain how to recover.
+
+A step is one section of a lesson. It specifies a command, and the node and user for it, which the learner can type in a
+shell. The step's checks are assertions about the cluster that decide whether it is done.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,10 @@ _UNITS = ("etcd", "patroni")
 
 
 def describe_misplaced(command: ShellCommand, target: CommandTarget, cluster: ClusterState) -> tuple[str, str]:
-    """Return a text for the problem, which names any service that has stopped since, and a text for the fix."""
+    """Return a text for the problem and a text for the fix.
+
+    The problem names the services on the command's node that have stopped since the command ran.
+    """
     node = "every node" if target.node == EVERY_NODE else target.node
     problem = f"Your command ran as {command.user} on {command.node}; this step needs {target.user} on {node}."
     fix = f"Run it as {target.user} on {node}."
@@ -65,7 +72,11 @@ def is_misplaced(step: Step, target: CommandTarget, command: ShellCommand) -> bo
 
 
 def may_count_anywhere(step: Step, command: ShellCommand) -> bool:
-    """Return whether a command may complete its step from another node, so that the checks have to decide first."""
+    """Return whether a command might complete its step even on another node than the step specifies.
+
+    That is so if the step checks the command's output or is an exercise, or if the command is interactive. The step's
+    checks must then run before the command is reported as misplaced.
+    """
     return step.reads_output or step.kind.exercise or command.is_interactive
 
 

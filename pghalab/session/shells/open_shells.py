@@ -74,7 +74,7 @@ class Shell:
 
     @property
     def untracked_reason(self) -> str:
-        """Why typed commands cannot be followed now; empty if they can."""
+        """Why pghalab cannot recognise the typed commands in the shell's output now; empty if it can."""
         return self._parser.untracked_reason
 
     @property
@@ -114,7 +114,7 @@ class Shell:
 
     @property
     def problem(self) -> str:
-        """Why nothing can be typed, with the node's name; empty if it can."""
+        """Why the shell accepts no input, as a message that begins with the node's name; empty if it accepts input."""
         if self.state not in ("lost", "closed"):
             return ""
         reason = self.reason or "the shell has ended."
@@ -272,7 +272,7 @@ class Shells:
     ) -> Shell:
         """Open a shell on a node, in a terminal of `size` (columns, rows).
 
-        `quiet`: do not write into its output when it is lost or reopened.
+        With `quiet`, no notice is written into the shell's output when its connection is lost or reopened.
 
         Publishes ShellOpened; ShellLost, and ShellOpened again when the node is back; ShellClosed. Raises LabError if
         the node does not exist or the lab is not open yet.

@@ -1,6 +1,7 @@
 """Split the output of a terminal into commands with their output and exit status.
 
-The boundaries come from the shell integration marks (OSC 7717) that bash prints on the nodes.
+The boundaries come from the shell integration marks (OSC 7717) that bash prints on the nodes. *Cleaned* output has no
+escape sequences or control characters.
 """
 
 from __future__ import annotations
@@ -106,7 +107,7 @@ class ShellCommand(Run):
 
     @property
     def name(self) -> str:
-        """The quoted command, for use in a message."""
+        """The command line, shortened and in backticks for use in a message; `a command` if it is unknown."""
         return f"`{shorten(one_line(self.command), _MAX_QUOTED_CHARACTERS)}`" if self.command else "a command"
 
     def read_output(self) -> str:

@@ -1,4 +1,8 @@
-"""Build the conclusion that ends a lesson, such as its rule to remember, and decide when the learner sees it."""
+"""Build the conclusion that ends a lesson, such as its rule to remember, and decide when the learner sees it.
+
+The conclusion has the lesson's main point in one sentence (the rule), the learner's measured results, and a link to the
+manual. A replay shows a recording of the course in place of a real lab.
+"""
 
 from __future__ import annotations
 

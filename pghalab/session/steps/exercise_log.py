@@ -1,4 +1,8 @@
-"""Save the commands that the user types for an exercise, and whether they have solved it."""
+"""Save the commands that the user types for an exercise, and whether they have solved it.
+
+An exercise is a step in which the user finds the commands on their own, usually to repair a fault that an earlier step
+has caused. It is done when its checks, which test the live cluster, pass.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +29,7 @@ MAX_COMMAND_CHARACTERS: Final = 400
 
 
 class ExerciseLog:
-    """Follows the work on the exercises.
+    """Records the commands that are typed for each exercise, and whether they have solved it.
 
     An exercise's checks also pass if nothing was broken, or if pghalab has repaired the fault. So an exercise counts as
     solved by the user only if its fault was there, and they have typed a command since pghalab last ran anything.
@@ -60,7 +64,10 @@ class ExerciseLog:
             runner.progress.save()
 
     def note_inserted(self, step_id: str) -> None:
-        """Note that pghalab has put the command of a step at a prompt, as it does in a presentation."""
+        """Note that pghalab has put the command of a step at a prompt, as it does in a presentation.
+
+        The command of an exercise is its solution, so the user counts as having seen the solution.
+        """
         if (backend := self._state.backend) is not None:
             note_solution(backend.runner.progress, backend.runner.course.step(step_id))
 
@@ -92,7 +99,8 @@ def list_typed_commands(state: SessionState, step: Step) -> list[tuple[str, str]
 def _has_fault(runner: Runner, exercise: Step) -> bool:
     """Return whether an exercise's fault is present, which a failing check shows.
 
-    Before the first check, the fault counts as present once its step has run, until the lesson reverts its changes.
+    Before the first check, the fault counts as present from the time when the step that causes it has run, until the
+    lesson's last step reverts the lesson's changes.
     """
     if results := runner.statuses[exercise.id].results:
         return not all(result.ok for result in results)

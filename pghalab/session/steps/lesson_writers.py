@@ -1,4 +1,4 @@
-"""Hide the writers that other lessons have left, whose lost rows would contradict the open lesson.
+"""Hide the writers that earlier lessons have started, because their lost rows would contradict the open lesson.
 
 A writer is the sample workload: a named process that inserts numbered rows and counts the lost ones.
 """
@@ -19,7 +19,7 @@ _START = re.compile(r"\bwriter start\b(?:[^\n;&|]*?--name[ =](?P<name>[\w-]+))?"
 
 
 def hide_other_writers(cluster: ClusterState, course: Course, progress: Progress, shown: Step) -> ClusterState:
-    """Return the state without the writers that a lesson before the open one has left.
+    """Return the state without the writers that a lesson before the open one has started.
 
     A writer stays if it started after the open lesson began, belongs to a prerequisite lesson (`needs`), or has a name
     that no step uses.

@@ -18,7 +18,7 @@ SAVED = "Your answer is saved. Your instructor will show the right one."
 
 @dataclass(frozen=True, slots=True)
 class AnsweredPrediction:
-    """A question that an experiment has answered."""
+    """A prediction whose right answer is no longer hidden, with the choice that the learner had made."""
 
     question: QuestionStep
     choice: int | None

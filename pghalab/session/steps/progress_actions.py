@@ -1,7 +1,10 @@
 """Record the user's position in the course, and what they read, answer and skip.
 
-The position is the step that Continue opens. It moves to another lesson only when the user works there, and not when
-they browse it. A page is a step that the learner sees, and a route is a named selection of lessons.
+The position is the step at which the user resumes the course. It moves to another lesson only when the user works
+there, and not when they browse it. A page is a step that the learner sees, and a route is a named selection of lessons.
+A step's checks are the assertions about the cluster that decide whether it is done.
+
+The runner executes steps and holds the saved progress. It is available only once the lab is open.
 """
 
 from __future__ import annotations
@@ -128,8 +131,8 @@ class ProgressActions:
     def complete_page_on_leave(self, step: Step) -> None:
         """Mark a page as done when the user leaves it, if it has nothing to do.
 
-        That applies to a text, to a question that an earlier estimate has replaced, and to the image build if pghalab
-        has already run it.
+        That applies to a text, and to the image build if pghalab has already run it. It also applies to a question that
+        is left out because the user has already guessed the same number at an earlier step.
         """
         if isinstance(step.kind, ReadStep):
             self.mark_read(step.id)
@@ -154,7 +157,7 @@ class ProgressActions:
         self._state.bus.publish(HintShown(step_id, count))
 
     def skip(self, step_id: str) -> None:
-        """Mark a step as skipped. Its state still depends on its checks."""
+        """Mark a step as skipped. Whether it counts as done still depends on its checks."""
 
         def save(runner: Runner) -> None:
             runner.progress.record(step_id).skipped = True
@@ -274,7 +277,10 @@ def _find_interrupted_run(runner: Runner, step_id: str) -> Run | None:
 
 
 def _record_first_answer(runner: Runner, step_id: str) -> None:
-    """Add the first answer to the journal if the user has changed it. Hidden answers are not in the journal."""
+    """Add the user's first answer to a question to the journal (the lab's event log), if they have changed it since.
+
+    Answers are not logged while the instructor hides the right one, so the first one would otherwise be missing.
+    """
     record = runner.progress.record(step_id)
     question = runner.course.step(step_id).kind
     if isinstance(question, QuestionStep) and record.first_choice is not None and record.first_choice != record.choice:

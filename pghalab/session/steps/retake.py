@@ -1,4 +1,4 @@
-"""Offer to repeat an exercise on a later day, if the user needed its solution."""
+"""Offer to repeat an exercise on a later day, if the user had to look at its solution."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from pghalab.session.state import SessionState
 
 
 def offer_retakes(state: SessionState, today: date) -> list[Step]:
-    """Return the exercises that needed their solution on an earlier day, and note that they were offered.
+    """Return the exercises to offer today: those that the user has solved on an earlier day by viewing the solution.
 
-    Each is offered on one day only. A lesson without a final clean-up step (`end`) is left out, because nothing could
-    revert the changes of its exercise.
+    The day of an exercise's first offer is saved, and the exercise is not offered after that day. A lesson without a
+    final clean-up step (`end`) is left out, because nothing could revert the changes of its exercise.
     """
     if state.backend is None or state.read_only:
         return []

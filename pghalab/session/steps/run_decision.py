@@ -11,7 +11,7 @@ from pghalab.session.state import SessionState
 
 
 class RunDecision(NamedTuple):
-    """The response to the key that runs a step."""
+    """What to do when the user presses the key that runs a step: run it, refuse it, or first prepare or confirm."""
 
     action: Literal["prepare lesson", "confirm change", "confirm without", "offer repeat", "refuse", "run"]
     reason: str = ""
@@ -21,8 +21,8 @@ class RunDecision(NamedTuple):
 def decide_run(state: SessionState, step: Step, last_run: LiveRun | None) -> RunDecision:
     """Return whether the open step runs, or else what has to come first.
 
-    A run ends seconds after the key that started it, when the user may be typing elsewhere. So a confirmation that the
-    run needs does not pop up. It waits in the lesson, and the same key opens it.
+    A step's last run may have stopped because it needs a confirmation. That happens seconds after the key press, when
+    the user may be typing elsewhere, so no dialog pops up by itself. Instead, the next press of the run key opens it.
     """
     if state.find_blocking_lesson(state.course.lesson_of(step.id)) is not None:
         # The step would be refused while another lesson is unfinished.

@@ -134,7 +134,10 @@ class SetupStepQueue:
         return True
 
     def _make_ready(self, step: Step, prepare: Prepare | None) -> bool:
-        """Prepare the lesson of a step if needed, and return whether its setup steps can run or wait in the queue."""
+        """Return whether the setup steps of a step's lesson can run or wait in the queue.
+
+        If the lab is not in the state that the lesson needs at its start, first call `prepare` to establish that state.
+        """
         lesson = self._get_lesson(step)
         if prepare is not None and self._needs_preparation(lesson):
             prepare(lesson)

@@ -16,7 +16,11 @@ from pghalab.session.steps.setup_steps import list_due_setup_steps
 
 @dataclass(frozen=True, slots=True)
 class StepCommand:
-    """A command, and where it runs or ran; all empty for an action on the lab itself and for a hidden setup step."""
+    """A command, and where it runs or ran.
+
+    All fields are empty for a step that manages the lab's containers, such as creating them. They are also empty for a
+    setup step, a script that runs between two visible steps.
+    """
 
     who: str = ""
     """`postgres@pgha1`, `root on every node`."""
@@ -30,8 +34,8 @@ class StepCommand:
 def find_command(state: SessionState, step: Step, run: LiveRun | None, running: ShellCommand | None) -> StepCommand:
     """Return the command that a step has run, or the one that it would run now.
 
-    A later failover does not change the text of a finished step. `run` is its last run, and `running` is the step's
-    command if that is running in a shell now.
+    A later failover does not change the node names in the command of a finished step. `run` is the step's last run, and
+    `running` is the step's command if that is running in a shell now.
     """
     if step.kind.is_setup:
         return StepCommand()

@@ -1,6 +1,9 @@
 """Poll the checks of the step on the screen until they pass, and check whether its lesson can begin.
 
 A check is a test of the live cluster. Polling detects a step that the user completes in any terminal.
+
+The open step is the step on the screen. A lesson can begin when the cluster meets its precondition and no other lesson
+is unfinished, with changes that are not reverted yet.
 """
 
 from __future__ import annotations
@@ -47,6 +50,8 @@ _WITH_SIDE_EFFECTS = ("login", "marker")
 
 @dataclass(frozen=True, slots=True)
 class _Attempt:
+    """The time at which a step's command ended, saved while its effect is still unknown."""
+
     ended_at: float
     resets: int
     """How often the progress had been reset before the attempt. A later reset voids the attempt."""
@@ -118,7 +123,10 @@ class StepWatcher:
         self._state.publish_notices()
 
     async def _passes_too_early(self, backend: Backend, step_id: str) -> bool:
-        """Return whether a step's checks pass only because the earlier step that causes its fault has not run yet."""
+        """Return whether a step's checks pass only because there is nothing to repair yet.
+
+        That happens if the step repairs a fault, and the earlier step that causes this fault has not run.
+        """
         runner = backend.runner
         step = runner.course.step(step_id)
         if step.reads_output or self._state.find_missing_cause(step) is None:
@@ -194,7 +202,7 @@ class StepWatcher:
             await sleep_after_attempt(began, 0, MAX_PAUSE_SECONDS, factor=1)
 
     def _expects_effect(self) -> bool:
-        """Return whether the open step may finish by itself: its command has just ended, or it is a wait step."""
+        """Return whether the open step may finish by itself: its command just ended, or it only waits for a state."""
         shown = self._state.shown
         if shown == self._awaited_step and time.monotonic() < self._awaited_until:
             return True
@@ -236,7 +244,7 @@ class StepWatcher:
         return bool(self._checked_lesson) and not self._task_runner.busy
 
     async def _lacks_image(self, backend: Backend, lesson: Lesson) -> bool:
-        """Return whether the node image is known to be missing, in a lesson just before the image is built."""
+        """Return whether the node image is known to be missing, if the next command is a later lesson's image build."""
         build = find_later_build(self._state.course, lesson)
         if build is None or self._state.is_done(build.id) or self._state.without_engine or self._state.recorded:
             return False
@@ -244,7 +252,10 @@ class StepWatcher:
         return any(result.verdict == "fails" for result in results)
 
     async def _find_obstacle(self, backend: Backend, lesson: Lesson) -> str | None:
-        """Return why a lesson cannot begin yet; empty if it can or has begun, and None while answers are missing."""
+        """Return why a lesson cannot begin yet; empty if it can, or if it has begun.
+
+        Return None while the precondition cannot be evaluated because the nodes have not answered.
+        """
         # The menu or another terminal may have created new nodes. A running task may be about to replace them.
         if not self._task_runner.busy:
             await backend.runner.recognise_cluster()

@@ -31,7 +31,10 @@ def is_story_secret(state: SessionState) -> bool:
 
 
 def _has_unanswered_failure_question(state: SessionState, steps: Sequence[Step]) -> bool:
-    """Return whether `steps[0]` is a hidden script that causes a failure, and a question about it is unanswered."""
+    """Return whether `steps[0]` is a setup step that causes a failure, and a question about it is unanswered.
+
+    A setup step is a script that pghalab runs for the user, who therefore does not know what it breaks.
+    """
     cause = steps[0]
     if not (cause.disrupts and cause.kind.is_setup):
         return False

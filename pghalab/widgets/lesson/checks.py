@@ -29,7 +29,7 @@ MAX_OBSERVATIONS = 2
 
 @dataclass(frozen=True, slots=True)
 class GoalLine:
-    """A goal, a check or a problem, with the symbol of its state and the reasons for that state."""
+    """One entry in the list of goals: a status symbol, a text such as the goal, and the reasons to show below it."""
 
     sign: Content
     text: Content
@@ -75,12 +75,13 @@ class ChecksView(StableStatic):
     ) -> None:
         """Show the goals of a step. `text` fills the actual node names into a sentence; see `show` for other arguments.
 
-        Before the learner's first attempt, a failure is explained only if its check has passed before, because the
-        other checks cannot pass yet. A check without a goal is also explained if nothing else keeps the step from being
-        done.
+        To explain a failed check is to show its finding. Before the learner's first attempt, a failure is explained
+        only if its check has passed before, because the other checks cannot pass yet. A check without a goal is also
+        explained if nothing else keeps the step from being done.
 
-        `has_begun`: the user has typed other commands or asked for a hint, so the goals that are not reached are
-        explained. `is_typed`: the command was typed in a shell, so only the goals can show that the checks are running.
+        `has_begun`: the user has typed commands other than the step's own, or asked for a hint, so the goals that are
+        not reached are explained. `is_typed`: the command was typed in a shell, so only the goals can show that the
+        checks are running.
         """
         self._passed |= {(result.number, result.node) for result in status.results if result.ok}
 

@@ -1,4 +1,8 @@
-"""Show a shell command with its prompt, wrapped between words and with a mark on each continuation row."""
+"""Show a shell command with its prompt, wrapped between words and with a mark on each continuation row.
+
+A placeholder such as `<old_leader>` stands for a value that is not known yet. A remark is a line of prose below the
+command.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +49,10 @@ def _format_command(text: str, *, has_unknown: bool) -> Content:
 
 
 def _format_purpose(purpose: str) -> Content:
-    """Return the description that replaces a command to be typed from memory, styled unlike a command."""
+    """Return the description of a command's purpose, styled so that it does not look like a command.
+
+    It is shown instead of the command when the learner has to type that command from memory.
+    """
     return Content.styled(f"From memory: {clean(purpose)}", f"italic {WARN}")
 
 
@@ -123,7 +130,7 @@ class CommandView(Static):
             self.update(text)
 
     def _list_rows(self, width: int) -> list[tuple[str, Content]]:
-        """Return each row with the mark in front of it, which is empty where a line begins."""
+        """Return each row with its prefix: `WRAP_MARK` for a continuation row, and nothing for a line's first row."""
         rows = []
         for line in self._lines:
             ends = list(accumulate(map(len, wrap_command(line.plain, width))))

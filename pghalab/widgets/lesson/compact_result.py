@@ -24,7 +24,7 @@ class CompactResult:
         problems: Sequence[GoalLine] = (),
         hint: Content | None = None,
     ) -> None:
-        """`problems` are the mistakes that a diagnosis has found in the cluster. Their `reasons` hold the advice."""
+        """`problems` are the mistakes that pghalab has detected in the cluster. Their `reasons` hold the advice."""
         self._width = max(2, width - 2)
         self._goals = goals
         self._hint = wrap_after(Content(""), hint, self._width) if hint else []
@@ -51,7 +51,8 @@ class CompactResult:
     def _draw_short(self, rows: int) -> list[Content]:
         """Return the goals, and then the problems.
 
-        If the problems are only notices, or there are none, the first reason for a failure is appended to its goal.
+        If there are no problems, or all have only the severity `notice`, the first reason for a failure is appended to
+        its goal.
         """
         explained = None if self._has_problem else next((goal for goal in self._goals if goal.reasons), None)
         lines = []

@@ -2,6 +2,9 @@
 
 Paragraphs and diagrams can be left out, but never the command, or a paragraph with a value that the learner needs to
 type it.
+
+A step is one section of a lesson. In an exercise, the learner has to work out the command, so none is shown. A block is
+a top-level Markdown element, such as a paragraph or a table.
 """
 
 from __future__ import annotations
@@ -33,7 +36,10 @@ class CompactText:
     """The text and the command of a step, wrapped for one width."""
 
     def __init__(self, intro: str, prose: str, command: StepCommand | None, width: int) -> None:
-        """`intro` and `prose` are Markdown. An exercise has no `command`."""
+        """`intro` is the lesson's introduction and `prose` is the step's text, both in Markdown.
+
+        An exercise has no `command`.
+        """
         self.command = command
         self.command_rows = 0 if command is None else count_command_rows(command, width - 1)
         columns = max(2, min(width - 2, MAX_PROSE_COLUMNS))

@@ -1,4 +1,8 @@
-"""A question that asks for a number, and the measured value beside the user's estimate."""
+"""A question that asks for a number, and the measured value beside the user's estimate.
+
+The user guesses a number, such as the seconds that a failover will take. That guess is the estimate. A later step of
+the lesson measures the real value on the cluster.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +34,10 @@ _LESSON_ACTIONS = ("lesson.hint", "lesson.skip", "lesson.notes", "lesson.why", "
 
 
 def format_predictions(predictions: Sequence[Prediction], text: Callable[[str], str]) -> Content:
-    """Return each question with the estimate and the measured value; `text` fills in the actual node names."""
+    """Return each question with the user's estimate and the measured value.
+
+    `text` is a function that replaces the node names in a lesson's text with those of the user's nodes.
+    """
     return Content("\n\n").join(
         Content.assemble(
             paragraph(text(prediction.question.text)).stylize("bold"), "\n", paragraph(text(prediction.describe()))
@@ -78,7 +85,7 @@ class EstimateCard(Vertical):
             self.value = value
 
     class Left(Message):
-        """The user left the field."""
+        """The user wants to move the keyboard focus out of the number field."""
 
     def __init__(self, question: EstimateStep, text: Callable[[str], str] = str) -> None:
         super().__init__()

@@ -23,13 +23,14 @@ class KeyHints(StableStatic):
     _shown: object = None
 
     def on_mount(self) -> None:
-        """Keep the colours of the keys, which Textual would replace with that of a link."""
+        """Turn off Textual's link style, which would override the colours of the clickable keys."""
         self.auto_links = False
 
     def show(self, hints: Sequence[str], last: Sequence[str] = (), *, has_button: bool = True) -> None:
         """Show hints such as `{lesson.hint}: hint`, the first one as a button.
 
-        The hints in `last` are right-aligned.
+        The part in braces is the id of an action, and is replaced by the key that is bound to it. The hints in `last`
+        are right-aligned.
         """
         width = self.app.size.width - self.styles.padding.width
         if self._shown == (hints, last, has_button, width):

@@ -1,6 +1,7 @@
 """The output of a command, and its comparison with the expected output.
 
-A long output can be folded: lines that the step's text and checks do not refer to are replaced by a count.
+The command belongs to a step, which is one section of a lesson. A long output can be folded: lines that the step's text
+and checks (its assertions about the result) do not refer to are replaced by a count.
 """
 
 from __future__ import annotations
@@ -136,7 +137,10 @@ class OutputView(ScrollView, ScrollKeys, RemeasureMixin, can_focus=True):
                 self.call_after_refresh(self.scroll_end, animate=False, x_axis=False)
 
     def show_typing(self, is_typing: bool) -> None:
-        """Hide the hint for the key that shows the folded lines while a shell has the focus and gets that key."""
+        """Hide or show the hint that names the key for unfolding the output.
+
+        `is_typing` means that a shell has the focus. The hint is hidden then, because the key would go to the shell.
+        """
         self._offers_key = not is_typing
         self._wrap(self._wrap_width)
         self.refresh()
@@ -201,7 +205,7 @@ class OutputView(ScrollView, ScrollKeys, RemeasureMixin, can_focus=True):
 
     @property
     def _folded_height(self) -> int:
-        """The height of a folded output: 1.5 times the maximum height of a view that scrolls."""
+        """The number of rows to which a long output is folded: 1.5 times this view's maximum height."""
         max_height = self.styles.base.max_height
         rows = int(max_height.value) if max_height is not None and max_height.unit is Unit.CELLS else MAX_ROWS
         return rows * 3 // 2

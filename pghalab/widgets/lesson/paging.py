@@ -20,7 +20,7 @@ def find_row(view: Widget, part: Widget) -> int:
 def locate_diagrams(view: Widget) -> dict[Widget, range]:
     """Return the range of rows that each diagram occupies in a view.
 
-    A lesson's framed conclusion counts as a diagram.
+    The boxed summary at the end of a lesson counts as a diagram, so that it is not split either.
     """
     rows_by_diagram = {}
     for diagram in view.query(".-diagram, .conclusion"):

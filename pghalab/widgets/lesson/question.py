@@ -28,7 +28,10 @@ GUESSED = "You estimated this in an earlier lesson."
 
 
 def format_answers(predictions: Sequence[AnsweredPrediction], text: Callable[[str], str]) -> Content:
-    """Return each question with the user's prediction, the right answer and its explanation."""
+    """Return each question with the user's prediction, the right answer and its explanation.
+
+    A prediction is the user's answer to a question about the result of a later step of the lesson.
+    """
     blocks = []
     for prediction in predictions:
         question = prediction.question
@@ -123,7 +126,7 @@ class QuestionCard(Vertical):
             self._explain(self._answer)
 
     def watch_earlier_guess(self, guess: Prediction | None) -> None:
-        """Show either the estimate or the choices."""
+        """Show the number that the user guessed for this question in an earlier lesson, or else the choices."""
         self.query_one(OptionList).display = guess is None
         text = (
             Content.styled(INSTRUCTIONS, QUIET)
@@ -197,7 +200,7 @@ class QuorumTable(Vertical, can_focus=True):
             yield Button(label(self, "Bring one back", "quorum.back"), compact=True, variant="success", id="back")
 
     def on_button_pressed(self, event: Button.Pressed) -> None:
-        """Do the same as the key."""
+        """Add, remove, stop or start a member, depending on the button."""
         event.stop()
         match event.button.id:
             case "fewer":
@@ -219,11 +222,11 @@ class QuorumTable(Vertical, can_focus=True):
         self.failed = min(self.members, max(0, self.failed + by))
 
     def watch_members(self) -> None:
-        """Update the display."""
+        """Redraw the table when the number of members changes."""
         self._repaint()
 
     def watch_failed(self) -> None:
-        """Update the display."""
+        """Redraw the table when the number of stopped members changes."""
         self._repaint()
 
     @property

@@ -1,4 +1,6 @@
-"""An animation of a failover from the recording of the course, played at the beginning of lesson 1.
+"""An animation of a failover, played at the beginning of lesson 1.
+
+Its data comes from the course's recording, a saved run of the lessons on a real cluster.
 
 It shows the roles of three servers, and a strip with the orders: the rows that the sample workload inserts. The outage
 is cut to a fixed length, because a later lesson asks the learner to predict it.

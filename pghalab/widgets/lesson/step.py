@@ -3,6 +3,10 @@
 A goal is the author's sentence that labels some checks of a step. A diagnosis is a common mistake that pghalab has
 found in the lab, the containers on which the cluster runs. “Why?” is a collapsible section with answers to common
 questions.
+
+An exercise is a step whose command, the solution, is hidden at first. A prediction is a multiple-choice question whose
+answer a later step reveals. An estimate is the user's guess of a number that a later step measures. The conclusion is
+the summary at the end of a lesson.
 """
 
 from __future__ import annotations
@@ -166,9 +170,9 @@ class StepView(KeyScroll, can_focus=True):
         return format_keys(self, f"What a healthy lab prints{key}")
 
     def note_command(self) -> None:
-        """Record that the user has typed a command.
+        """Record that the user has typed a command in a shell.
 
-        Even if it differs from the step's command, it may be an attempt.
+        Any command counts as an attempt to do the step, even if it differs from the step's command.
         """
         self.has_typed = True
 
@@ -444,7 +448,10 @@ class StepView(KeyScroll, can_focus=True):
         return False
 
     def show_earlier_guess(self, guess: Prediction | None) -> None:
-        """Show the user's earlier estimate instead of the question's choices and hints; None asks the question."""
+        """Show the user's earlier estimate in place of the choices and hints of a question that would repeat it.
+
+        With None, the question is asked as usual.
+        """
         for card in self._list_parts(QuestionCard):
             card.earlier_guess = guess
         if guess is not None:
@@ -499,7 +506,10 @@ class StepView(KeyScroll, can_focus=True):
         return Content.assemble((head, f"bold {WARN}"), paragraph(self._text(self.step.hints[number - 1])))
 
     def show_error(self, error: str, *, is_notice: bool = False) -> None:
-        """Show the error of a program without a diagnosis; an empty one removes it."""
+        """Show a program's error message without its cause or fix, which the learner is to find in an exercise.
+
+        An empty `error` removes the message.
+        """
         if error != self._error:
             if error and self.step is not None:
                 log.info("diagnosis shown at %s: warning program-error: %s", self.step.id, error)
@@ -697,7 +707,11 @@ class StepView(KeyScroll, can_focus=True):
                 self._follows_results = False
 
     def on_key(self, event: Key) -> None:
-        """Forward the letter keys of an unanswered question and of the quorum table while this view has the focus."""
+        """Forward letter keys to an unanswered question or to the quorum table while this view has the focus.
+
+        The quorum table is a widget in which the user stops and starts imaginary members to see whether they have a
+        quorum.
+        """
         if not self.has_focus:
             return
         is_open = self._status is not None and not self._status.done

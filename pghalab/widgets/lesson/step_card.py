@@ -1,4 +1,8 @@
-"""The card of a step that runs something: a block with its command, buttons, status and output."""
+"""The card of a step that runs something: a block with its command, buttons, status and output.
+
+A long output is folded: only some of its lines are shown. In an exercise, the user has to find the commands, so the
+step's own command is the solution. A check is a test of the live cluster that decides whether the step is done.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,7 @@ from pghalab.widgets.text import plain
 
 
 class TaskProgressBar(ProgressBar):
-    """The progress of a running step or lab command. Hidden if it does not report any."""
+    """The progress of a running step, or of a lab command such as `up`. Hidden if no progress is reported."""
 
     DEFAULT_CSS = """
     TaskProgressBar { height: 1; width: 1fr; padding: 0 1; display: none; }
@@ -274,7 +278,10 @@ class StepCard(Vertical):
 
 
 def _describe_comparison(comparison: OutputComparison, wide: str) -> Content:
-    """Return the result of the comparison, with explanations for unexpected differences."""
+    """Return whether the step's output matches the lesson's expected output, with reasons for the differences.
+
+    `wide` is the key that shows both outputs side by side.
+    """
     if comparison.fits:
         # Differences that are allowed, such as times, would only make the user look for a mistake.
         return Content.styled("= output as expected", QUIET)

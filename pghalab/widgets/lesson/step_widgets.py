@@ -10,7 +10,7 @@ from pghalab.widgets.lesson.recorded_failover import RecordedFailover
 
 
 def create_widget(name: WidgetName) -> Widget:
-    """Return the widget with this name."""
+    """Create the interactive widget that a step's `widget:` key names, such as the etcd quorum table."""
     if name == "failover":
         return RecordedFailover()
     return QuorumTable()

@@ -26,7 +26,10 @@ class CommonQuestion(NamedTuple):
 
 
 def find_common_questions(notes: str) -> list[CommonQuestion]:
-    """Return the `Asked:` paragraphs of a presenter's notes. The others are for the presenter only."""
+    """Return the questions in a step's presenter notes, from paragraphs of the form `Asked: QUESTION? ANSWER`.
+
+    The other paragraphs are for the presenter only.
+    """
     matches = (_ASKED.fullmatch(text.strip()) for text in _PARAGRAPH_END.split(notes))
     return [CommonQuestion(match[1], match[2]) for match in matches if match is not None]
 
@@ -49,7 +52,10 @@ class WhyView(Static):
         self._show()
 
     def show_typing(self, is_typing: bool) -> None:
-        """Update the key hint. While a shell has the focus, it begins with the key that leaves the shell."""
+        """Update the hint that names the key for the answers.
+
+        `is_typing` means that a shell has the focus. The hint then begins with the key that leaves the shell.
+        """
         self._key = "{shell.leave}, then {lesson.why}" if is_typing else "{lesson.why}"
         self._show()
 

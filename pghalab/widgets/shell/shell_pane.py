@@ -1,4 +1,7 @@
-"""The pane with the SSH shells on the cluster's nodes, each in a tab."""
+"""The pane with the SSH shells on the cluster's nodes, each in a tab.
+
+The session is the console's state behind the screens. It owns the shells, and this pane only displays them.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +63,8 @@ class Tab(Button, can_focus=False):
 def name_shells(shells: Sequence[Shell]) -> list[str]:
     """Return a unique name for each shell, such as `postgres@pgha2 via pgha1 (2)`.
 
-    `via` names the original node or user after `ssh` or `su`, and a number tells equal names apart.
+    If the user has run `ssh` or `su` in a shell, `via` names the node or user with which that shell was opened. A
+    number tells equal names apart.
     """
     names = []
     counts: Counter[str] = Counter()
@@ -98,7 +102,7 @@ class ShellPane(Vertical):
 
     @dataclass
     class Left(Message):
-        """The user wants to leave the shells, or the last one was closed."""
+        """A request to move the focus out of the pane, because the user is leaving it or the last shell closed."""
 
         to: str = "lesson"
         """The area to focus: `lesson`, or `live` for the cluster's panes."""
@@ -246,7 +250,7 @@ class ShellPane(Vertical):
         return shell
 
     async def become(self, user: User, shell: Shell) -> None:
-        """Switch a root shell to postgres if that is `user`, keeping root's environment.
+        """If `user` is postgres, type `sudo -E` into a root shell to switch to that user; otherwise do nothing.
 
         Raises LabError, TimeoutError.
         """

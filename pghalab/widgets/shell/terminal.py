@@ -361,7 +361,10 @@ class TerminalView(Widget, can_focus=True):
             self._send(self, data)
 
     def _find_exit(self, key: str) -> str:
-        """Return the area that a key for leaving the shell focuses, `lesson` or `live`; empty for other keys."""
+        """Return the part of the screen to which a key moves the focus; empty if the key does not leave the shell.
+
+        The result is `lesson` for the lesson's text, or `live` for the panes that show the cluster.
+        """
         if key in keys(self, "shell.cluster"):
             return "live"
         return "lesson" if key in keys(self, "shell.leave") else ""

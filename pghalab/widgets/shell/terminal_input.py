@@ -1,4 +1,7 @@
-"""Keys, mouse and search of the terminal widget."""
+"""Keys, mouse and search of the terminal widget.
+
+“The program” is the one that runs inside the terminal, such as a shell or an editor.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +43,10 @@ def typed_character(event: events.Key) -> str:
 
 
 def key_name(event: events.Key) -> tuple[str, Modifiers]:
-    """Return a key as `InputEncoder.key` expects it. The name is empty for keys that a terminal does not know."""
+    """Return a key's name and modifiers for `InputEncoder.key`, which turns them into bytes for the program.
+
+    The name is a character or the name of a special key. It is empty for a key that a terminal cannot send.
+    """
     if character := typed_character(event):
         return character, NO_MODIFIERS
     *modifiers, base = event.key.split("+")
@@ -127,8 +133,8 @@ class MouseHandler:
     def wheel(self, event: events.MouseEvent, up: bool, terminal: TerminalEmulator) -> None:
         """Handle a step of the mouse wheel.
 
-        Report it if the program has enabled mouse reporting. Otherwise send arrow keys on the alternate screen, or
-        scroll the scrollback.
+        Send it to the program if that has enabled mouse reporting. Otherwise send arrow keys on the alternate screen,
+        or scroll the scrollback.
         """
         at = event.get_content_offset_capture(self._view)
         modes = terminal.screen.modes
@@ -158,7 +164,7 @@ class SearchLine(Horizontal):
 
     @dataclass
     class Submitted(Message):
-        """The user wants the next match, upwards or back down."""
+        """The user wants the next match of `needle`: further up in the scrollback, or further down if `back` is set."""
 
         line: SearchLine
         needle: str

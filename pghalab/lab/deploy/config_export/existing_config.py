@@ -1,7 +1,8 @@
 """Read machines and networks from the configuration files of an earlier `pghalab export --real`.
 
-A new export uses them to verify the stored options, or to suggest options that are lost. `digests` are the checksums of
-the exported files, which show whether the user has edited a file.
+An export writes configuration files for real machines, and saves its command-line options with them. A new export
+checks those saved options against the configuration files, or suggests options if the saved ones cannot be read.
+`digests` are the checksums of the exported files, which show whether the user has edited a file.
 """
 
 from __future__ import annotations

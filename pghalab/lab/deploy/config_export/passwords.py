@@ -1,4 +1,7 @@
-"""The passwords of the cluster that `pghalab export --real` configures: generated, or read from an earlier export."""
+"""The passwords of the cluster that `pghalab export --real` configures: generated, or read from an earlier export.
+
+That command writes the configuration files for a cluster on the user's own machines.
+"""
 
 from __future__ import annotations
 

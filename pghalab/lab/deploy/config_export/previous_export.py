@@ -1,5 +1,8 @@
 """Recover the options of an earlier `pghalab export --real`, and compare them with those of a new export.
 
+That command writes configuration files for the user's own machines. It also stores a digest (hash) of each file, so
+that later edits can be detected.
+
 The options come from the export's options file, or from the README of older releases. They are checked against the
 configuration files, which the user may have edited. The *store* is the machine that stores the backups.
 """
@@ -100,7 +103,10 @@ class PreviousExport:
         return ""
 
     def _list_additions(self, hosts: Sequence[Machine], backup_host: str, applications: str | None) -> list[str]:
-        """Return lines that suggest the omitted options, with the values found in the configuration files."""
+        """Return lines that suggest `--backup-host` and `--applications`, if the command line omits them.
+
+        The suggested values are those in the configuration files.
+        """
         lines = []
         if not backup_host:
             if self.configured_store:

@@ -1,4 +1,7 @@
-"""Render the README of `pghalab export --real`: the installation steps, with their commands and machines."""
+"""Render the README of `pghalab export --real`: the installation steps, with their commands and machines.
+
+That command writes the configuration files for installing the course's cluster on the user's own servers.
+"""
 
 from __future__ import annotations
 
