@@ -144,7 +144,7 @@ class ClassServer(SecretCodeServer):
             raise web.HTTPNotFound
         return participant
 
-    def _is_machine(self, request: web.Request) -> bool:
+    def _is_from_first_machine(self, request: web.Request) -> bool:
         """Whether a request comes from the first machine of the class."""
         code = self._service.classroom.machine_code
         return bool(code) and is_same_code(read_code(request), code)
@@ -199,7 +199,7 @@ class ClassServer(SecretCodeServer):
         return web.Response(body=self._files[name], content_type=kind, charset="utf-8")
 
     async def _join(self, request: web.Request) -> web.StreamResponse:
-        if self._is_machine(request):
+        if self._is_from_first_machine(request):
             return await self._join_from_machine(request)
         self._require_same_origin(request)
         viewer = self.find_viewer(request)
@@ -321,7 +321,7 @@ class ClassServer(SecretCodeServer):
     # The board
 
     async def _events(self, request: web.Request) -> web.StreamResponse:
-        is_machine = self._is_machine(request)
+        is_machine = self._is_from_first_machine(request)
         if not is_machine:
             self._require_board(request)
         response = web.StreamResponse(headers={**HEADERS, "Content-Type": "text/event-stream; charset=utf-8"})
@@ -358,7 +358,7 @@ class ClassServer(SecretCodeServer):
         return to_json(self._service.read_state())
 
     async def _handle_command(self, request: web.Request) -> web.StreamResponse:
-        is_machine = self._is_machine(request)
+        is_machine = self._is_from_first_machine(request)
         if not is_machine:
             self._require_board(request)
             self._require_same_origin(request)

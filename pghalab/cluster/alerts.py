@@ -78,7 +78,7 @@ def find_alerts(cluster: ClusterState) -> tuple[ClusterAlert, ...]:
     problems = assessment.alerts
     alerts = [alert for alert in problems if not _is_effect(alert, problems, cluster)]
     alerts = _merge_causes(alerts, cluster)
-    alerts += _unseen_alerts(cluster, assessment)
+    alerts += _list_missing_information(cluster, assessment)
     # Only several writers can cost data that was confirmed.
     return tuple(sorted(alerts, key=lambda alert: (RANK[alert.severity], alert.kind != AlertKind.SPLIT_BRAIN)))
 
@@ -133,7 +133,7 @@ def _find_involved_nodes(alert: ClusterAlert, cluster: ClusterState) -> set[str]
     return set(alert.nodes) if alert.kind == AlertKind.LEADER_SILENT else set()
 
 
-def _unseen_alerts(cluster: ClusterState, assessment: Assessment) -> list[ClusterAlert]:
+def _list_missing_information(cluster: ClusterState, assessment: Assessment) -> list[ClusterAlert]:
     """Return alerts about missing information: one for each source, such as etcd, that could not be read.
 
     If all were read but the cluster's health is still unknown, the alerts name the evidence that is missing.

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from pghalab.course.estimates import Prediction, format_value
+from pghalab.course.estimates import EstimateOutcome, format_value
 from pghalab.course.failures import MeasuredFailure
 from pghalab.course.models import Course, Lesson
 
@@ -46,7 +46,7 @@ class Conclusion:
 def build_conclusion(
     course: Course,
     lesson: Lesson,
-    predictions: Iterable[Prediction],
+    predictions: Iterable[EstimateOutcome],
     failures: Iterable[MeasuredFailure],
     is_own: Callable[[str], bool],
 ) -> Conclusion | None:

@@ -22,7 +22,7 @@ _log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
-class Prediction:
+class EstimateOutcome:
     """An estimate step with the number that the learner guessed and the value that was measured."""
 
     step: str
@@ -42,13 +42,15 @@ class Prediction:
         return f"{answer}It was {format_value(self.measured, unit)}. {self.question.explain}"
 
 
-def list_predictions(lesson: Lesson, progress: Progress, get_output: Callable[[str], str | None]) -> list[Prediction]:
+def list_predictions(
+    lesson: Lesson, progress: Progress, get_output: Callable[[str], str | None]
+) -> list[EstimateOutcome]:
     """Return a lesson's estimates with the measured values. `get_output` returns the output of a step's last run."""
     predictions = []
     for step in lesson.steps:
         if isinstance(step.kind, EstimateStep):
             measured = find_measurement(lesson, step.kind, get_output)
-            predictions.append(Prediction(step.id, step.kind, progress.record(step.id).estimate, measured))
+            predictions.append(EstimateOutcome(step.id, step.kind, progress.record(step.id).estimate, measured))
     return predictions
 
 

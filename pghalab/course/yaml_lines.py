@@ -183,7 +183,7 @@ def parse_yaml(text: str, first_line: int) -> LocatedMapping:
                 return _parse(declared, first_line)
         problem = getattr(error, "problem", None) or str(error).splitlines()[0]
         problem = _EXPLAINED.get(problem, problem)
-        index = _find_line(error, text)
+        index = _find_error_line(error, text)
         if tabs := _find_misread_tabs(written):
             # The parser may notice a wrong indentation only in another line.
             index = min(tabs, key=lambda tab: abs(tab - index))
@@ -244,7 +244,7 @@ def _count_spaces(line: str) -> int:
     return len(line) - len(line.lstrip(" "))
 
 
-def _find_line(error: Any, text: str) -> int:
+def _find_error_line(error: Any, text: str) -> int:
     """Return the index, counted from 0, of the line in `text` that caused a PyYAML `error`."""
     if (mark := getattr(error, "problem_mark", None)) is not None:
         # An open quote or bracket is only noticed at a later line. A block begins far before its mistake.

@@ -58,7 +58,7 @@ async def check_machine(settings: LabSettings) -> list[DoctorFinding]:
         return [
             *await _check_engine(engine, lab.settings),
             *findings,
-            await check_controller(engine, lab.name),
+            await check_lab_lock(engine, lab.name),
             *await check_access(lab),
         ]
     except LabError as error:
@@ -82,7 +82,7 @@ def explain_missing_engine(error: LabError) -> DoctorFinding:
     return DoctorFinding("engine", False, error.what, advice.fix, advice.command)
 
 
-async def check_controller(engine: Engine, lab: str) -> DoctorFinding:
+async def check_lab_lock(engine: Engine, lab: str) -> DoctorFinding:
     """Report which process holds the lab's lock. The check fails if the lock may be stale."""
     holder = await fetch_controller(engine, lab)
     if holder is None:

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from pghalab.course.audience_answers import ValueCount, compare_estimates, count_estimates
-from pghalab.course.estimates import Prediction, find_repeated_estimate, parse_measurement
+from pghalab.course.estimates import EstimateOutcome, find_repeated_estimate, parse_measurement
 from pghalab.course.failures import read_figures
 from pghalab.course.figures import Figures
 from pghalab.course.models import Course, Step
@@ -101,7 +101,7 @@ def _compare(estimates: Sequence[float], value: float | None, unit: Unit) -> tup
     return count_estimates(estimates, unit) if value is None else compare_estimates(estimates, value, unit)
 
 
-def _build_estimate_guess(prediction: Prediction, value: float | None, estimates: Sequence[float]) -> Guess:
+def _build_estimate_guess(prediction: EstimateOutcome, value: float | None, estimates: Sequence[float]) -> Guess:
     question = prediction.question
     return Guess(
         question.text,

@@ -8,7 +8,7 @@ from pghalab.course.models import Step
 from pghalab.course.steps import QuestionStep, WaitStep
 from pghalab.presenter.answers import describe_withheld_answer
 from pghalab.presenter.pages import is_report_only_setup_step, is_typed
-from pghalab.presenter.playlist import has_result
+from pghalab.presenter.playlist import can_skip_run
 
 if TYPE_CHECKING:
     from pghalab.presenter.presentation import Presentation
@@ -40,7 +40,7 @@ def describe_next_action(presentation: Presentation) -> str:
             if not step.kind.acts:
                 return "reveal the answer" if isinstance(step.kind, QuestionStep) else _describe_next_step(presentation)
             status = presentation.session.state.statuses[step.id]
-            if has_result(step, status):
+            if can_skip_run(step, status):
                 return "show that the step is already done"
             return _describe_beginning(step)
         case "typing":

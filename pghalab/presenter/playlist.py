@@ -143,7 +143,7 @@ def playlist_from(course: Course, step: Step) -> Playlist:
     return Playlist(course, course.lessons[at:])
 
 
-def has_result(step: Step, status: StepStatus) -> bool:
+def can_skip_run(step: Step, status: StepStatus) -> bool:
     """Return whether a presentation can show a step as done without running it: its checks pass now.
 
     The audience came to see the output, so a step that prints something always runs.

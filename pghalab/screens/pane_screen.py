@@ -113,7 +113,7 @@ class PaneScreen(ConsoleScreen):
         around = self.focused.ancestors_with_self if self.focused is not None else ()
         pane = next((widget for widget in around if isinstance(widget, (LivePane, Outline)) and widget.id), None)
         if pane is None or not self.can_hide(pane):
-            self.report_not_hidden()
+            self.handle_hide_fallback()
             return
         if self.maximized is not None:
             self.minimize()
@@ -125,7 +125,7 @@ class PaneScreen(ConsoleScreen):
         """Return whether the screen still shows something after this widget is hidden."""
         return self.query_one(PaneColumn).visible_count > 1
 
-    def report_not_hidden(self) -> None:
+    def handle_hide_fallback(self) -> None:
         """Show a notice that the focused pane cannot be hidden, after the user has pressed the Hide key."""
         self.show_notice("The last pane cannot be hidden.")
 

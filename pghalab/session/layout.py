@@ -87,7 +87,7 @@ class Layout:
         rest = {other: pane for other, pane in self.zoomed.items() if other != screen}
         self._set(self.hidden, self.added, {**rest, screen: name} if name in ZOOMABLE else rest)
 
-    def show_source_text(self, visible: bool) -> None:
+    def set_corrections_visible(self, visible: bool) -> None:
         """Show or hide the notes on mistakes in the tutorial on which the course is based."""
         if visible != self.source_text:
             self.source_text = visible

@@ -20,7 +20,7 @@ from pghalab.cluster.models import ClusterState
 from pghalab.cluster.render.headline import build_headline
 from pghalab.cluster.tables import Line
 from pghalab.course.captured_values import add_placeholder_descriptions, describe_unknown_value, fill_without_lab
-from pghalab.course.estimates import Prediction, find_repeated_estimate, list_predictions
+from pghalab.course.estimates import EstimateOutcome, find_repeated_estimate, list_predictions
 from pghalab.course.failures import MeasuredFailure, list_failures
 from pghalab.course.figures import Figures
 from pghalab.course.models import Course, Lesson, Step, StepState
@@ -353,7 +353,7 @@ class SessionState:
         """Return the command that a step would run now, and its node. Unknown placeholders stay in the text."""
         return self.backend.runner.fill_target(step, self.members) if self.backend is not None else step.kind.target
 
-    def predictions(self, lesson: Lesson) -> list[Prediction]:
+    def predictions(self, lesson: Lesson) -> list[EstimateOutcome]:
         """Return the user's estimates in a lesson, each with the measured value; none until the lab is open."""
         if self.backend is None:
             return []
@@ -375,7 +375,7 @@ class SessionState:
 
         return list_failures(self.course, get_result)
 
-    def find_earlier_guess(self, step: Step) -> Prediction | None:
+    def find_earlier_guess(self, step: Step) -> EstimateOutcome | None:
         """Return the user's earlier estimate of the number that a question asks about; None if it has to be asked."""
         if step.id == self.presented_question:
             return None
@@ -385,7 +385,7 @@ class SessionState:
         predictions = self.predictions(self.course.lesson_of(repeated.id))
         return next((guess for guess in predictions if guess.step == repeated.id and guess.estimate is not None), None)
 
-    def predictions_at(self, step: Step) -> list[Prediction]:
+    def predictions_at(self, step: Step) -> list[EstimateOutcome]:
         """Return the estimates to show at a step: the one that it asks for, and those whose value it has measured."""
         lesson = self.course.lesson_of(step.id)
         is_done = self.is_done(step.id)

@@ -250,7 +250,7 @@ async def test_named_pane_is_shown_with_its_step(console, size, beside):
 
 
 async def test_explanation_keeps_the_output(console, monkeypatch):
-    console.app.pane_layout.show_source_text(True)
+    console.app.pane_layout.set_corrections_visible(True)
 
     def obeys(line):
         console.start_etcd()

@@ -117,13 +117,13 @@ def describe_other_drift(causes: Sequence[Detection], drifts: Sequence[ConfigDri
             diagnosis = Diagnosis(FILE_DIFFERS, problem, "", (node,), "notice")
             own = [cause for cause in causes if node in cause.nodes and cause.mistake.severity != "notice"]
             problems = " ".join(f"{cause.mistake.problem} {cause.symptom.detail}" for cause in own or causes)
-            diagnosis = _add_drift(diagnosis, drift, "", _list_named_sections(drift, problems))
+            diagnosis = _add_drift(diagnosis, drift, "", _list_mentioned_keys(drift, problems))
             # That node's problem has a fix of its own.
             diagnoses.append(replace(diagnosis, fix="") if own else diagnosis)
     return tuple(diagnoses)
 
 
-def _list_named_sections(drift: ConfigDrift, text: str) -> list[Key]:
+def _list_mentioned_keys(drift: ConfigDrift, text: str) -> list[Key]:
     """Return the key path of each differing setting whose name or subsection, such as `pg_hba`, occurs in `text`."""
     words = set(re.findall(r"[\w-]+", text))
     return [difference.key for difference in drift.differences if not words.isdisjoint(difference.key[1:])]
@@ -141,7 +141,7 @@ def _describe_with_drift(
     # A detector may draw a wrong conclusion from the effect of a wrong line. The program's error message is reliable.
     symptom = error or cause
     problem = describe(_move_to(symptom, nodes)).problem
-    sections = _list_named_sections(drift, problem) or cause.sections or ()
+    sections = _list_mentioned_keys(drift, problem) or cause.sections or ()
     return _add_drift(replace(diagnosis, problem=problem), drift, symptom.symptom.detail, sections)
 
 

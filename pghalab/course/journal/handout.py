@@ -12,7 +12,7 @@ from html import escape
 from pghalab.course.audience_answers import AudienceAnswers, compare_estimates, count_estimates
 from pghalab.course.captured_values import add_placeholder_descriptions, collect_values, find_values, quote_values
 from pghalab.course.conclusion import build_conclusion
-from pghalab.course.estimates import Prediction, find_measurement, format_value
+from pghalab.course.estimates import EstimateOutcome, find_measurement, format_value
 from pghalab.course.failures import HEADINGS, LIMITS
 from pghalab.course.journal.attempts import StepAttempt, choose_attempts, is_lesson_command
 from pghalab.course.journal.export import JournalExport, format_time, shorten_output
@@ -301,13 +301,13 @@ class _Handout:
                 parts.append(escape(value.text))
         yield f"<p>The class estimated: {', '.join(parts)}.</p>\n"
 
-    def _list_predictions(self, lesson: Lesson) -> list[Prediction]:
+    def _list_predictions(self, lesson: Lesson) -> list[EstimateOutcome]:
         return [self._predict(step.id, step.kind) for step in lesson.steps if isinstance(step.kind, EstimateStep)]
 
-    def _predict(self, step: str, question: EstimateStep) -> Prediction:
+    def _predict(self, step: str, question: EstimateStep) -> EstimateOutcome:
         """Return the user's estimate for a step, together with the value that the lab measured."""
         measured = find_measurement(self._export.course.lesson_of(step), question, self._get_output)
-        return Prediction(step, question, self._estimates.get(step), measured)
+        return EstimateOutcome(step, question, self._estimates.get(step), measured)
 
     def _get_output(self, step: str) -> str | None:
         attempt = self._attempts.get(step)

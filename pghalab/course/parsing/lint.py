@@ -63,7 +63,7 @@ def lint(course: Course) -> list[Problem]:
     definition = course.definition
     problems += (
         Problem(definition.path, line, definition.to_author_names(message))
-        for line, message in _check_definition(definition)
+        for line, message in _check_course_diagnoses(definition)
     )
     lesson_ids_known = are_lesson_ids_known(course)
     ids_known = are_ids_known(course)
@@ -423,7 +423,7 @@ def _explain_unused(rule: MatchRule, lines: list[str], columns: set[str]) -> str
     return f"`match`: no value{where} has the type `{missing[0]}`" if missing else ""
 
 
-def _check_definition(definition: CourseDefinition) -> Iterator[tuple[int, str]]:
+def _check_course_diagnoses(definition: CourseDefinition) -> Iterator[tuple[int, str]]:
     """Check the course's own diagnoses, its detectors for mistakes: each needs an unused name and valid checks."""
     for name, spec in definition.diagnoses.items():
         if name in MISTAKES:

@@ -99,7 +99,7 @@ class CourseSearch:
         closest = [
             answer
             for answer in self._answers.rank(terms)
-            if answer.severity != "normal" or (not is_pasted and self._answers.is_asked_for(answer, terms))
+            if answer.severity != "normal" or (not is_pasted and self._answers.matches_question(answer, terms))
         ]
         answers = tuple({answer.id: answer for answer in (*exact, *closest)}.values())
         answers = answers[: max(MAX_CLOSEST_ANSWERS, len(exact))]

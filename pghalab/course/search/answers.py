@@ -54,7 +54,7 @@ class AnswerIndex:
         """Return whether any answer contains a search term."""
         return bool(self._phrases.find(term.patterns) or self._texts.find(term.patterns))
 
-    def is_asked_for(self, answer: Answer, terms: Sequence[Term]) -> bool:
+    def matches_question(self, answer: Answer, terms: Sequence[Term]) -> bool:
         """Return whether most significant words of a query are in the wordings of an answer's question.
 
         The log messages that the answer explains do not count.

@@ -419,7 +419,7 @@ class EditStep(StepType):
         data = block.data
         user = cast(User, read_choice(block, "user", USERS, "postgres"))
         patch = data.get("edit", {})
-        return cls(patch, edit_command(patch), data.get("node", "{{leader}}"), user, read_timeout(block))
+        return cls(patch, build_preview_command(patch), data.get("node", "{{leader}}"), user, read_timeout(block))
 
     def find_problems(self, step: Step) -> Iterator[str]:
         """Yield the problems that any step can have, and reject `node: all`: all nodes share the configuration."""
@@ -446,7 +446,7 @@ class EditStep(StepType):
         return "edit-config" in text.split()
 
 
-def edit_command(patch: object) -> str:
+def build_preview_command(patch: object) -> str:
     """Return the `patronictl edit-config` command that previews a patch. It applies the patch only with `--force`."""
     text = yaml.safe_dump(patch, sort_keys=False, default_flow_style=False)
     return f"{EDIT} <<'PATCH'\n{text}PATCH"

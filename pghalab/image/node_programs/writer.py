@@ -282,7 +282,7 @@ def format_clock(at: float) -> str:
     return f"{time.strftime('%H:%M:%S', time.localtime(at))}.{int(at * 10 % 10)}"
 
 
-def find_ranges(numbers: list[int]) -> str:
+def format_ranges(numbers: list[int]) -> str:
     """Return a list of numbers as a text with ranges, such as `3, 10 to 12`."""
     ranges: list[list[int]] = []
     for number in numbers:
@@ -367,7 +367,7 @@ def report(arguments: argparse.Namespace) -> str:
             lost = find_lost(connection, arguments.name, rows)
     except psycopg.Error as error:
         raise SystemExit(f"writer: no server accepts writes, so the rows cannot be compared: {error}") from None
-    lost_ranges = f" ({find_ranges(lost)})" if lost else ""
+    lost_ranges = f" ({format_ranges(lost)})" if lost else ""
     lines: list[tuple[str, Figures]] = [
         (f"confirmed rows  {len(rows)}", {}),
         (f"lost rows       {len(lost)}{lost_ranges}", {"lost": len(lost)}),

@@ -22,9 +22,9 @@ from pghalab.lab.ssh.connection import ConnectionTimeouts, LoginFailureCause, Si
 from pghalab.lab.ssh.remote_process import (
     WINDOW_BYTES,
     CommandSession,
-    build_follow_command,
     build_is_running_command,
     build_kill_command,
+    build_kill_on_disconnect_command,
     build_list_orphans_command,
     build_login_shell_command,
     command_line,
@@ -301,7 +301,9 @@ class SshNode:
 
         connection = await self._link.connection(self._timeouts.connect)
         session = CommandSession()
-        opening = asyncio.ensure_future(_open_session(connection, lambda: session, build_follow_command(command)))
+        opening = asyncio.ensure_future(
+            _open_session(connection, lambda: session, build_kill_on_disconnect_command(command))
+        )
 
         def close(_: object) -> None:
             if not opening.cancelled() and opening.exception() is None:

@@ -104,7 +104,7 @@ def command_line(command: str, user: User, run: str) -> str:
     return f"cd / && HOME=~postgres USER=postgres LOGNAME=postgres {mark} exec {_TO_POSTGRES} {login}"
 
 
-def build_follow_command(command: str) -> str:
+def build_kill_on_disconnect_command(command: str) -> str:
     """Wrap `command` so that it is killed when the SSH session's stdin closes. It must `exec` its last program."""
     # sshd sends no signal to a command without a terminal, but it closes the input when the session ends.
     return f"exec 3<&0; {{ read -r _ <&3; kill $$; }} >/dev/null 2>&1 & {command}"

@@ -407,11 +407,13 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             return "question"
         if phase == "seen":
             return "explanation" if self._explained == self._position else "result"
-        is_before_work = (phase == "say" and not self._is_begun) or (self._is_refused and not get_caption(self.step))
+        is_before_work = (phase == "say" and not self._is_preparing_command) or (
+            self._is_refused and not get_caption(self.step)
+        )
         return "text" if is_before_work and presentation.playlist.has_text_page(self.step) else "work"
 
     @property
-    def _is_begun(self) -> bool:
+    def _is_preparing_command(self) -> bool:
         """Whether the step on the screen was started, and pghalab is still preparing to enter its command."""
         presentation = self.presentation
         return presentation.player.preparing and presentation.history.page is None and not self._waits_for_setup_step

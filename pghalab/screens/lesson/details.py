@@ -54,7 +54,7 @@ class DetailController(LessonController):
     def toggle_corrections(self) -> None:
         """Show or hide the notes on errors in the tutorial, in every lesson."""
         layout = self._screen.console.pane_layout
-        layout.show_source_text(not layout.source_text)
+        layout.set_corrections_visible(not layout.source_text)
         self._screen.step_view.show_corrections(layout.source_text)
         state = "shown" if layout.source_text else "hidden"
         self._screen.show_notice(f"Errors in the tutorial are {state}. Press {{lesson.source-text}} to change this.")

@@ -258,7 +258,7 @@ class LessonScreen(PaneScreen):
         if (choice := session.progress_actions.get_answer(step.id)) is not None:
             self.step_view.recall_answer(choice)
         self.step_view.show_earlier_guess(state.find_earlier_guess(step))
-        self.step_view.show_predictions(state.predictions_at(step))
+        self.step_view.show_estimates(state.predictions_at(step))
         self.step_view.show_answered_predictions(list_answered_predictions(state, step))
         self.step_view.show_conclusion(find_due_conclusion(state, step))
         self._show_run()
@@ -593,7 +593,7 @@ class LessonScreen(PaneScreen):
         """Allow hiding live panes, and the outline if the terminal is wide enough to give it a separate column."""
         return isinstance(widget, LivePane) or self.has_class("-three")
 
-    def report_not_hidden(self) -> None:
+    def handle_hide_fallback(self) -> None:
         """Handle the Hide key outside the panes that can be hidden: hide the shell, or report that the lesson stays."""
         if not self.query_one(ShellArea).hide():
             self.show_notice("The lesson itself stays; {panes.hide} hides the pane that has the focus.")

@@ -75,7 +75,7 @@ class StepController(LessonController):
             case "confirm change":
                 self._confirm_change(runs[step.id])
             case "confirm without":
-                self._confirm_without(runs[step.id])
+                self._confirm_start_without_nodes(runs[step.id])
             case "offer repeat":
                 self._start_worker(self._offer_repeat, "repeat")
             case "refuse":
@@ -111,7 +111,7 @@ class StepController(LessonController):
         self._screen.console.push_screen(ConfirmChange(run.diff), lambda yes: task_runner.confirm(bool(yes)))
         self._screen.show_state()
 
-    def _confirm_without(self, run: LiveRun) -> None:
+    def _confirm_start_without_nodes(self, run: LiveRun) -> None:
         """Ask whether to start Patroni although some nodes are unreachable. Rows that only they have would be lost."""
         nodes = run.without
         names = " and ".join(run.without)

@@ -19,7 +19,7 @@ from textual.events import Key
 from textual.message import Message
 from textual.widgets import Input, Static
 
-from pghalab.course.estimates import Prediction, format_value, read_estimate
+from pghalab.course.estimates import EstimateOutcome, format_value, read_estimate
 from pghalab.course.steps import EstimateStep
 from pghalab.theme import QUIET, WARN
 from pghalab.widgets.common import TextField
@@ -33,7 +33,7 @@ _LESSON_ACTIONS = ("lesson.hint", "lesson.skip", "lesson.notes", "lesson.why", "
 """The actions whose keys the page or the top line may suggest, so they must work while the field has the focus."""
 
 
-def format_predictions(predictions: Sequence[Prediction], text: Callable[[str], str]) -> Content:
+def format_predictions(predictions: Sequence[EstimateOutcome], text: Callable[[str], str]) -> Content:
     """Return each question with the user's estimate and the measured value.
 
     `text` is a function that replaces the node names in a lesson's text with those of the user's nodes.
@@ -91,7 +91,7 @@ class EstimateCard(Vertical):
         super().__init__()
         self.question = question
         self._text = text
-        self._shown = Prediction("", question)
+        self._shown = EstimateOutcome("", question)
 
     def compose(self) -> ComposeResult:
         """Create the question and the field."""
@@ -101,7 +101,7 @@ class EstimateCard(Vertical):
             yield Static(self.question.unit, classes="unit")
         yield Static(Content.styled(INSTRUCTIONS, QUIET), classes="explain")
 
-    def show(self, prediction: Prediction) -> None:
+    def show(self, prediction: EstimateOutcome) -> None:
         """Show the user's estimate, and the measured value beside it."""
         if prediction == self._shown or prediction.estimate is None:
             return

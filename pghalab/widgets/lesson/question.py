@@ -16,7 +16,7 @@ from textual.widgets import Button, OptionList, Static
 from textual.widgets.option_list import Option
 
 from pghalab.cluster.models import EtcdView
-from pghalab.course.estimates import Prediction
+from pghalab.course.estimates import EstimateOutcome
 from pghalab.course.steps import QuestionStep
 from pghalab.session.steps.predictions import AnsweredPrediction
 from pghalab.theme import BAD, OK, QUIET
@@ -84,7 +84,7 @@ class QuestionCard(Vertical):
     BINDINGS: ClassVar[list[BindingType]] = bindings("question")
     hidden_note: reactive[str] = reactive("")
     """The text shown instead of "Right" or "Not quite" while the right answer is hidden; empty if it is not hidden."""
-    earlier_guess: reactive[Prediction | None] = reactive(None, init=False)
+    earlier_guess: reactive[EstimateOutcome | None] = reactive(None, init=False)
     """The user's estimate of the same value in an earlier lesson. If set, it is shown instead of the choices."""
 
     class Answered(Message):
@@ -125,7 +125,7 @@ class QuestionCard(Vertical):
         if self._answer is not None:
             self._explain(self._answer)
 
-    def watch_earlier_guess(self, guess: Prediction | None) -> None:
+    def watch_earlier_guess(self, guess: EstimateOutcome | None) -> None:
         """Show the number that the user guessed for this question in an earlier lesson, or else the choices."""
         self.query_one(OptionList).display = guess is None
         text = (

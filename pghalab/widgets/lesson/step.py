@@ -29,7 +29,7 @@ from textual.widgets import Collapsible, Static
 from pghalab.actions.console import KEY_CONTEXTS
 from pghalab.course.conclusion import Conclusion
 from pghalab.course.diagnostics.typos import TYPO
-from pghalab.course.estimates import Prediction
+from pghalab.course.estimates import EstimateOutcome
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import EstimateStep, QuestionStep, ReadStep
@@ -447,7 +447,7 @@ class StepView(KeyScroll, can_focus=True):
                 return True
         return False
 
-    def show_earlier_guess(self, guess: Prediction | None) -> None:
+    def show_earlier_guess(self, guess: EstimateOutcome | None) -> None:
         """Show the user's earlier estimate in place of the choices and hints of a question that would repeat it.
 
         With None, the question is asked as usual.
@@ -469,7 +469,7 @@ class StepView(KeyScroll, can_focus=True):
         for card in self._list_parts(QuestionCard):
             card.show(choice)
 
-    def show_predictions(self, predictions: Sequence[Prediction]) -> None:
+    def show_estimates(self, predictions: Sequence[EstimateOutcome]) -> None:
         """Show the user's estimates beside the measured values."""
         if self.step is None or not self.ready:
             return

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from pghalab.course.conclusion import LearnerFigure, build_conclusion
-from pghalab.course.estimates import Prediction
+from pghalab.course.estimates import EstimateOutcome
 from pghalab.course.failures import list_failures
 from pghalab.course.figures import Figures
 from pghalab.course.progress.progress import Record
@@ -13,7 +13,7 @@ from tests.support.course.shipped import shipped_course
 def conclude(estimate_id, measured, figures_by_step, is_own=lambda _: True, **changes):
     course = shipped_course()
     lesson = course.lesson_of(estimate_id)
-    prediction = Prediction(estimate_id, course.step(estimate_id).kind, measured=measured)
+    prediction = EstimateOutcome(estimate_id, course.step(estimate_id).kind, measured=measured)
     failures = list_failures(course, lambda step: (figures_by_step.get(step, Figures()), ""))
     return build_conclusion(course, replace(lesson, **changes) if changes else lesson, [prediction], failures, is_own)
 

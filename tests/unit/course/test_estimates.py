@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.course.audience_answers import ValueCount, compare_estimates
 from pghalab.course.estimates import (
-    Prediction,
+    EstimateOutcome,
     find_repeated_estimate,
     format_value,
     list_predictions,
@@ -109,7 +109,7 @@ async def test_estimate_is_shown_with_the_measured_value(make, lab, tmp_path):
     runner.tracker.reset_to([], "guess", {})
     again = make(GUESS, MEASURES)
     assert (await again.evaluate("guess")).state == "done"
-    assert predict(again) == Prediction("guess", again.course.step("guess").kind, 5.0, None)
+    assert predict(again) == EstimateOutcome("guess", again.course.step("guess").kind, 5.0, None)
 
 
 async def test_run_leaves_the_estimate_empty(make):

@@ -340,7 +340,7 @@ async def test_lock_that_cannot_be_checked_is_reported_with_its_fix(docker, lock
         await change_lab(docker)
     with pytest.raises(LabError, match=re.escape(UNLOCK)):
         lab_lock.refuse_during_night("pgha")
-    finding = await doctor.check_controller(docker.engine(), "pgha")
+    finding = await doctor.check_lab_lock(docker.engine(), "pgha")
     assert not finding.ok
     assert finding.command == UNLOCK
     output = []

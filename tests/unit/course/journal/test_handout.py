@@ -11,7 +11,7 @@ from pghalab.classroom.handouts import to_class_handout
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.store import save_answers
 from pghalab.course.audience_answers import AudienceAnswers
-from pghalab.course.estimates import Prediction
+from pghalab.course.estimates import EstimateOutcome
 from pghalab.course.journal.handout import to_handout
 from pghalab.course.journal.journal import Answered, Estimated
 from pghalab.course.journal.runbook import to_markdown
@@ -127,7 +127,7 @@ def test_estimates_stand_beside_the_measured_value(journal):
     assert "You said 5 s. It was not measured." in words(handout(journal))
     measuring = COURSE.step(ESTIMATE.kind.measured_by)
     ran(journal, measuring.id, "measure", measuring.expect)
-    expected = Prediction(ESTIMATE.id, ESTIMATE.kind, 5.0).describe()
+    expected = EstimateOutcome(ESTIMATE.id, ESTIMATE.kind, 5.0).describe()
     text = words(handout(journal))
     assert "You said 5 s. It was " in text and expected not in text
 
