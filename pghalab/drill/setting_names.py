@@ -1,4 +1,7 @@
-"""Recognize Patroni settings that have no effect, because they are misspelled or in the wrong section."""
+"""Recognize Patroni settings that have no effect, because they are misspelled or in the wrong section.
+
+`pghalab drill` tests an application in failures, optionally with the Patroni settings of the user's own cluster.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Reset a disposable lab to a healthy cluster, for `pghalab drill` and `pghalab play`."""
+"""Reset a disposable lab to a healthy cluster.
+
+`pghalab drill` tests an application on such a lab, and in `pghalab play` the user causes failures on one.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
 """Infer the reasons for Patroni's decisions that it does not log, from the leader key and the replication state.
 
-A decision is an action of one node's Patroni that its log reports, such as to promote or to step down.
+A decision is an action of one node's Patroni that its log reports, such as to promote or to step down. The
+console lists the decisions with their reasons in its event log, the story.
 """
 
 from __future__ import annotations

@@ -100,7 +100,7 @@ class AttemptFinder:
                 self._add_failure(step, event)
 
     def _add_for_unknown_step(self, event: Run | StepVerdict) -> None:
-        """Keep the checks of a step that the course no longer has. Its command cannot be recognised."""
+        """Keep the check results of a step that the course no longer has. Its command cannot be recognised."""
         if isinstance(event, Run):
             self._runs[event.step].append(event)
         elif event.done and self._runs[event.step]:

@@ -354,9 +354,10 @@ async def run_steps(
 
 
 def _is_superseded(runner: Runner, step: Step) -> bool:
-    """Return whether an optional step can no longer run, because later steps have already built on the cluster.
+    """Return whether an optional step can no longer run, because a later step has changed the cluster.
 
-    This applies only to steps with a guard, the checks that must pass before the step may run.
+    This applies only in a lesson that other lessons need, and only to a step with a guard: checks that must pass
+    before it may run.
     """
     course = runner.course
     if not (step.optional and step.guard) or runner.statuses[step.id].done:

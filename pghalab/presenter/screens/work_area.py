@@ -118,7 +118,7 @@ class WorkArea(Vertical):
 
 
 def _draw_caption(presentation: Presentation, work: WorkAreaContent, width: int) -> list[Content]:
-    """Return the text above a command, and an empty row. Once the command runs, the output and the map get its rows."""
+    """Return the text above a command, and an empty line. It is hidden once the command runs, to free the space."""
     if work.has_run or presentation.own_shell:
         return []
     text = CompactText("", presentation.shown_state.text(get_caption(work.step)), None, width)
