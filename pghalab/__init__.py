@@ -17,4 +17,4 @@ Lower layers never import higher ones, and `session/` and the layers below it ne
 enforces both with import-linter. `docs/architecture.md` defines the terms and describes the data flow.
 """
 
-__version__ = "0.7.0"
+__version__ = "0.8.0"
