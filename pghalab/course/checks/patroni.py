@@ -193,7 +193,7 @@ async def failover(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
     errors = [member.reason for member in situation.members if member.data == "unknown"]
     ok = bool(down and situation.leader)
     conclusive = bool(down) or not errors
-    expected = "the former leader is down and another node is the leader"
+    expected = "a failover"
     return [CheckResult("another server has taken over", ok, "; ".join([finding, *errors]), expected, known=conclusive)]
 
 
