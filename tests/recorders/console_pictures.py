@@ -12,6 +12,7 @@ from tests.recorders.screens import MAX_WAIT_SECONDS, enter_command, export_scre
 from tests.support.ui.night import see
 from tests.support.waiting import until
 
+FIRST_PAGE = "first-cluster"
 KILL = "first-kill"
 HOME_SIZE = (100, 24)
 CONSOLE_SIZE = (120, 40)
@@ -49,11 +50,15 @@ async def take_console(lab):
     """A lesson with a shell, beside a healthy cluster."""
     await run_pghalab(lab, "goto", KILL)
     async with open_console(lab, CONSOLE_SIZE) as (app, pilot):
-        await open_kill_step(app)
+        # Another command on the page of the kill would count as an attempt, and show why its goal is not reached.
+        app.open_step(FIRST_PAGE)
+        await until(lambda: isinstance(app.screen, LessonScreen), MAX_WAIT_SECONDS)
         await pilot.press("s")
         await until(lambda: any(shell.prompts for shell in app.session.shells.all), MAX_WAIT_SECONDS)
         await enter_command(app, pilot, "patronictl list")
-        await see(app, "| Leader ", seconds=MAX_WAIT_SECONDS)
+        await until(lambda: app.screen.step_view.has_typed, MAX_WAIT_SECONDS)
+        await open_kill_step(app)
+        await see(app, "Kill the leader", "| Leader ", seconds=MAX_WAIT_SECONDS)
         await settle(app)
         screen = export_screen(app, lab)
     return {"console.png": await to_png(screen)}

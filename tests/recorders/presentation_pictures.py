@@ -31,6 +31,8 @@ async def continue_to(presentation, step, phase):
         while (presentation.step.id, presentation.phase) != (step, phase):
             if presentation.phase in ("stopped", "over"):
                 raise RecordingFailed(f"The presentation has not reached {step}. {presentation.stop_reason}")
+            # Earlier pictures have begun the lesson, so the presentation offers to go back. Their shop can stay open.
+            presentation.confirmations.answer(False)
             presentation.next()
             await asyncio.sleep(0.2)
 
@@ -85,7 +87,7 @@ async def take_presentation(lab):
         await until(
             lambda: any(writer.silent >= DOWN_FOR for writer in state.cluster.writes.value or ()), MAX_WAIT_SECONDS
         )
-        await see(app, "expires in", seconds=MAX_WAIT_SECONDS)
+        await see(app, "expires in", "key was still valid", seconds=MAX_WAIT_SECONDS)
         projector = export_screen(app, lab, "pghalab demo")
         notes = await take_notes(lab, presentation.step.title)
         await continue_to(presentation, "first-measure", "seen")
