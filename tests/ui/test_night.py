@@ -54,7 +54,7 @@ async def test_night_waits_for_a_key_after_its_build(player):
         assert "Begin the night" not in read_screen(app)
         player.initial_state_ready.set()
         await see(app, "Press Enter when you are ready.", "Begin the night")
-        assert player.attempt.phase == "evening" and not player.attempt.began
+        assert player.attempt.phase == "preparing" and not player.attempt.began
         await pilot.press("enter")
         await see(app, " left", "$ ")
 
@@ -219,7 +219,7 @@ async def test_lost_shell_is_opened_again(player):
 @pytest.mark.parametrize(
     ("phase", "keys", "status"),
     [
-        ("evening", ["ctrl+c"], 130),
+        ("preparing", ["ctrl+c"], 130),
         ("awake", ["ctrl+q", "y"], 0),
         ("ending", ["ctrl+c", "y"], 130),
         ("over", ["enter", "q"], 0),
@@ -231,7 +231,7 @@ async def test_app_exits_only_when_the_nodes_have_stopped(player, phase, keys, s
     player.can_stop.clear()
     async with app.run_test(size=(80, 24)) as pilot:
         await see(app, "starting the nodes")
-        if phase != "evening":
+        if phase != "preparing":
             await player.wake()
         if phase in ("ending", "over"):
             await pilot.press("f6", "y")
