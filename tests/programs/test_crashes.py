@@ -95,8 +95,8 @@ def test_console_of_a_class_survives_noise_and_reports_a_crash():
 
 def test_console_of_a_class_reports_a_crash_at_its_start():
     code = (
-        "from pghalab import advice; from pghalab.classroom import participant\n"
-        "advice.use_lab = None; raise SystemExit(participant.main())"
+        "from pghalab import suggested_commands; from pghalab.classroom import participant\n"
+        "suggested_commands.use_lab = None; raise SystemExit(participant.main())"
     )
     assert subprocess.run([sys.executable, "-c", code, "class-a1"], cwd=ROOT, check=False).returncode == 70
     assert_logged("TypeError")
