@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import ClassVar
+from typing import BinaryIO, ClassVar
 
 from textual import work
 from textual.app import ComposeResult
@@ -27,6 +27,8 @@ PAGE_BYTES = 512 * 1024
 """Bytes of a log that are loaded at a time."""
 CHECK_EVERY = 1.0
 """Seconds between two checks whether the log has grown."""
+_CONTINUATION_BYTES = bytes(range(0x80, 0xC0))
+_MAX_CONTINUATION_BYTES = 3
 
 
 class LogScreen(ConsoleScreen):
@@ -115,8 +117,17 @@ def _read_page(path: Path, page: int) -> tuple[str, int, int]:
     last = max(0, -(-total // PAGE_BYTES) - 1)
     page_number = last if page < 0 else min(page, last)
     with path.open("rb") as file:
-        file.seek(page_number * PAGE_BYTES)
-        return file.read(PAGE_BYTES).decode("utf-8", "replace"), total, page_number
+        start = _find_character_start(file, page_number * PAGE_BYTES)
+        end = _find_character_start(file, (page_number + 1) * PAGE_BYTES)
+        file.seek(start)
+        return file.read(end - start).decode("utf-8", "replace"), total, page_number
+
+
+def _find_character_start(file: BinaryIO, offset: int) -> int:
+    """Return the first offset from this one on that is not inside a UTF-8 character."""
+    file.seek(offset)
+    following = file.read(_MAX_CONTINUATION_BYTES)
+    return offset + len(following) - len(following.lstrip(_CONTINUATION_BYTES))
 
 
 @dataclass(frozen=True, slots=True)
