@@ -76,6 +76,11 @@ def shorten(line: str, limit: int = _MAX_LINE_CHARACTERS) -> str:
     return line if len(line) <= limit else f"{line[:limit]}… ({len(line) - limit} more characters)"
 
 
+def shorten_name(name: str, width: int) -> str:
+    """Return a node's name in at most `width` columns. The number at its end stays."""
+    return name if len(name) <= width else f"{name[: max(0, width - 2)]}…{name[-1]}"
+
+
 class Cleaner:
     """Clean a stream in chunks, including escape sequences that are split between chunks."""
 

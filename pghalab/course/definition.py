@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from pghalab.course.name_suggestions import suggest
-from pghalab.course.templating import LabNames, replace_node_names
+from pghalab.course.node_names import LESSON_PREFIX, replace_node_names
 from pghalab.course.yaml_lines import (
     LessonError,
     LocatedMapping,
@@ -152,7 +152,7 @@ class CourseDefinition:
         node names, that replaces `pgha`.
         """
         text = message if self.id == BUILTIN else message.replace(self.qualify(""), "")
-        return replace_node_names(text, LabNames().prefix, self.node_prefix) if self.node_prefix else text
+        return replace_node_names(text, LESSON_PREFIX, self.node_prefix) if self.node_prefix else text
 
 
 def to_local_id(name: str) -> str:

@@ -7,8 +7,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import lru_cache
 
-from pghalab.cluster.map.drawing import shorten_name
 from pghalab.markdown import DIAGRAM, create_block_parser, is_diagram
+from pghalab.text import shorten_name
 
 MAX_COLUMNS = 62
 MAX_ROWS = 12

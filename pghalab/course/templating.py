@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from pghalab.cluster.etcd_ids import TOKEN, compute_member_id
 from pghalab.course.diagrams import Diagram, replace_words, rewrite
+from pghalab.course.node_names import LESSON_PREFIX, replace_node_names
 from pghalab.lab.types import Lab, LabError
 from pghalab.suggested_commands import add_lab_option
 from pghalab.text import map_texts
@@ -54,7 +55,7 @@ _NETWORK_NAME = re.compile(r"(?<!-w )(?<![A-Za-z0-9_])pghanet(?![A-Za-z0-9_])")
 class LabNames:
     """A lab's node name prefix, subnet (three octets), authentication method and container network."""
 
-    prefix: str = "pgha"
+    prefix: str = LESSON_PREFIX
     subnet: str = "192.168.50"
     auth_method: Literal["scram-sha-256", "md5"] = "scram-sha-256"
     network: str = "pghanet"
@@ -69,13 +70,13 @@ class LabNames:
         return rewrite(text, lambda part: add_lab_option(self._replace_names(part)), self._adapt_diagram)
 
     def _adapt_diagram(self, diagram: Diagram) -> Diagram:
-        prefix = diagram.prefix or LabNames().prefix
+        prefix = diagram.prefix or LESSON_PREFIX
         names = re.compile(rf"(?<![\w.])(?:(?:pgha|{re.escape(prefix)})[1-9]\d*|192\.168\.50\.\d+|pghanet)(?!\w)")
         adapted = replace_words(diagram, names, lambda name: self._replace_names(replace_node_names(name, prefix)))
         return replace(adapted, prefix="")
 
     def _replace_names(self, text: str) -> str:
-        if self.prefix != "pgha":
+        if self.prefix != LESSON_PREFIX:
             text = _NODE.sub(lambda _: self.prefix, text)
         if self.subnet != "192.168.50":
             text = _NETWORK.sub(lambda _: self.subnet, text)
@@ -104,18 +105,13 @@ class LabNames:
         return map_texts(value, self.adapt_command, self.adapt_value)
 
 
-LESSON_NODES = tuple(f"{LabNames().prefix}{number}" for number in range(1, 6))
+LESSON_NODES = tuple(f"{LESSON_PREFIX}{number}" for number in range(1, 6))
 """The names of the nodes in lessons."""
 
 
 def list_lesson_nodes(number: int) -> tuple[str, ...]:
     """Return the names of this many nodes in lessons."""
-    return tuple(f"{LabNames().prefix}{index}" for index in range(1, number + 1))
-
-
-def replace_node_names(text: str, prefix: str, new: str = LabNames().prefix) -> str:
-    """Replace `prefix` in node names by `new`, which defaults to the standard prefix `pgha`."""
-    return re.sub(rf"(?<![A-Za-z0-9_]){re.escape(prefix)}(?=[1-9][0-9]*(?![A-Za-z0-9_]))", new, text)
+    return tuple(f"{LESSON_PREFIX}{index}" for index in range(1, number + 1))
 
 
 def use_lesson_prefix(lines: list[str], prefix: str) -> list[str]:
@@ -153,7 +149,7 @@ def require_same_name_lengths(names: LabNames, node_prefix: str = "") -> None:
 
     `node_prefix` is the prefix in the course's lessons, if that is not the standard one.
     """
-    ours = LabNames(node_prefix or LabNames().prefix)
+    ours = LabNames(node_prefix or LESSON_PREFIX)
     if len(names.prefix) != len(ours.prefix) or len(names.subnet) != len(ours.subnet):
         raise LabError(
             f"The names in this lab ({names.prefix}1, {names.subnet}.10) must be as long as those in the lessons "

@@ -12,7 +12,7 @@ from pghalab.cluster.monitor import Monitor
 from pghalab.commands.status import examine_lab, exit_status
 from pghalab.course.checks.server_log import SERVER_LOGS
 from pghalab.course.diagnostics.lab_diagnosis import to_findings
-from pghalab.course.templating import replace_node_names
+from pghalab.course.node_names import replace_node_names
 from pghalab.lab.polling import sleep_after_attempt
 from tests.support.live.misconfigurations import HEALTHY, RELOAD_SERVER, TROUBLES, sql, wait_for_sql
 

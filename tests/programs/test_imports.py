@@ -23,6 +23,11 @@ def test_help_imports_no_command_and_no_heavy_library():
     modules = list_modules("from pghalab.cli import main\ntry: main(['--help'])\nexcept SystemExit: pass")
     assert modules & HEAVY == set()
     assert modules & {command.module for command in COMMANDS.values()} == set()
+    assert modules & {"markdown_it", "asyncio", "pghalab.cluster.models"} == set()
+
+
+def test_ask_does_not_import_the_cluster():
+    assert list_modules("import pghalab.commands.ask") & {"asyncio", "pghalab.cluster.models"} == set()
 
 
 def test_commands_import_only_the_libraries_that_they_need():

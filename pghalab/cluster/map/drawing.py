@@ -27,7 +27,7 @@ from pghalab.cluster.map.overlay import Area, Overlay
 from pghalab.cluster.models import ClusterState, WriterStatus
 from pghalab.cluster.tables import Cell, Line, Tone, format_cell, measure_line
 from pghalab.cluster.write_status import is_down
-from pghalab.text import one_line, truncate
+from pghalab.text import one_line, shorten_name, truncate
 
 MIN_MAP_COLUMNS: Final = 38
 """The minimum width of the map. In fewer columns, only the compact form of `strip.py` is readable."""
@@ -106,11 +106,6 @@ def get_placeholder(cluster: ClusterState) -> Cell | None:
     if cluster.nodes.error:
         return Cell(cluster.nodes.error.splitlines()[0], "bad")
     return Cell("reading…", "quiet")
-
-
-def shorten_name(name: str, width: int) -> str:
-    """Return a node's name in at most `width` columns. The number at its end stays."""
-    return name if len(name) <= width else f"{name[: max(0, width - 2)]}…{name[-1]}"
 
 
 class _Drawing:

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from pghalab.cluster.map import legend
 from pghalab.cluster.map.canvas import Canvas
-from pghalab.cluster.map.drawing import get_placeholder, shorten_name
+from pghalab.cluster.map.drawing import get_placeholder
 from pghalab.cluster.map.machines import (
     MAX_FIRST_ROW_MACHINES,
     SHORT_TEXTS,
@@ -21,6 +21,7 @@ from pghalab.cluster.map.machines import (
 )
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.tables import Cell, Line, measure_line
+from pghalab.text import shorten_name
 
 MAX_NAME_CHARACTERS = 8
 

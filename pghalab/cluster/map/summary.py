@@ -8,11 +8,11 @@ from __future__ import annotations
 from dataclasses import replace
 
 from pghalab.cluster.map import legend
-from pghalab.cluster.map.drawing import shorten_name
 from pghalab.cluster.map.machines import NO_DATABASE, NO_MACHINE, MapNode, list_machine_rows
 from pghalab.cluster.models import ClusterState, NodeHealth
 from pghalab.cluster.tables import Cell, Line, fit_line, join_cells, measure_line
 from pghalab.cluster.write_status import describe_writes
+from pghalab.text import shorten_name
 
 _TROUBLE = ("bad", "warn")
 

@@ -14,13 +14,14 @@ from typing import Final
 
 from pghalab.course.command_lines import split_commands
 from pghalab.course.models import Course, Step
-from pghalab.course.templating import PLACEHOLDER, LabNames
+from pghalab.course.node_names import LESSON_PREFIX
+from pghalab.course.templating import PLACEHOLDER
 from pghalab.course.yaml_lines import parse_yaml
 
 FORMER_COMMANDS: Final = Path(__file__).with_name("former_commands.yaml")
 GAP: Final = "…"
 """The wildcard for any text, in a reference to a command and in a log message that an answer explains."""
-_NODE: Final = re.compile(rf"\b{LabNames().prefix}(\d+)\b")
+_NODE: Final = re.compile(rf"\b{LESSON_PREFIX}(\d+)\b")
 
 
 class UnknownCommand(Exception):

@@ -13,12 +13,13 @@ from pghalab.course.definition import to_local_id
 from pghalab.course.journal import Journal
 from pghalab.course.journal.reader import read_commands
 from pghalab.course.models import Course, Problem, Step
+from pghalab.course.node_names import LESSON_PREFIX, replace_node_names
 from pghalab.course.output_diff.compare import MEMBER_LINE, compare, describe_differences
 from pghalab.course.output_diff.models import OutputComparison
 from pghalab.course.output_diff.rules import AUTOMATIC, TYPES, mask_values
 from pghalab.course.recording import command_pattern
 from pghalab.course.run import Run
-from pghalab.course.templating import LabNames, replace_node_names, use_lesson_names
+from pghalab.course.templating import LabNames, use_lesson_names
 from pghalab.redact import MARK
 
 _SYSTEM_ID = re.compile(r"\b\d{19}\b")
@@ -131,7 +132,7 @@ def update_lessons(recordings: Iterable[RecordedOutput], node_prefix: str = "") 
     for recording in changed:
         text = recording.text
         if node_prefix:
-            text = replace_node_names(text, LabNames().prefix, node_prefix)
+            text = replace_node_names(text, LESSON_PREFIX, node_prefix)
         write_expected_output(recording.path, to_local_id(recording.step.id), text)
     return changed
 

@@ -16,9 +16,9 @@ from pghalab.course.answers.commands import UnknownCommand, find_command, replac
 from pghalab.course.answers.pages import explain_placeholders, to_pattern
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import DEFAULT_SEVERITY, SEVERITIES, Answer, Course, Step
+from pghalab.course.node_names import replace_node_names
 from pghalab.course.parsing.lesson_file import read_front_matter, read_lines
 from pghalab.course.steps.base import LIST, MAPPING, TEXT, check_type
-from pghalab.course.templating import replace_node_names
 from pghalab.course.yaml_lines import LessonError, LocatedMapping, ReportError, raise_error
 from pghalab.lab.host.junk_files import is_junk_file
 

@@ -15,6 +15,7 @@ from pghalab.course.command_lines import split_commands
 from pghalab.course.definition import get_course_id, to_local_id
 from pghalab.course.models import Answer, Course, Problem
 from pghalab.course.name_suggestions import suggest
+from pghalab.course.node_names import LESSON_PREFIX
 from pghalab.course.parsing.answer_file import REFERENCE
 from pghalab.course.parsing.builtin_answer_lint import MAX_PROCEDURES, check_builtin_answer
 from pghalab.course.parsing.cascading_errors import are_ids_known, mentions_key
@@ -25,7 +26,7 @@ from pghalab.markdown import create_parser
 
 _SHELLS: Final = ("", "sh", "bash", "shell", "console")
 """The languages of a code block with commands."""
-_LAB_VALUE: Final = re.compile(rf"\b{LabNames().prefix}(?:\d+|_\w+)?\b|{re.escape(LabNames().subnet)}\.\d+")
+_LAB_VALUE: Final = re.compile(rf"\b{LESSON_PREFIX}(?:\d+|_\w+)?\b|{re.escape(LabNames().subnet)}\.\d+")
 _WORD: Final = re.compile(r"""[^\s"'`]+""")
 _PROGRAM: Final = re.compile(r"^(?:sudo )?([a-z][\w.-]*) ", re.MULTILINE)
 
