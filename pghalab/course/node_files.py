@@ -102,21 +102,29 @@ class NodeFiles:
         programs = list_programs() if course.definition.has_builtin_lessons else {}
         self._files = programs | list_course_files(course)
         self._nodes_with_files: set[str] = set()
+        self._failed_nodes: set[str] = set()
+        """The nodes on which `tar` has failed, for example on a full disk."""
         self._copying = asyncio.Lock()
         self._unsubscribe = lab.subscribe(self._on_change) if self._files else lambda: None
 
     def _on_change(self, change: LinkChanged | Container) -> None:
         if isinstance(change, LinkChanged) and change.link != "up":
             self._nodes_with_files.discard(change.node)
+            self._failed_nodes.discard(change.node)
 
     def close(self) -> None:
         """Unsubscribe from the changes of the nodes' connections."""
         self._unsubscribe()
 
+    def forget_failures(self) -> None:
+        """Let the next `copy` retry the nodes on which `tar` has failed."""
+        self._failed_nodes.clear()
+
     async def copy(self, names: LabNames) -> None:
         """Copy the files to the connected nodes that lack them. Errors are logged.
 
-        The next call retries a node that was unreachable. If `tar` fails, the node is retried only after it reconnects.
+        The next call retries a node that was unreachable. A failed `tar` is retried only after `forget_failures` or a
+        reconnect, because checks call this every few seconds.
         """
         if not self._files or not self._list_nodes_without_files():
             return
@@ -129,9 +137,8 @@ class NodeFiles:
             await asyncio.gather(*(self._copy_to(node, packed) for node in self._list_nodes_without_files()))
 
     def _list_nodes_without_files(self) -> list[Node]:
-        return [
-            node for name, node in self._lab.nodes.items() if node.link == "up" and name not in self._nodes_with_files
-        ]
+        skipped = self._nodes_with_files | self._failed_nodes
+        return [node for name, node in self._lab.nodes.items() if node.link == "up" and name not in skipped]
 
     async def _copy_to(self, node: Node, packed: str) -> None:
         try:
@@ -141,4 +148,6 @@ class NodeFiles:
             return
         if result.exit_status:
             _log.warning("cannot copy the files of the course to %s: %s", node.name, result.stderr)
-        self._nodes_with_files.add(node.name)
+            self._failed_nodes.add(node.name)
+        else:
+            self._nodes_with_files.add(node.name)

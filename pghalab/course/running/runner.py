@@ -282,6 +282,7 @@ class Runner:
         try:
             await self.recognise_cluster()
             await self.save_versions()
+            self._node_files.forget_failures()
             await self._copy_files()
             async with aclosing(self._execute(execution, is_done)) as events:
                 async for event in events:

@@ -168,6 +168,27 @@ async def test_files_are_copied_to_each_node(folder, lab):
     assert [len(node.ran) for node in lab.nodes.values()] == [2, 1, 1, 1, 1]
 
 
+async def test_failed_copy_is_retried_by_the_next_step_but_not_by_checks(folder, lab, sources, tmp_path):
+    (folder / "files").mkdir()
+    (folder / "files" / "motd").write_text("hello")
+    node = lab.nodes["pgha1"]
+    node.answers = {"tar -x": CommandOutput(2, "", "tar: motd: No space left on device", 0.0)}
+    course = load_course(folder)
+    runner = runner_on(lab, sources, tmp_path / "state", course)
+    step_id = course.steps[0].id
+
+    def count_copies():
+        return sum("tar -x" in command for command in node.ran)
+
+    for _ in range(2):
+        await runner.check([step_id])
+    assert count_copies() == 1
+    node.answers = {}
+    for _ in range(2):
+        assert [event async for event in runner.run(step_id)]
+    assert count_copies() == 2
+
+
 def test_programs_of_the_lab_are_copied_unchanged():
     programs = list_programs()
     packed = pack_files(programs, LabNames(prefix="db"))
