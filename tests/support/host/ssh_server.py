@@ -7,6 +7,7 @@ import contextlib
 import fcntl
 import os
 import pty
+import signal
 import struct
 import termios
 from collections.abc import Awaitable, Callable
@@ -85,6 +86,13 @@ class Proxy:
             sink.close()
 
 
+async def _kill(child: asyncio.subprocess.Process) -> None:
+    """Kill a child with its process group, and wait for its end."""
+    with contextlib.suppress(ProcessLookupError):
+        os.killpg(child.pid, signal.SIGKILL)
+    await child.wait()
+
+
 class Machine:
     """The machine behind the proxy: sshd, its host key, and its log."""
 
@@ -106,6 +114,7 @@ class Machine:
         self.logins = 0
         self._acceptor: asyncssh.SSHAcceptor | None = None
         self._connections: list[asyncssh.SSHServerConnection] = []
+        self._sessions: set[asyncio.Task[None]] = set()
         self.proxy: Proxy | None = None
 
     @property
@@ -153,7 +162,16 @@ class Machine:
             self._connections.clear()
             await proxy.stop()
 
+    async def close(self) -> None:
+        """Stop, and kill the commands and shells, which would otherwise outlive the test's event loop."""
+        await self.stop()
+        for session in self._sessions:
+            session.cancel()
+        if self._sessions:
+            await asyncio.wait(self._sessions)
+
     async def _process(self, process: asyncssh.SSHServerProcess[bytes]) -> None:
+        self._sessions.add(asyncio.current_task())
         self.running += 1
         self.most_running = max(self.most_running, self.running)
         self.environments.append(dict(process.env))
@@ -182,6 +200,9 @@ class Machine:
         try:
             status = await child.wait()
             await showing
+        except asyncio.CancelledError:
+            await _kill(child)
+            raise
         finally:
             feeding.cancel()
             showing.cancel()
@@ -244,6 +265,9 @@ class Machine:
         typing = asyncio.create_task(typed())
         try:
             process.exit(await child.wait())
+        except asyncio.CancelledError:
+            await _kill(child)
+            raise
         finally:
             typing.cancel()
             loop.remove_reader(master)
@@ -326,4 +350,4 @@ class World:
         for node in self.nodes:
             await node.close()
         for machine in self.machines:
-            await machine.stop()
+            await machine.close()
