@@ -19,7 +19,7 @@ from pathlib import Path
 
 from tests.support.paths import ROOT
 
-RELEASES = ("6865ad4", "0898047", "1a2d8377", "ca722ed4", "cb596354", "fead2b0d", "ae54dfbb", "20cee25e")
+RELEASES = ("6865ad4", "0898047", "1a2d8377", "ca722ed4", "cb596354", "fead2b0d", "ae54dfbb", "20cee25e", "0f6faa90")
 LIST = ROOT / "tests/recordings/released-commands.txt"
 RUN_BY = "run by "
 COVERED_BY = "covered by "

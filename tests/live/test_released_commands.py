@@ -176,6 +176,7 @@ def build_cluster(user):
     for line, values, step in (
         ("pghalab goto first-failure", [], "first-"),
         ("pghalab goto LESSON", ["failover"], "failover-"),
+        ("pghalab goto NUMBER", ["15"], "failover-"),
         ("pghalab goto LESSON|STEP", ["switchover"], "switchover-"),
         ("pghalab goto [options] LESSON|STEP", ["--auto", "replication-create"], "replication-create"),
     ):
@@ -203,8 +204,9 @@ def export_journal(user, folder):
     part = (folder / "runbook.md").read_text()
     assert "etcd --config-file" in part and "edit-config" not in part
     assert "# What each failure cost" in user.type("pghalab journal export --format failures")
-    user.type("pghalab journal export --format html FILE", "handout.html")
-    assert "<html" in (folder / "handout.html").read_text()
+    user.type("pghalab journal export --format html handout.html")
+    user.type("pghalab journal export --format html FILE", "other.html")
+    assert all("<html" in (folder / name).read_text() for name in ("handout.html", "other.html"))
     user.type("pghalab journal export --format recording my-lab.gz")
     user.type("pghalab journal export --format recording FILE", "other.gz")
     assert all(
@@ -346,9 +348,11 @@ def keep_data(user):
         before = user.node().attrs["State"]["StartedAt"]
         user.type(line)
         assert user.node().attrs["State"]["StartedAt"] > before
-    user.type("pghalab stop [options]", "--force")
-    assert user.node().status == "exited"
-    user.type("pghalab up --auto")
+    for start in ("pghalab start", "pghalab up --auto"):
+        user.type("pghalab stop [options]", "--force")
+        assert user.node().status == "exited"
+        user.type(start)
+        assert user.node().status == "running"
     for remove, create in (("pghalab rm", "pghalab up"), ("pghalab down", "pghalab up [options]")):
         user.type(remove)
         assert user.containers() == {}
@@ -378,6 +382,10 @@ def use_snapshots(user):
 def remove_data(user):
     user.type("pghalab rm [options]", "--force")
     user.type("pghalab rmvolumes [options]", "--yes")
+    user.type("pghalab up")
+    user.shell("echo third > /pgha/note")
+    user.type("pghalab --lab NAME rm", "mine")
+    user.type("pghalab --lab NAME rmvolumes", "mine")
     user.type("pghalab up -m")
     assert "No such file" in user.shell("cat /pgha/note")
     assert "PGHALAB_AUTH=md5" in user.node().attrs["Config"]["Env"]

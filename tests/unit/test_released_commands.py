@@ -22,6 +22,7 @@ VALUES = {
     "options": "", "COMMAND": "status", "COURSE": "acme", "FILE": "my-lab.gz", "FOLDER": "acme", "LESSON": "8",
     "N": "2", "NAME": "mine", "NODE": "pgha1", "STEP": "etcd-status", "…": "status",
     "IMAGE": "shop:dev", "OPTION": "--json", "QUESTION": "quorum", "COUNT": "2", "PARTICIPANT": "2",
+    "NUMBER": "8",
 }  # fmt: skip
 
 

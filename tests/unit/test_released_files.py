@@ -70,6 +70,7 @@ def test_progress(state):
         ("fead2b0d", 41, set()),
         ("ae54dfbb", 41, set()),
         ("20cee25e", 41, set()),
+        ("0f6faa90", 41, set()),
     ],
 )
 async def test_finished_course_is_still_the_users_work(tmp_path, lab, sources, release, lessons, grown):

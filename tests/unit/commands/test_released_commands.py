@@ -61,6 +61,7 @@ def test_author_begins_a_course(user, tmp_path):
 
 def test_user_reads_and_exports_without_a_lab(user, tmp_path):
     assert user.type("pghalab …", "--version").startswith("pghalab ")
+    assert user.type("pghalab --version").startswith("pghalab ")
     printed = user.type("pghalab --help")
     assert all(f" {command} " in printed for command in ("up", "status", "doctor", "demo", "ask"))
     printed = user.type("pghalab up --help")
