@@ -7,7 +7,7 @@ from typing import Final
 
 from pghalab.cluster.patroni import SCOPE
 from pghalab.cluster.polling import ServiceName, ServiceTracker
-from pghalab.image.node_programs.paths import PGDATA
+from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
 from pghalab.lab.types import LabError, Node
 
 ETCD_MEMBER_DIR: Final = "/pgha/data/etcd/member"
@@ -15,17 +15,16 @@ ETCD_MEMBER_DIR: Final = "/pgha/data/etcd/member"
 PATRONI_MARKER: Final = "patroni.dynamic.json"
 """Patroni creates this file in every data directory that it manages."""
 PATRONI_MARKER_PATH: Final = f"{PGDATA}/{PATRONI_MARKER}"
-PATRONI_CONFIG: Final = "/pgha/config/patroni.yaml"
 COMMAND_TIMEOUT_SECONDS: Final = 3.0
 """The timeout of the command on a node."""
 _DONE: Final = "checked"
-_HAS_OTHER_SCOPE: Final = f"grep -s ^scope: {PATRONI_CONFIG} | grep -qv {SCOPE}"
+_HAS_OTHER_SCOPE: Final = f"grep -s ^scope: {PATRONI_YAML} | grep -qv {SCOPE}"
 """Succeeds if the node's patroni.yaml has another scope, so that its data belongs to another Patroni cluster."""
 _SCOPE_KEY: Final = "scope:"
 _PRINT_OTHER_SCOPE: Final = (
     f"{_HAS_OTHER_SCOPE} && "
-    f'[ -e "$(awk \'$1 == "data_dir:" {{ print $2; exit }}\' {PATRONI_CONFIG})/PG_VERSION" ] && '
-    f"grep ^{_SCOPE_KEY} {PATRONI_CONFIG}"
+    f'[ -e "$(awk \'$1 == "data_dir:" {{ print $2; exit }}\' {PATRONI_YAML})/PG_VERSION" ] && '
+    f"grep ^{_SCOPE_KEY} {PATRONI_YAML}"
 )
 """Prints the line that names the other cluster, if its database exists."""
 _COMMAND: Final = (

@@ -14,10 +14,9 @@ import yaml
 
 from pghalab.cluster.config_load import ConfigLoad, build_load_command, parse_load
 from pghalab.cluster.curl import ClientCredentials
-from pghalab.cluster.data_dirs import PATRONI_CONFIG
 from pghalab.cluster.login import LoginTarget
 from pghalab.cluster.postgres import DEFAULT_LISTENER, LOOPBACK_HOSTS, Listener
-from pghalab.image.node_programs.paths import PGDATA
+from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
 from pghalab.lab.types import LabError, Node
 
 log = logging.getLogger(__name__)
@@ -30,9 +29,9 @@ _SWITCHES: Final = ("use_pg_rewind", "use_unix_socket", "use_unix_socket_repl")
 _LIBPQ_OPTIONS: Final = ("sslmode", "sslcert", "sslkey", "sslrootcert", "sslcrl", "gssencmode", "channel_binding")
 
 COMMAND: Final = f"""cat {PID_FILE}
-config=$(head -c {MAX_CONFIG_BYTES} {PATRONI_CONFIG})
+config=$(head -c {MAX_CONFIG_BYTES} {PATRONI_YAML})
 echo '--- loaded'
-{build_load_command("patroni", PATRONI_CONFIG)}
+{build_load_command("patroni", PATRONI_YAML)}
 echo '--- source'
 if [ -e {PGDATA}/standby.signal ] && source=$(grep -m1 ^primary_conninfo {PGDATA}/postgresql.conf); then
     passfile=${{source#* passfile=}}

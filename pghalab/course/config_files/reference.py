@@ -18,10 +18,9 @@ from pghalab.cluster.config_load import ConfigLoad, build_load_command, parse_lo
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.program_logs import PROGRAMS, Program
 from pghalab.course.config_files.setup_scripts import render_etcd_yaml, render_patroni_yaml
+from pghalab.image.node_programs.paths import ETCD_YAML, PATRONI_YAML
 from pghalab.lab.types import LabError, Node
 
-ETCD_YAML: Final = "/pgha/config/etcd.yaml"
-PATRONI_YAML: Final = "/pgha/config/patroni.yaml"
 PATRONI_VARS: Final = "/pgha/config/patroniVars"
 PATHS: Final[Mapping[Program, str]] = {"etcd": ETCD_YAML, "patroni": PATRONI_YAML}
 SAVED_FOLDER: Final = "/pgha/.last-working"

@@ -8,9 +8,9 @@ from urllib.parse import urlsplit
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
 from pghalab.cluster.models import EtcdMember, EtcdView
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.config_files.reference import ETCD_YAML
 from pghalab.course.diagnostics.base import UNKNOWN, find_process_user, list_hosts, read_config, result_or_unknown
 from pghalab.course.diagnostics.fixes import MOVE_ETCD_DATA, format_commands
+from pghalab.image.node_programs.paths import ETCD_YAML
 from pghalab.lab.types import Node
 
 _OTHERS_FIRST = (

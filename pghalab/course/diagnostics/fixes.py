@@ -5,8 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
-from pghalab.course.config_files.reference import PATRONI_YAML
-from pghalab.image.node_programs.paths import PGDATA
+from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
 from pghalab.lab.types import User
 
 PATRONICTL: Final = f"patronictl -c {PATRONI_YAML}"

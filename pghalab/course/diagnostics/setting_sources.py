@@ -13,9 +13,8 @@ from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
 from pghalab.course.checks.hba_rules import normalise_rule
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.config_files.reference import PATRONI_YAML
 from pghalab.course.diagnostics.base import UNKNOWN, cluster_config, read_config, result_or_unknown
-from pghalab.image.node_programs.paths import PGDATA
+from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
 from pghalab.lab.types import Node
 
 HBA_FILE: Final = f"{PGDATA}/pg_hba.conf"

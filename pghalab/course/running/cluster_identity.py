@@ -12,12 +12,12 @@ from contextlib import aclosing
 from hashlib import sha256
 
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.config_files.reference import ETCD_YAML, PATRONI_YAML
 from pghalab.course.models import Course, Step
 from pghalab.course.progress.lesson_progress import forget_cluster, has_ended
 from pghalab.course.progress.progress import Progress
 from pghalab.course.progress.tracker import ProgressTracker
 from pghalab.course.running.evaluator import StepEvaluator
+from pghalab.image.node_programs.paths import ETCD_YAML, PATRONI_YAML
 from pghalab.lab.types import LabError
 
 CHECKING_IDENTITY = "Checking whether the lab has a new cluster"

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from pghalab.course.checks.program_logs import LOGS
-from pghalab.course.config_files.reference import PATRONI_VARS, PATRONI_YAML
+from pghalab.course.config_files.reference import PATRONI_VARS
 from pghalab.course.config_files.setup_scripts import render_patroni_yaml
+from pghalab.image.node_programs.paths import PATRONI_YAML
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.fake_lab.node import FakeNode
 from tests.support.paths import ROOT

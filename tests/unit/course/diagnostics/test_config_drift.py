@@ -9,10 +9,11 @@ from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.models import ClusterAlert, ClusterState, PatroniView
 from pghalab.course.checks.patroni_start_order import MemberData, StartContext
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.config_files.reference import PATRONI_VARS, PATRONI_YAML, SAVED_PATHS
+from pghalab.course.config_files.reference import PATRONI_VARS, SAVED_PATHS
 from pghalab.course.diagnostics import file_repair
 from pghalab.course.diagnostics.lab_diagnosis import diagnose_lab, to_findings
 from pghalab.course.templating import LabNames
+from pghalab.image.node_programs.paths import PATRONI_YAML
 from tests.support.cluster import views
 from tests.support.fake_lab.files import edit_patroni_yaml, put_file, put_recorded_logs
 from tests.support.fake_lab.sources import cluster_of_three

@@ -11,13 +11,13 @@ import pytest
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
 from pghalab.course.checks.patroni_start_order import MemberData, StartContext
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.config_files.reference import ETCD_YAML, PATRONI_YAML
 from pghalab.course.config_files.setup_scripts import render_etcd_yaml
 from pghalab.course.diagnostics import MISTAKES, data_repair, diagnose, find_step_nodes, patroni
 from pghalab.course.diagnostics.base import read_logs
 from pghalab.course.diagnostics.setting_sources import HBA_FILE
 from pghalab.course.diagnostics.typed_commands import find_in_output, get_node_role
 from pghalab.course.templating import LabNames
+from pghalab.image.node_programs.paths import ETCD_YAML, PATRONI_YAML
 from pghalab.lab.types import CommandOutput, LabError
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.files import put_file, put_logs

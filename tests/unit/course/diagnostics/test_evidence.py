@@ -9,11 +9,12 @@ import pytest
 
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.config_files.reference import PATRONI_YAML, SAVED_PATHS
+from pghalab.course.config_files.reference import SAVED_PATHS
 from pghalab.course.diagnostics import lab_diagnosis
 from pghalab.course.diagnostics.setting_sources import AUTO_FILE
 from pghalab.course.diagnostics.unapplied_settings import is_same_value
 from pghalab.course.templating import LabNames
+from pghalab.image.node_programs.paths import PATRONI_YAML
 from pghalab.lab.speed import Deadline, SpeedMeter
 from tests.support.fake_lab.files import edit_patroni_yaml, put_file, put_logs, put_recorded_logs
 from tests.support.fake_lab.node import format_log_line

@@ -11,7 +11,7 @@ import pytest
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.models import ClusterAlert
 from pghalab.course.checks.probe import MAX_FILE_BYTES, ClusterProbe
-from pghalab.course.config_files.reference import ETCD_YAML, PATRONI_VARS
+from pghalab.course.config_files.reference import PATRONI_VARS
 from pghalab.course.diagnostics import lab_diagnosis as module
 from pghalab.course.diagnostics.base import TRACE_PATHS, Diagnosis, detect_mistake
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab, to_findings
@@ -20,6 +20,7 @@ from pghalab.course.journal import Journal
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.runner import Runner
 from pghalab.course.templating import LabNames
+from pghalab.image.node_programs.paths import ETCD_YAML
 from pghalab.lab.types import CommandOutput, LabError
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.files import put_logs

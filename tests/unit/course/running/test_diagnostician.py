@@ -6,11 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.course.config_files.reference import PATRONI_YAML, SAVED_PATHS
+from pghalab.course.config_files.reference import SAVED_PATHS
 from pghalab.course.events import ChecksEvaluated
 from pghalab.course.running import reference_update, stall_diagnosis, step_execution
 from pghalab.course.running.reporting import SilentReporter, TextReporter, run_step
 from pghalab.course.running.run_options import RunOptions
+from pghalab.image.node_programs.paths import PATRONI_YAML
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.course import write_course
