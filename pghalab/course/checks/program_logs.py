@@ -49,7 +49,10 @@ _OUTERMOST_FRAME = re.compile(r'File "[^"]*bin/patroni", line')
 _CANNOT_RUN = re.compile(
     r"(?:nohup|sudo|bash|sh|panic|\S*etcd): |patroni: error: |Config is empty|.* does not contain a dict"
 )
-_TOOL_ERROR = re.compile(r"(?:\S*/)?(?:initdb|pg_\w+|psql): (?!hint|warning|detail|removing)")
+_TOOL_ERROR = re.compile(
+    r"(?:\S*/)?(?:pg_rewind: error|(?!pg_rewind)(?:initdb|pg_\w+|psql): (?!hint|warning|detail|removing))"
+)
+"""pg_rewind also prints its progress after its name."""
 _NOHUP_NOTICES = ("nohup: ignoring input", "nohup: appending output", "nohup: redirecting")
 """nohup prints these at every start from a terminal."""
 _PEER_IS_AWAY = re.compile(r"connection re|timed out|timeout|deadline|EOF|no route|no leader|canceled|not permitted")

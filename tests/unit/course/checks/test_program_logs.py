@@ -91,3 +91,13 @@ async def test_quote_is_short_text_without_the_password(lab, node):
     put_logs(node, "patroni", (0, f"nohup: \x1b[2J password={lab.password} {'x' * 999}"))
     error = (await ask(lab, read_exit)).error
     assert len(error) == MAX_QUOTE_CHARACTERS and error.isprintable() and lab.password not in error
+
+
+@pytest.mark.parametrize(
+    ("printed", "quote"),
+    [("pg_rewind: Done!", "not running"), ("pg_rewind: error: no common ancestor", "no common ancestor")],
+)
+async def test_progress_of_pg_rewind_is_not_an_error(lab, node, printed, quote):
+    errors = "".join(f"2027-01-04 14:00:{second},000 ERROR: postmaster is not running\n" for second in (10, 20, 30))
+    put_logs(node, "patroni", (0, errors), (5, printed))
+    assert quote in await ask(lab, read_repeated_error)
