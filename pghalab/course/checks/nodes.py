@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
 from pghalab.cluster.data_dirs import PATRONI_MARKER
+from pghalab.course.checks.addresses import ExpectedAddresses
 from pghalab.course.checks.base import FLAG, ON, TEXT, TEXTS, VALUES, CheckContext, CheckType, Param
 from pghalab.course.checks.hba_rules import describe_rule_differences
 from pghalab.course.checks.node_files import parse_node_yaml
@@ -177,6 +178,7 @@ def _find_file_differences(file: File, params: Mapping[str, Any]) -> list[str]:
 async def yaml(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
     """Check values in a YAML file, each a plain value, `{one_of: [...]}`, or `{length: N}` for a secret.
 
+    `{address: TEXT}` and `{listen: TEXT}` compare addresses by their meaning; see `ExpectedAddresses`.
     `{{node}}` and `{{address}}` are replaced by the name and address of the checked node.
     """
     file_path = str(params["path"])
@@ -195,6 +197,7 @@ async def yaml(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
             errors[node.name] = f"{file_path} is not valid YAML: line {error.line}: {error.message}"
             return False, f"{file_path} is not valid YAML"
         expected = {key: _insert_node(value, node) for key, value in values.items()}
+        expected = {key: _expect_addresses(value, ctx.probe.lab.nodes.values()) for key, value in expected.items()}
         differences = describe_value_differences(data, expected)
         wrong[node.name] = [key for key, value in expected.items() if describe_value_differences(data, {key: value})]
         return not differences, Secrets(list_secrets(data)).redact(differences) or "correct"
@@ -213,8 +216,21 @@ async def yaml(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
     ]
 
 
+def _expect_addresses(value: Any, nodes: Collection[Node]) -> Any:
+    """Return an expected value, as `ExpectedAddresses` if it has the key `address` or `listen`."""
+    if not _has_addresses(value):
+        return value
+    return ExpectedAddresses(format_value(value), nodes, is_listener="listen" in value)
+
+
+def _has_addresses(value: Any) -> bool:
+    return isinstance(value, Mapping) and set(value) in ({"address"}, {"listen"})
+
+
 def format_value(value: Any) -> str:
     """Return a value of a configuration as text for the learner."""
+    if _has_addresses(value):
+        return format_value(*value.values())
     if isinstance(value, Mapping) and set(value) == {"one_of"}:
         return " or ".join(map(format_value, value["one_of"]))
     if isinstance(value, Mapping) and set(value) == {"length"}:
@@ -299,6 +315,8 @@ def _get_value(data: Any, key: str) -> Any:
 
 
 def _equals(value: Any, expected: Any) -> bool:
+    if isinstance(expected, ExpectedAddresses):
+        return expected.matches(value)
     if isinstance(expected, Mapping) and set(expected) == {"one_of"}:
         return any(_equals(value, choice) for choice in expected["one_of"])
     if isinstance(expected, Mapping) and set(expected) == {"length"} and isinstance(value, str):
