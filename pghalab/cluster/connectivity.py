@@ -47,6 +47,9 @@ def _classify_rejection(message: str, role: ServerRole | None, lab: Lab, server:
     """
     if postgres.HBA_REJECTION_TEXT in message and (role is None or role.rejects_clients(lab, server)):
         return Connectivity("closed", "pg_hba.conf rejects the clients")
+    if role is None and "password authentication failed" in message:
+        # PostgreSQL reports the same for a role that does not exist.
+        return UNKNOWN
     if role is not None and not role.has_application_role:
         return OPEN
     return Connectivity("limited", message)

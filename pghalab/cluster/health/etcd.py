@@ -60,7 +60,12 @@ def _find_alerts(view: EtcdView, rows: Sequence[NodeHealth]) -> list[ClusterAler
 
 def list_silent_members(view: EtcdView) -> list[str]:
     """Return the nodes whose etcd member does not answer or has no leader, except members of another cluster."""
-    return [row.node for row in view.endpoints if not row.follows and not view.is_foreign(row)]
+    silent = [row.node for row in view.endpoints if not row.follows and not view.is_foreign(row)]
+    names = {member.name for member in view.listed}
+    # etcd need not run on every node. Members with other names cannot be matched to their nodes.
+    if names and names <= {row.node for row in view.endpoints}:
+        return [node for node in silent if node in names]
+    return silent
 
 
 def _missing_member_alerts(view: EtcdView, rows: Sequence[NodeHealth]) -> list[ClusterAlert]:

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from typing import Any, TypeVar, cast
 
 from pghalab.cluster.http import ServiceNotRunning
-from pghalab.cluster.models import EtcdEndpoint, EtcdMember, EtcdView, build_etcd_view, select_own_cluster
+from pghalab.cluster.models import ClusterState, EtcdEndpoint, EtcdMember, EtcdView, build_etcd_view, select_own_cluster
 from pghalab.cluster.patroni import PREFIX
 from pghalab.course.checks.sources import ProbeSources
 from pghalab.lab.settings import DATA_NODES
@@ -378,6 +378,10 @@ class ClusterProbe:
                     raise ServiceNotRunning(f"{LABELS[service]} on {node.name} is not listening on its port") from error
 
         return await self._cached((service, node.name, *key), ask)
+
+    async def cluster_state(self) -> ClusterState:
+        """Return the state from which the cluster's health is judged. This polls every service of every node."""
+        return await self._cached(("cluster",), lambda: self._sources.cluster_state(self.lab, self._data_nodes))
 
     async def endpoint(self, node: Node) -> EtcdEndpoint:
         """Return the status of a node's etcd member. Its flag `waits` is set until the cluster has had a quorum."""

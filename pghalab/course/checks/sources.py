@@ -9,7 +9,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from pghalab.cluster import etcd, patroni, postgres
-from pghalab.cluster.models import EtcdEndpoint, EtcdMember
+from pghalab.cluster.models import ClusterState, EtcdEndpoint, EtcdMember
+from pghalab.cluster.monitor import Monitor
 from pghalab.lab.types import Lab, Node
 
 
@@ -22,6 +23,10 @@ class ProbeSources:
     async def aclose(self) -> None:
         """Close the connections to PostgreSQL."""
         await self._connections.aclose()
+
+    async def cluster_state(self, lab: Lab, data_nodes: int) -> ClusterState:
+        """Return the state from which the cluster's health is judged."""
+        return await Monitor(lab, cluster=ClusterState(data_nodes=data_nodes)).poll_once()
 
     async def endpoint(self, node: Node) -> EtcdEndpoint:
         """Return the status of a node's etcd member. Its field `waits` is true until etcd has had its first quorum."""

@@ -4,7 +4,7 @@ Start with `base.py`, which defines a mistake and its detector. `diagnose` check
 lists, and `lab_diagnosis.py` checks a whole lab. A fix is printed only if the evidence shows the cause; otherwise, a
 diagnosis says where to look next. Most mistakes need no detector: `service_errors.py` quotes the program's error, and
 `config_drift.py` shows the line that differs from the last known-good file. Add an entry to `MISTAKES` only for a
-mistake that needs specific advice.
+mistake that needs specific advice. `contradictions.py` withdraws a mistake whose effects the cluster contradicts.
 """
 
 from __future__ import annotations

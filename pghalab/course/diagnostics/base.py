@@ -18,14 +18,14 @@ from typing import Any, Final, NoReturn, TypeVar
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.models import Severity
+from pghalab.course.checks.addresses import Address
 from pghalab.course.checks.node_files import parse_node_yaml
 from pghalab.course.checks.probe import ClusterProbe, Process
 from pghalab.course.checks.program_logs import LOGS, Program
-from pghalab.course.config_files.reference import ETCD_YAML
 from pghalab.course.config_files.values import Key
 from pghalab.course.templating import LabNames
 from pghalab.course.yaml_lines import YamlError
-from pghalab.image.node_programs.paths import PGDATA
+from pghalab.image.node_programs.paths import ETCD_YAML, PGDATA, SWAP_STATE
 from pghalab.lab.types import LabError, Node
 from pghalab.suggested_commands import complete_commands
 from pghalab.text import join_words
@@ -170,6 +170,13 @@ class MistakeType:
     """Whether the mistake is hidden, like configuration drift, while the learner must find the cause of a fault."""
     hinders_steps: bool = True
     """Whether the mistake may explain any failed step. If False, it is shown only for steps that list it."""
+    is_latent: bool = False
+    """Whether it would harm any cluster at the next start, reload or failover, so that it counts on a healthy one too.
+
+    Its `problem` must then claim no present failure that its detector has not observed. See `contradictions.py`.
+    """
+    assumes_tutorial: bool = False
+    """Whether it is a mistake only by the tutorial's plan. It is not detected while the learner builds alone."""
 
 
 MISSING_ETCD_MEMBER = (
@@ -285,6 +292,11 @@ def list_hosts(probe: ClusterProbe, node: Node) -> tuple[str, ...]:
     return node.name, f"etcd{list(probe.lab.nodes).index(node.name) + 1}", node.address
 
 
+def is_node_address(probe: ClusterProbe, node: Node, address: Address) -> bool:
+    """Return whether an address leads to a node, also if its name has a domain."""
+    return not {address.host, address.host.partition(".")[0]}.isdisjoint(list_hosts(probe, node))
+
+
 def is_patroni_server(process: Process) -> bool:
     """Return whether a process is the PostgreSQL server that Patroni manages, not one of another data directory."""
     arguments = process.line.split()
@@ -362,6 +374,8 @@ async def detect_mistake(
     """
     try:
         symptoms = await mistake.detect(DiagnosisContext(probe, tuple(nodes)))
+        if symptoms and mistake.assumes_tutorial and await has_own_cluster(probe):
+            return []
     except LabError:
         return []
     except Exception:
@@ -415,6 +429,12 @@ async def nodes_with_patroni(probe: ClusterProbe) -> Sequence[Node]:
     """Return the nodes on which Patroni was started."""
     started = await _nodes_with_any(probe, *LOGS["patroni"], PATRONI_MARKER_PATH)
     return [node for node in probe.data_nodes() if node in started]
+
+
+async def has_own_cluster(probe: ClusterProbe) -> bool:
+    """Return whether the tutorial's cluster is set aside for one that the learner builds alone."""
+    answers = await query_nodes(list(probe.lab.nodes.values()), lambda node: probe.find_existing(node, [SWAP_STATE]))
+    return any(existing is not UNKNOWN and SWAP_STATE in existing for existing in answers.values())
 
 
 async def _nodes_with_any(probe: ClusterProbe, *paths: str) -> list[Node]:

@@ -20,7 +20,6 @@ from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.models import EtcdEndpoint, EtcdMember, EtcdView, find_largest_cluster
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.checks.program_logs import LOGS
-from pghalab.course.config_files.reference import ETCD_YAML
 from pghalab.course.diagnostics.base import (
     MISSING_ETCD_MEMBER,
     NO_ETCD,
@@ -43,6 +42,7 @@ from pghalab.course.diagnostics.base import (
 from pghalab.course.diagnostics.etcd_repair import describe_replacement, find_member
 from pghalab.course.diagnostics.fixes import format_commands
 from pghalab.course.diagnostics.service_errors import exited_with
+from pghalab.image.node_programs.paths import ETCD_YAML
 from pghalab.lab.types import Node
 from pghalab.text import join_words
 
@@ -302,6 +302,7 @@ MISTAKES: Mapping[str, MistakeType] = {
             "To start it as postgres,", "{nodes}", "systemctl stop etcd", _CHOWN, "systemctl start etcd", user="root"
         ),
         explains=NO_ETCD,
+        is_latent=True,
     ),
     "etcd-log-owner": MistakeType(
         on_nodes(log_owner),
@@ -314,6 +315,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         f"etcd cannot open its data on {{nodes}}, because {ETCD_MEMBER_DIR} belongs to {{detail}}.",
         FIX_OWNER,
         explains=NO_ETCD,
+        is_latent=True,
     ),
     "etcd-twice": MistakeType(
         on_nodes(started_twice, all_nodes),

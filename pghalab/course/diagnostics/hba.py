@@ -12,7 +12,6 @@ from ipaddress import ip_address, ip_network
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.writers import find_writer_node
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.config_files.reference import PATRONI_YAML
 from pghalab.course.diagnostics.base import (
     NO_SERVER,
     UNKNOWN,
@@ -36,6 +35,7 @@ from pghalab.course.diagnostics.setting_sources import (
     read_applied_config,
     read_file_rules,
 )
+from pghalab.image.node_programs.paths import PATRONI_YAML
 from pghalab.lab.types import Node
 
 _ERRORS = "select rule_number, line_number, error from pg_hba_file_rules where error is not null order by line_number"
@@ -136,12 +136,14 @@ MISTAKES: Mapping[str, MistakeType] = {
         "next restart fails.",
         "Correct the rule. {command}",
         explains=("application-refused", "replicator-rule", "reload-failed", "hba-old"),
+        is_latent=True,
     ),
     "hba-old": MistakeType(
         on_nodes(rules_outdated, data_nodes),
         "pg_hba.conf on {nodes} lacks {detail} rules of the dynamic configuration.",
         "{command}",
         explains=("application-refused", "replicator-rule"),
+        is_latent=True,
     ),
     "application-refused": MistakeType(
         application_refused,

@@ -35,6 +35,7 @@ from pghalab.course.diagnostics.config_drift import (
     find_config_drift,
     show_all,
 )
+from pghalab.course.diagnostics.contradictions import withdraw_contradicted
 from pghalab.course.diagnostics.nodes import (
     CREATE_ROLES,
     ETCD_CONF,
@@ -241,7 +242,8 @@ def _describe_unreachable(errors: Mapping[str, str]) -> list[str]:
 async def _detect_in_scope(name: str, probe: ClusterProbe, faulty: list[str]) -> Sequence[Detection]:
     mistake = MISTAKES[name]
     nodes: Sequence[Node] = list(probe.lab.nodes.values()) if mistake.scope is None else await mistake.scope(probe)
-    return await detect_mistake(name, mistake, probe, nodes, faulty) if nodes else []
+    detections = await detect_mistake(name, mistake, probe, nodes, faulty) if nodes else []
+    return await withdraw_contradicted(detections, probe, MISTAKES)
 
 
 def to_findings(lab_diagnosis: LabDiagnosis, alerts: Sequence[ClusterAlert]) -> list[DoctorFinding]:

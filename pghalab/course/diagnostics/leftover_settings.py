@@ -10,7 +10,6 @@ from functools import partial
 
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.config_files.reference import ETCD_YAML, PATRONI_YAML
 from pghalab.course.diagnostics.base import (
     UNKNOWN,
     DiagnosisContext,
@@ -24,6 +23,7 @@ from pghalab.course.diagnostics.base import (
 )
 from pghalab.course.diagnostics.fixes import AS_POSTGRES, EDIT_CONFIG, PATRONICTL
 from pghalab.course.diagnostics.setting_sources import get_parameters
+from pghalab.image.node_programs.paths import ETCD_YAML, PATRONI_YAML
 from pghalab.lab.types import Node
 from pghalab.text import join_words
 
@@ -72,6 +72,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         severity="notice",
         scope=nodes_with_patroni,
         lessons=("lost-rows",),
+        assumes_tutorial=True,
     ),
     "failsafe-mode": MistakeType(
         partial(is_set, name="failsafe_mode"),
@@ -80,6 +81,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         severity="notice",
         scope=nodes_with_patroni,
         lessons=("etcd-loss",),
+        assumes_tutorial=True,
     ),
     "max-connections": MistakeType(
         max_connections_changed,
@@ -89,6 +91,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         severity="notice",
         scope=nodes_with_patroni,
         lessons=("maintenance",),
+        assumes_tutorial=True,
     ),
     "tls": MistakeType(
         uses_tls,
@@ -97,5 +100,6 @@ MISTAKES: Mapping[str, MistakeType] = {
         severity="notice",
         scope=nodes_with_patroni,
         lessons=("secure",),
+        assumes_tutorial=True,
     ),
 }

@@ -108,6 +108,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         severity="critical",
         scope=once_etcd_started,
         explains=("server-not-starting", AlertKind.CLIENTS_REFUSED, *NO_ETCD, *NO_PATRONI),
+        is_latent=True,
     ),
     "out-of-memory": MistakeType(
         on_nodes(out_of_memory, all_nodes),
@@ -123,6 +124,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "End that program as root on {nodes}, then start the service again.",
         scope=once_etcd_started,
         explains=tuple(effect for effects in _WITHOUT_PORT.values() for effect in effects),
+        is_latent=True,
     ),
     "packets-blocked": MistakeType(
         on_nodes(packets_blocked, all_nodes),
@@ -131,6 +133,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         scope=nodes_with_patroni,
         explains=(AlertKind.FIREWALL, AlertKind.CLIENTS_REFUSED, *MISSING_ETCD_MEMBER, *UNREACHABLE_SERVER),
         lessons=("lost-rows", "etcd-loss", "clients"),
+        is_latent=True,
     ),
     "filter-broken": MistakeType(
         on_nodes(filter_broken, all_nodes),

@@ -22,12 +22,13 @@ from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.program_logs import LOGS
-from pghalab.course.config_files.reference import ETCD_YAML, PATRONI_VARS, PATRONI_YAML
+from pghalab.course.config_files.reference import PATRONI_VARS
 from pghalab.course.diagnostics.base import (
     NO_ETCD,
     NO_PATRONI,
     START_AGAIN,
     TRACE_PATHS,
+    UNKNOWN,
     Detector,
     DiagnosisContext,
     MistakeType,
@@ -44,11 +45,13 @@ from pghalab.course.diagnostics.base import (
     once_quorum_existed,
     query_nodes,
     read_config,
+    result_or_unknown,
 )
 from pghalab.course.diagnostics.data_repair import describe_fresh_start
 from pghalab.course.diagnostics.etcd import lost_volumes
-from pghalab.course.diagnostics.patroni_yaml import WRITE_PATRONI_YAML, written_for_other_node
-from pghalab.image.node_programs.paths import PGDATA
+from pghalab.course.diagnostics.etcd_repair import find_member
+from pghalab.course.diagnostics.patroni_yaml import written_for_other_node
+from pghalab.image.node_programs.paths import ETCD_YAML, PATRONI_YAML, PGDATA
 from pghalab.lab.types import ContainerState, Node
 from pghalab.text import join_words
 
@@ -123,6 +126,7 @@ LOG_FOLDERS = ("/var/log/etcd", "/var/log/patroni")
 FOLDERS = ("/pgha/config", "/pgha/data/etcd", *LOG_FOLDERS)
 PG_VERSION_FILE = f"{PGDATA}/PG_VERSION"
 WRITE_ETCD_FILES = "Run this as root on {nodes}: sudo -E -u postgres /bin/bash -lc '/etcdSetup.sh -y'"
+WRITE_VARS = "Without -y, the script keeps etcd.yaml. Run this as root on {nodes}: sudo -E -u postgres /etcdSetup.sh"
 
 
 async def folders_missing(probe: ClusterProbe, node: Node) -> str | None:
@@ -148,29 +152,49 @@ async def logs_readable_by_others(probe: ClusterProbe, node: Node) -> str | None
 async def only_etcd_conf_written(probe: ClusterProbe, node: Node) -> str | None:
     """Detect that only etcd.conf was written, the file for systemd."""
     exists = await probe.file(node, ETCD_CONF) is not None
-    return "" if exists and await probe.file(node, ETCD_YAML) is None else None
+    return "" if exists and await _lacks_etcd_yaml(probe, node) else None
 
 
 async def etcd_yaml_missing(probe: ClusterProbe, node: Node) -> str | None:
     """Detect that neither etcd.yaml nor etcd.conf was written."""
     if await probe.file(node, "/pgha/config") is None:
         return None
-    return "" if await probe.file(node, ETCD_YAML) is None and await probe.file(node, ETCD_CONF) is None else None
+    return "" if await probe.file(node, ETCD_CONF) is None and await _lacks_etcd_yaml(probe, node) else None
+
+
+async def _lacks_etcd_yaml(probe: ClusterProbe, node: Node) -> bool:
+    """Return whether a node has no etcd.yaml, unless Patroni's etcd is working without that file or that node."""
+    if await probe.file(node, ETCD_YAML) is not None:
+        return False
+    keys = await result_or_unknown(probe.dcs())
+    if keys is UNKNOWN or "config" not in keys:
+        return True
+    if lines := [process.line for process in await probe.processes(node) if process.name == "etcd"]:
+        return any(ETCD_YAML in line for line in lines)
+    return find_member(probe, await probe.etcd_view(), node) is not None
 
 
 async def etcd_yaml_lacks_members(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that etcd.yaml lists fewer members than the lab has nodes."""
+    """Detect that etcd.yaml lists fewer members than the lab has nodes, unless Patroni's etcd has that size."""
     config = await read_config(probe, node, ETCD_YAML)
     listing = str(config.get("initial-cluster", ""))
     names = [entry.partition("=")[0].strip() for entry in listing.split(",") if entry.strip()]
     node_count = len(probe.lab.nodes)
-    return f"{len(names)} of {node_count}" if config and len(names) < node_count else None
+    if not config or len(names) >= node_count:
+        return None
+    keys = await result_or_unknown(probe.dcs())
+    if keys is not UNKNOWN and "config" in keys and (await probe.etcd_view()).members == len(names):
+        return None
+    return f"{len(names)} of {node_count}"
 
 
-async def has_wrong_owner(probe: ClusterProbe, node: Node, path: str) -> str | None:
-    """Detect that a file belongs to another user than postgres."""
+async def has_wrong_owner(probe: ClusterProbe, node: Node, path: str) -> Symptom | None:
+    """Detect that a file belongs to another user than postgres. That is only a notice if postgres can read it."""
     file = await probe.file(node, path)
-    return file.owner if file is not None and file.owner != "postgres" else None
+    if file is None or file.owner == "postgres":
+        return None
+    _, readable = await probe.command(node, f"test -r {path} && echo yes", user="postgres")
+    return Symptom((), file.owner, explains=(), severity="notice") if readable else Symptom((), file.owner)
 
 
 async def patroni_vars_lack_nodes(probe: ClusterProbe, node: Node) -> str | None:
@@ -347,6 +371,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "/etc/hosts on {nodes} has wrong addresses: {detail}.",
         "Remove these lines as root on {nodes}. The lab's network resolves the names without them.",
         explains=("etcd-not-joined", *NO_ETCD, *NO_PATRONI),
+        is_latent=True,
     ),
     "hosts-some": MistakeType(
         aliases_only_on_some,
@@ -354,12 +379,14 @@ MISTAKES: Mapping[str, MistakeType] = {
         "Add them as root on each of these nodes. The container engine rewrites the file whenever a node starts.",
         severity="notice",
         hinders_steps=False,
+        assumes_tutorial=True,
     ),
     "folders-missing": MistakeType(
         on_nodes(folders_missing),
         "Missing directories on {nodes}: {detail}.",
         "Run the steps of lesson 6. They create the directories and give them to postgres.",
         explains=(*NO_ETCD, *NO_PATRONI),
+        is_latent=True,
     ),
     "folders-owner": MistakeType(
         on_nodes(folders_have_wrong_owner),
@@ -373,6 +400,7 @@ MISTAKES: Mapping[str, MistakeType] = {
             *NO_ETCD,
             *NO_PATRONI,
         ),
+        is_latent=True,
     ),
     "folders-mode": MistakeType(
         on_nodes(logs_readable_by_others),
@@ -387,6 +415,8 @@ MISTAKES: Mapping[str, MistakeType] = {
         WRITE_ETCD_FILES,
         scope=once_etcd_started,
         explains=("etcd-file-name", "vars-missing", *NO_ETCD),
+        is_latent=True,
+        assumes_tutorial=True,
     ),
     "etcd-yaml-missing": MistakeType(
         on_nodes(etcd_yaml_missing),
@@ -394,6 +424,8 @@ MISTAKES: Mapping[str, MistakeType] = {
         WRITE_ETCD_FILES,
         scope=once_etcd_started,
         explains=("etcd-file-name", "vars-missing", *NO_ETCD),
+        is_latent=True,
+        assumes_tutorial=True,
     ),
     "etcd-yaml-broken": MistakeType(
         on_nodes(partial(config_unreadable, path=ETCD_YAML)),
@@ -401,11 +433,12 @@ MISTAKES: Mapping[str, MistakeType] = {
         f"Correct that in {ETCD_YAML}.",
         explains=NO_ETCD,
         program="etcd",
+        is_latent=True,
     ),
     "etcd-yaml-short": MistakeType(
         on_nodes(etcd_yaml_lacks_members),
         "etcd.yaml on {nodes} lists only {detail} members.",
-        WRITE_ETCD_FILES,
+        f"Compare `initial-cluster` in {ETCD_YAML} with that of the other members. All need the same list.",
         explains=(
             AlertKind.ETCD_MEMBER_DOWN,
             "etcd-error",
@@ -416,11 +449,12 @@ MISTAKES: Mapping[str, MistakeType] = {
         ),
         program="etcd",
         sections=(("initial-cluster",),),
+        assumes_tutorial=True,
     ),
     "etcd-yaml-other": MistakeType(
         on_nodes(partial(written_for_other_node, path=ETCD_YAML)),
         "etcd.yaml on {nodes} is the file of {detail}.",
-        f"Write the file again on the node itself. {WRITE_ETCD_FILES}",
+        f"Correct `name` and the four keys that end in `-urls` in {ETCD_YAML} there.",
         explains=("etcd-not-joined", "vars-other", *NO_ETCD),
         program="etcd",
     ),
@@ -429,49 +463,64 @@ MISTAKES: Mapping[str, MistakeType] = {
         "Wrong owner of etcd.yaml on {nodes}: {detail}, should be postgres.",
         f"Run this as root on {{nodes}}: chown postgres:postgres {ETCD_YAML}",
         explains=NO_ETCD,
+        is_latent=True,
     ),
+    # Only /patroniSetup.sh reads patroniVars, so the steps that run it list these three.
     "vars-short": MistakeType(
         on_nodes(patroni_vars_lack_nodes),
         "patroniVars on {nodes} lists only {detail}.",
-        WRITE_ETCD_FILES,
+        WRITE_VARS,
+        severity="notice",
+        hinders_steps=False,
+        assumes_tutorial=True,
     ),
     "vars-missing": MistakeType(
         on_nodes(patroni_vars_missing),
-        "patroniVars is missing on {nodes}. /etcdSetup.sh -y writes it together with etcd.yaml.",
-        WRITE_ETCD_FILES,
+        "patroniVars is missing on {nodes}. Only /patroniSetup.sh needs it.",
+        WRITE_VARS,
+        severity="notice",
         scope=nodes_with_etcd_yaml,
         explains=("patroni-yaml-missing",),
+        hinders_steps=False,
+        assumes_tutorial=True,
     ),
     "vars-other": MistakeType(
         on_nodes(patroni_vars_of_other_node),
         "patroniVars on {nodes} is the file of {detail}.",
-        WRITE_ETCD_FILES,
-        explains=("patroni-yaml-other", "patroni-yaml-address"),
+        WRITE_VARS,
+        severity="notice",
+        hinders_steps=False,
+        assumes_tutorial=True,
     ),
     "patroni-yaml-missing": MistakeType(
         on_nodes(patroni_yaml_missing, data_nodes),
         "patroni.yaml is missing on {nodes}.",
-        WRITE_PATRONI_YAML,
+        "Run this as postgres on {nodes}: /patroniSetup.sh",
         scope=nodes_with_patroni,
         explains=("patroni-file-name", *NO_PATRONI),
+        is_latent=True,
+        assumes_tutorial=True,
     ),
     "patroni-yaml-owner": MistakeType(
         on_nodes(partial(has_wrong_owner, path=PATRONI_YAML), data_nodes),
         "Wrong owner of patroni.yaml on {nodes}: {detail}, should be postgres.",
         f"Run this as root on {{nodes}}: chown postgres:postgres {PATRONI_YAML}",
         explains=NO_PATRONI,
+        is_latent=True,
     ),
     "roles-missing": MistakeType(
         on_nodes(create_roles_missing, data_nodes),
         "createRoles.sh is missing on {nodes}, so Patroni cannot create a cluster.",
         "Run this as postgres on {nodes}: cp -p /createRoles.sh /pgha/config",
         explains=("patroni-given-up",),
+        assumes_tutorial=True,
     ),
     "roles-mode": MistakeType(
         on_nodes(create_roles_not_executable, data_nodes),
         "Patroni cannot execute createRoles.sh on {nodes}, because its mode is {detail}.",
         f"Run this as postgres on {{nodes}}: chmod 755 {CREATE_ROLES}",
         explains=("patroni-given-up",),
+        assumes_tutorial=True,
     ),
     "data-unprepared": MistakeType(
         on_nodes(has_unmanaged_database, data_nodes),
@@ -485,6 +534,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "The newest shell of postgres on {nodes} was opened without NODELIST.",
         "Run this in a shell of root and continue there: sudo -E -u postgres /bin/bash -l",
         scope=no_nodes,
+        assumes_tutorial=True,
     ),
     "endpoints-missing": MistakeType(
         on_nodes(endpoints_missing),
@@ -493,6 +543,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         severity="notice",
         scope=_first_node,
         hinders_steps=False,
+        assumes_tutorial=True,
     ),
     "endpoints-port": MistakeType(
         on_nodes(endpoints_use_peer_port, all_nodes),
@@ -510,10 +561,12 @@ MISTAKES: Mapping[str, MistakeType] = {
         started_elsewhere("etcd", lambda context: context.nodes),
         "etcd was started on {nodes}, but not on {detail}.",
         "Start it on {detail}. The prompt of a shell shows its node.",
+        assumes_tutorial=True,
     ),
     "patroni-started-elsewhere": MistakeType(
         started_elsewhere("patroni", data_nodes),
         "Patroni was started on {nodes}, but not on {detail}.",
         "Start it on {detail}. The prompt of a shell shows its node.",
+        assumes_tutorial=True,
     ),
 }

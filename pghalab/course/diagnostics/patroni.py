@@ -7,6 +7,7 @@ inserted into the message for the user. The step's nodes are those that the curr
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -20,7 +21,7 @@ from pghalab.course.checks.patroni_start_order import decide_start_order, read_s
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.checks.program_logs import BOOTSTRAP_FAILED, PATRONI_STARTED
 from pghalab.course.checks.server_log import SERVER_LOGS, find_fatal_error
-from pghalab.course.config_files.reference import PATRONI_YAML, read_config_load
+from pghalab.course.config_files.reference import read_config_load
 from pghalab.course.diagnostics.base import (
     NO_PATRONI,
     NO_SERVER,
@@ -36,6 +37,7 @@ from pghalab.course.diagnostics.base import (
     has_stopped,
     nodes_with_patroni,
     on_nodes,
+    read_config,
     read_logs,
     result_or_unknown,
 )
@@ -55,7 +57,7 @@ from pghalab.course.diagnostics.server_state import (
     read_server_log,
 )
 from pghalab.course.diagnostics.service_errors import exited_with, has_changed_since_exit, is_working
-from pghalab.image.node_programs.paths import PGDATA
+from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words
 
@@ -63,11 +65,10 @@ MIN_REPEATS = 3
 """How often an error must be logged to count. A replica retries every 5 s, and a normal start has brief errors."""
 MAX_REWIND_DELAY_SECONDS = 30
 """Patroni waits for a checkpoint of the new leader, so a rewind can begin some loops after the first error."""
-_COUNT_ROLES = (
-    "runuser -u postgres -- psql -XAtc "
-    "\"select (select count(*) from pg_roles where rolname in ('replicator', 'bubba'))"
-    " + (select count(*) from pg_database where not datistemplate and datname <> 'postgres')\""
-)
+_COUNT_ROLES = """runuser -u postgres -- psql -XAt -v replicator={replicator} <<END
+select (select count(*) from pg_roles where rolname in (:'replicator', 'bubba'))
+     + (select count(*) from pg_database where not datistemplate and datname <> 'postgres')
+END"""
 """Counts the roles and databases that a new cluster gets; the socket needs no password."""
 _HAS_CREATED_DATA = f"grep -aE 'INFO: (initialized a new cluster|bootstrapped from)' {PATRONI_LOG}"
 _IS_STREAMING = (
@@ -235,7 +236,10 @@ async def used_existing_data(probe: ClusterProbe, node: Node) -> Symptom | None:
     keys = await probe.dcs()
     if keys.get("leader") != node.name or "config" not in keys:
         return None
-    status, out = await probe.command(node, _COUNT_ROLES)
+    replicator = get_value(await read_config(probe, node, PATRONI_YAML), *_ACCOUNTS, "replication", "username")
+    status, out = await probe.command(
+        node, _COUNT_ROLES.format(replicator=shlex.quote(str(replicator or "replicator")))
+    )
     if status or out.split() != ["0"]:
         return None
     # Dropped roles give the same sign, but then Patroni has created or copied this data.
@@ -432,7 +436,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "patroni-took-over": MistakeType(
         on_nodes(used_existing_data, data_nodes),
-        "The roles replicator and bubba are missing on the leader {nodes}, so replicas cannot connect.{detail}",
+        "The leader {nodes} lacks the role for replication, so replicas cannot connect.{detail}",
         "{command}",
         severity="critical",
         explains=("replicator-password", "replicator-rule"),

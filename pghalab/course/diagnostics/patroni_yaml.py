@@ -11,11 +11,13 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
+from pghalab.cluster import etcd
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.patroni import NAMESPACE, SCOPE, forbids_failover
+from pghalab.cluster.postgres import LOOPBACK_HOSTS
+from pghalab.course.checks.addresses import parse_address, parse_addresses
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.config_files.reference import PATRONI_YAML
 from pghalab.course.diagnostics.base import (
     NO_PATRONI,
     NO_WAL,
@@ -24,15 +26,15 @@ from pghalab.course.diagnostics.base import (
     Symptom,
     config_unreadable,
     data_nodes,
-    list_hosts,
+    is_node_address,
     on_nodes,
     read_config,
 )
 from pghalab.course.diagnostics.fixes import PATRONICTL, RESTART_PATRONI, format_commands
+from pghalab.image.node_programs.paths import PATRONI_YAML
 from pghalab.lab.types import Node
 from pghalab.text import join_words
 
-WRITE_PATRONI_YAML = "Run this as postgres on {nodes}: /patroniSetup.sh"
 START_PATRONI = f"nohup patroni {PATRONI_YAML} > /var/log/patroni/patroni.out 2>&1 &"
 _ADDRESSES = (("restapi", "connect_address"), ("postgresql", "connect_address"))
 """The keys with the addresses that a member advertises to the other servers and to clients."""
@@ -55,13 +57,12 @@ async def describe_other_cluster(probe: ClusterProbe, node: Node) -> str | None:
         if value.strip("/") != expected:
             return f"{key} {value} instead of {expected}, which is another cluster"
     hosts = get_value(config, "etcd3", "hosts")
-    if isinstance(hosts, str):
-        hosts = hosts.split(",")
-    listed = {str(host).strip() for host in hosts or ()}
-    lab_hosts = {"localhost:2379", "127.0.0.1:2379"}
-    lab_hosts |= {f"{host}:2379" for other in probe.lab.nodes.values() for host in list_hosts(probe, other)}
-    foreign = sorted(listed - lab_hosts)
-    return f"the etcd host {foreign[0]}, which is not a member of this lab's etcd" if foreign else None
+    for address in parse_addresses(hosts) if hosts else ():
+        port = address.port or etcd.PORT
+        is_node = any(is_node_address(probe, other, address) for other in probe.lab.nodes.values())
+        if port != etcd.PORT or not (is_node or address.host in LOOPBACK_HOSTS):
+            return f"the etcd host {address.host}:{port}, which is not a member of this lab's etcd"
+    return None
 
 
 async def has_wrong_address(probe: ClusterProbe, node: Node) -> str | None:
@@ -69,7 +70,7 @@ async def has_wrong_address(probe: ClusterProbe, node: Node) -> str | None:
     config = await read_config(probe, node, PATRONI_YAML)
     for keys in _ADDRESSES:
         address = str(get_value(config, *keys) or "")
-        if address and address.rpartition(":")[0] not in list_hosts(probe, node):
+        if address and not is_node_address(probe, node, parse_address(address)):
             return f"{'.'.join(keys)} is {address}"
     return None
 
@@ -128,11 +129,12 @@ MISTAKES: Mapping[str, MistakeType] = {
         f"Correct that in {PATRONI_YAML}.",
         explains=("patroni-file-name", "patroni-ended", "patroni-exited", "file-not-loaded"),
         program="patroni",
+        is_latent=True,
     ),
     "patroni-yaml-other": MistakeType(
         on_nodes(written_for_other_node, data_nodes),
         "patroni.yaml on {nodes} is the file of {detail}.",
-        WRITE_PATRONI_YAML,
+        f"Correct `name` and both `connect_address` in {PATRONI_YAML} there.",
         explains=("patroni-yaml-address", *NO_PATRONI),
         program="patroni",
     ),
@@ -169,6 +171,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         ),
         program="patroni",
         sections=(("watchdog",),),
+        is_latent=True,
     ),
     "replica-ring": MistakeType(
         replicas_in_ring,

@@ -14,13 +14,13 @@ from pghalab.cluster.alert_kind import AlertKind
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.program_logs import PATRONI_STARTED
 from pghalab.course.checks.server_log import SERVER_LOGS
-from pghalab.course.config_files.reference import PATRONI_YAML
 from pghalab.course.diagnostics.base import (
     NO_WAL,
     MistakeType,
     Symptom,
     cluster_config,
     find_process_user,
+    has_own_cluster,
     on_nodes,
     read_config,
     read_logs,
@@ -29,6 +29,7 @@ from pghalab.course.diagnostics.hba import describe_rule_change
 from pghalab.course.diagnostics.server_state import PATRONI_LOG, find_data_operation
 from pghalab.course.diagnostics.service_errors import is_working
 from pghalab.course.diagnostics.setting_sources import get_rules, read_applied_config
+from pghalab.image.node_programs.paths import PATRONI_YAML
 from pghalab.lab.types import Node
 
 FORKED: Final = (
@@ -112,7 +113,7 @@ async def rewind_refused(probe: ClusterProbe, node: Node) -> Symptom | None:
     is_applied = get_rules(await read_applied_config(probe, leader)) == get_rules(await cluster_config(probe))
     if not is_applied or not await lacks_rule(probe, node):
         fix = "The rules may allow it now. Wait a moment, because Patroni tries again in each loop."
-    elif await _has_bootstrap_rules(probe):
+    elif await _has_bootstrap_rules(probe) and not await has_own_cluster(probe):
         fix = _REJOIN
     else:
         fix = f"Add a rule for postgres, as in lesson 12. {await describe_rule_change(probe, leader)}"

@@ -12,7 +12,6 @@ from contextlib import aclosing
 
 from pghalab.cluster.health import assess_cluster, judge_health
 from pghalab.cluster.models import ClusterState
-from pghalab.cluster.monitor import Monitor
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.config_files.reference import (
     SAVED_FOLDER,
@@ -57,7 +56,7 @@ async def _update(probe: ClusterProbe, *, is_end: bool) -> None:
             in_use.append(file)
     if not in_use:
         return
-    cluster = await Monitor(probe.lab, cluster=ClusterState(data_nodes=len(probe.data_nodes()))).poll_once()
+    cluster = await probe.cluster_state()
     for file in in_use:
         if file.text == file.scripted:
             await _forget(file)

@@ -26,7 +26,7 @@ shift $((OPTIND - 1))
 require_postgres
 require_folder /pgha/config /pgha/data/postgres /var/log/patroni
 vars=/pgha/config/patroniVars
-[[ -r "$vars" ]] || fail "$vars is missing; run /etcdSetup.sh -y first"
+[[ -r "$vars" ]] || fail "$vars is missing; run /etcdSetup.sh first"
 [[ -r /etc/pghalab/node.env ]] || fail "/etc/pghalab/node.env is missing; this node was not started by node-start"
 
 ETCD_NODES='' NODE_NAME='' PATRONI_CFG='' DATADIR='' CFG_DIR='' PG_BIN_DIR='' NAMESPACE='' SCOPE=''
@@ -36,9 +36,9 @@ PGHALAB_PASSWORD='' PGHALAB_AUTH=''
 # shellcheck disable=SC1091
 . /etc/pghalab/node.env
 for needed in ETCD_NODES NODE_NAME PATRONI_CFG DATADIR CFG_DIR PG_BIN_DIR NAMESPACE SCOPE; do
-    [[ -n "${!needed}" ]] || fail "$vars does not set $needed; run /etcdSetup.sh -y again"
+    [[ -n "${!needed}" ]] || fail "$vars does not set $needed; run /etcdSetup.sh again"
 done
-[[ "$NODE_NAME" == "$HOSTNAME" ]] || fail "$vars was made for $NODE_NAME, this node is $HOSTNAME; run /etcdSetup.sh -y here"
+[[ "$NODE_NAME" == "$HOSTNAME" ]] || fail "$vars was made for $NODE_NAME, this node is $HOSTNAME; run /etcdSetup.sh here"
 say "Configuration loaded successfully from $vars."
 
 address=$(getent ahostsv4 "$NODE_NAME" | awk 'NR == 1 { print $1 }')

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from pghalab.cluster.etcd import WAITING_TEXT
-from pghalab.cluster.models import EtcdEndpoint, EtcdMember
+from pghalab.cluster.models import ClusterState, EtcdEndpoint, EtcdMember
 from pghalab.lab.types import Lab, LabError, Node
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.fake_lab.recording import Login, recording
@@ -49,6 +49,13 @@ class FakeSources:
         """Whether marker rows arrive on the replicas."""
         self.marker = ""
         self.asked: list[str] = []
+        self.cluster = ClusterState()
+        """The input of the health checks. By default, their answers are unknown."""
+
+    async def cluster_state(self, lab: Lab, data_nodes: int) -> ClusterState:
+        """Return the state of the whole cluster."""
+        self.asked.append("cluster state")
+        return self.cluster
 
     async def endpoint(self, node: Node) -> EtcdEndpoint:
         """Return the status of a member."""

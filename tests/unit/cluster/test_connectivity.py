@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from pghalab.cluster import connectivity, http, login, patroni, postgres
-from pghalab.cluster.connectivity import ConnectivityProbe
+from pghalab.cluster.connectivity import ConnectivityProbe, _classify_rejection
 from pghalab.cluster.hba import HbaRule
 from pghalab.cluster.member_config import MemberConfigReader
 from pghalab.cluster.patroni import PREFIX, PatroniDcsReader
@@ -149,3 +149,9 @@ async def test_announced_address_must_lead_to_the_member(monkeypatch, reply, sta
     monkeypatch.setattr(http, "get", AsyncMock(side_effect=[reply]))
     result = await connectivity.try_api(FakeLab().nodes["pgha1"], "pgha2", "http://127.0.0.1:8008/patroni")
     assert result.state == state
+
+
+@pytest.mark.parametrize(("role", "state"), [(LEADER, "limited"), (WITHOUT_ROLE, "open"), (None, "unknown")])
+def test_rejected_password_counts_only_if_the_role_is_known_to_exist(lab, role, state):
+    message = 'password authentication failed for user "bubba"'
+    assert _classify_rejection(message, role, lab, lab.nodes["pgha1"]).state == state
