@@ -6,6 +6,8 @@ import ipaddress
 from collections.abc import Iterable, Sequence
 from itertools import combinations, product
 
+from pghalab.lab.types import Node
+
 _OWN_NETWORK = ("localhost", "samehost", "samenet")
 
 
@@ -61,6 +63,23 @@ def _may_conflict(first: str, second: str) -> bool:
         return False
     method_column = 3 if is_local else 4
     return first.split()[method_column:] != second.split()[method_column:]
+
+
+def find_replication_method(lines: Iterable[object], user: str, replica: Node) -> str | None:
+    """Return the method of the first rule that applies to a replica's login without TLS; None if no rule does."""
+    for rule in expand_rules(lines):
+        match rule.split():
+            case ["host" | "hostnossl", "replication", role, address, *method] if role in ("all", user):
+                if _includes_node(address, replica):
+                    return " ".join(method)
+    return None
+
+
+def _includes_node(address: str, node: Node) -> bool:
+    try:
+        return ipaddress.ip_address(node.address) in ipaddress.ip_network(address, strict=False)
+    except ValueError:
+        return address in ("all", "samenet")
 
 
 def admits_outsiders(rule: str, network: str, nodes: Iterable[str]) -> bool:
