@@ -231,6 +231,8 @@ class DisplayController(LessonController):
 
     def _allocate_rows(self, state: ScreenState, panes: Panes) -> None:
         screen = self._screen
+        if panes.task and state.has_program and self._step.kind.exercise:
+            state = replace(state, task_rows=self._count_task_rows())
         free = count_free_rows(state)
         changes = screen.query_one(ClusterChanges)
         needs = self._measure_cluster(state, panes)
@@ -249,6 +251,11 @@ class DisplayController(LessonController):
             screen.query_one("#areas").styles.height = "1fr"
         else:
             screen.query_one("#areas").styles.height = used if state.is_narrow else free
+
+    def _count_task_rows(self) -> int:
+        """Return the rows of an exercise's text and goals, and of the reason why one is not reached."""
+        result = self._screen.step_view.create_result(self._width)
+        return self._create_text().min_rows + result.goal_rows + result.reason_rows
 
     def _allocate_page_rows(self, free: int, needs: Rows, panes: Panes) -> Rows:
         """Show the watched panes below the page, and return the number of rows that each other part gets."""

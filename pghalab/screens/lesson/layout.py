@@ -23,6 +23,8 @@ EDITOR_ROWS = 24
 """The terminal height that editors and pagers are designed for."""
 MIN_COMPACT_VIEW_ROWS = 4
 """The rows that the compact step view keeps above an editor, because it shows the values that the user must enter."""
+MIN_EDITOR_ROWS = 12
+"""The rows that an editor keeps below the task of an exercise."""
 SHELL_TITLE_ROWS = 1
 MIN_CLUSTER_ROWS = 25
 """The rows reserved for the map and the member tables of a healthy cluster.
@@ -61,6 +63,8 @@ class ScreenState:
     has_cluster: bool = True
     """A pane with the cluster's live state has something to show, and the user has not hidden it."""
     has_outline: bool = True
+    task_rows: int = 0
+    """The rows of an open exercise's text and goals. The learner needs all of them to write a file."""
     alert_rows: int = 0
     cluster_rows: int = 0
     """The rows of the map and of the members of Patroni and etcd."""
@@ -144,7 +148,9 @@ def count_free_rows(state: ScreenState) -> int:
         return max(0, rows)
     if state.has_program and state.area == "shell":
         usual = count_free_rows(replace(state, has_program=False))
-        return min(usual, max(MIN_COMPACT_VIEW_ROWS, rows - SHELL_TITLE_ROWS - EDITOR_ROWS))
+        rows -= SHELL_TITLE_ROWS
+        task_rows = min(state.task_rows, rows - MIN_EDITOR_ROWS)
+        return min(usual, max(MIN_COMPACT_VIEW_ROWS, task_rows, rows - EDITOR_ROWS))
     is_explained = state.is_narrow and state.is_reading and not state.has_pending_command
     rows -= SHELL_TITLE_ROWS + (PROMPT_ROWS if is_explained and not state.has_typed_output else MIN_SHELL_ROWS)
     if not state.is_narrow:

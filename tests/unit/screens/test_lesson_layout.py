@@ -54,3 +54,8 @@ def test_values_and_goals_come_before_everything_else():
 def test_neither_values_nor_goals_displace_the_other():
     assert allocate_rows(13, Rows(goals=3, values=30)) == Rows(goals=3, values=10)
     assert allocate_rows(13, Rows(goals=30, values=2)) == Rows(goals=11, values=2)
+
+
+@pytest.mark.parametrize(("task_rows", "free"), [(0, 4), (8, 8), (20, 9)])
+def test_task_of_an_exercise_stays_above_an_editor(task_rows, free):
+    assert count_free_rows(ScreenState(80, 24, **TYPING, has_program=True, task_rows=task_rows)) == free
