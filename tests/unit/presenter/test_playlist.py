@@ -46,7 +46,7 @@ def test_lessons_and_steps_win_over_routes_and_ranges():
     routes = {name: Route("Other", ("welcome",)) for name in ("failover", "two-kill")}
     lessons = (*COURSE.lessons[:-1], replace(COURSE.lessons[-1], id="3-4"))
     course = replace(COURSE, lessons=lessons, definition=replace(COURSE.definition, routes=routes))
-    assert list_numbers(create_playlist(course, ["failover", "two-kill", "3-4"])) == [15, 19, 41]
+    assert list_numbers(create_playlist(course, ["failover", "two-kill", "3-4"])) == [15, 19, COURSE.lessons[-1].number]
 
 
 def test_route_keeps_its_order_with_another_lesson():
@@ -67,7 +67,7 @@ def test_optional_steps_are_left_out_with_their_time():
     [
         ("etcd-nodelist", 0, []),
         ("etcd-nodelist", 2, [13]),
-        ("etcd-nodelist", 14, [8, 13]),
+        ("etcd-nodelist", 18, [9, 13]),
         ("replication-look", 8, [15]),
         ("replication-look", 60, [14, 15]),
         ("failover-kill", 5, []),
