@@ -13,8 +13,8 @@ MAX_COMMANDS: Final = 3
 FILTERS: Final = ("grep", "head", "tail", "jq", "psql")
 """The programs into which a plain command may pipe its output."""
 LAB_PROGRAMS: Final = (
-    "edit-yaml", "fault", "firewall-rules", "heal", "inherited", "orders", "power-off", "second-site", "shop", "tls",
-    "watch-commits", "writer",
+    "acceptance", "edit-yaml", "fault", "firewall-rules", "heal", "inherited", "orders", "power-off", "second-site",
+    "shop", "swap-cluster", "tls", "watch-commits", "writer",
 )  # fmt: skip
 """Programs that exist only in the lab. `alerts` is not one, because `export --real` installs it on real machines."""
 _SOLUTION_TEST: Final = ["orders", "test"]

@@ -22,15 +22,13 @@ from typing import Any
 
 import psycopg
 
-from .paths import PGDATA
+from .paths import ETCD_YAML, PATRONI_YAML, PGDATA
 from .servers import Connection, list_servers, read_nodes
 
 FOLDER = Path("/var/lib/postgresql/fault")
 """Has one file for each active fault, with the original files and settings."""
 ROWS = 1000
 """The number of rows in each fault's test table, which shows whether a repair has lost data."""
-ETCD_YAML = "/pgha/config/etcd.yaml"
-PATRONI_YAML = "/pgha/config/patroni.yaml"
 CTL = f"patronictl -c {PATRONI_YAML}"
 END_ETCD = "pkill -x etcd; while pgrep -x etcd > /dev/null; do sleep 0.1; done"
 START_ETCD = (

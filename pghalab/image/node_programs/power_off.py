@@ -31,7 +31,7 @@ from .ledger import (
     is_shop,
     read_rows,
 )
-from .servers import conninfo, list_servers, read_nodes
+from .servers import answers, conninfo, list_servers, read_nodes
 
 # Exit statuses
 NO_TAKEOVER = 1
@@ -68,7 +68,8 @@ sudo iptables -I OUTPUT {after} -p tcp --sport 5432 -j DROP || exit
 sleep 1
 """
 # Otherwise, the server could still commit a request that arrives after its answers were cut off.
-DEAF = "sudo iptables -I INPUT -p tcp --dport 5432 -j DROP || exit"
+# pghalab connects from the node itself, and would take a dropped connection for a server that hangs.
+DEAF = "sudo iptables -I INPUT ! -i lo -p tcp --dport 5432 -j DROP || exit"
 
 
 class StillOn(Exception):
@@ -130,14 +131,6 @@ def find_victims() -> list[str]:
     if not victims:
         raise StillOn("no server accepts writes; name the node: power-off NODE")
     return victims
-
-
-def answers(node: str, port: int) -> bool:
-    try:
-        socket.create_connection((node, port), timeout=0.5).close()
-    except OSError:
-        return False
-    return True
 
 
 def expect(sessions: dict[str, subprocess.Popen[bytes]], word: str, problem: str) -> None:

@@ -240,7 +240,7 @@ def reset_rows(arguments: argparse.Namespace) -> None:
     """Remove the rows of an earlier writer of this name."""
     for suffix in ("rows", "resumed"):
         find_file(arguments.name, suffix).unlink(missing_ok=True)
-    target = conninfo(arguments.host, arguments.port)
+    target = conninfo(arguments.host, arguments.port, arguments.role)
     try:
         with psycopg.connect(target, autocommit=True) as connection:
             connection.execute(TABLE)
@@ -264,6 +264,8 @@ def start(arguments: argparse.Namespace) -> str:
     command += ["--rate", str(arguments.rate), "--port", str(arguments.port)]
     if arguments.host:
         command += ["--host", arguments.host]
+    if arguments.role:
+        command += ["--role", arguments.role]
     if arguments.deadline:
         command += ["--deadline", str(arguments.deadline)]
     log = find_file(arguments.name, "log")
@@ -433,6 +435,7 @@ def main() -> None:
         if name in ("start", "run"):
             command.add_argument("--rate", type=parse_positive, default=20, help="rows a second (default: 20)")
             command.add_argument("--port", type=int, default=5432)
+            command.add_argument("--role", default="", help="log in as this role, to the database of the same name")
             command.add_argument("--deadline", type=parse_positive, default=0, help="seconds to wait for an answer")
         if name == "measure":
             command.add_argument("since", type=float, help="seconds since 1970, as `date +%%s` prints")
@@ -451,7 +454,8 @@ def main() -> None:
     if arguments.command == "start":
         print(start(arguments))
     elif arguments.command == "run":
-        Writer(arguments.name, conninfo(arguments.host, arguments.port), arguments.rate, arguments.deadline).run()
+        target = conninfo(arguments.host, arguments.port, arguments.role)
+        Writer(arguments.name, target, arguments.rate, arguments.deadline).run()
     elif arguments.command == "stop":
         print("stopped" if stop(arguments.name) else "no writer runs")
     elif arguments.command == "outage":

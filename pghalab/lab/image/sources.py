@@ -17,5 +17,6 @@ def list_sources() -> dict[str, Path]:
     """Return the files of the build context by their path in it."""
     paths = (path for pattern in ("*", "early/**/*", f"{ROOT}**/*") for path in IMAGE_FOLDER.glob(pattern))
     files = {path.relative_to(IMAGE_FOLDER).as_posix(): path for path in paths if path.suffix != ".py"}
-    files |= {f"{ROOT}{PACKAGE}{path.name}": path for path in IMAGE_FOLDER.glob("node_programs/*.py")}
+    package = IMAGE_FOLDER / "node_programs"
+    files |= {f"{ROOT}{PACKAGE}{path.relative_to(package).as_posix()}": path for path in package.rglob("*.py")}
     return {name: path for name, path in sorted(files.items()) if path.is_file() and not is_junk_file(path)}

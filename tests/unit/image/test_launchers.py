@@ -8,7 +8,9 @@ import pytest
 from pghalab.course.node_files import list_programs
 
 
-@pytest.mark.parametrize("name", ["writer", "shop", "orders", "power-off", "fault", "watch-commits"])
+@pytest.mark.parametrize(
+    "name", ["writer", "shop", "orders", "power-off", "fault", "watch-commits", "swap-cluster", "acceptance"]
+)
 def test_launcher_finds_its_program(tmp_path, name):
     for place, path in list_programs().items():
         text = path.read_text().replace("/usr/local/lib/pghalab", f"{tmp_path}/usr/local/lib/pghalab")

@@ -13,6 +13,11 @@ bad_usage() {
     exit 2
 }
 
+# This is here, and not in the two scripts, because nodes of earlier releases get this file but keep their scripts.
+if [[ -e /pgha/.swap && ${0##*/} =~ ^(etcd|patroni)Setup\.sh$ ]]; then
+    fail "in lesson 42, you write this file yourself. The script works again after the lesson's last step."
+fi
+
 require_postgres() {
     [[ "$(id -un)" == postgres ]] || fail "run this as user postgres, for example: sudo -E -u postgres /bin/bash -l"
 }
