@@ -109,6 +109,7 @@ KEY_CONTEXTS: dict[str, KeyContext] = {
         (
             Action("home", "escape,q,enter", "home", "Home"),
             Action("night", "n", "night", "Play the night", added=("n",)),
+            Action("follow-up", "o", "follow_up", "Open the lesson", added=("o",)),
             Action("back", "p", "app.pop_screen", "Back to the last step"),
             Action("live", "v,f4", "watch", "Live"),
             Action("lab", "l,f9", "app.lab_menu", "Lab"),

@@ -78,6 +78,7 @@ HELP_GROUPS: Mapping[str, HelpGroups] = {
         "Continue": {
             "end.home": "Home",
             "end.night": "Play the night of the route",
+            "end.follow-up": "Open the lesson that follows the route",
             "end.back": "Back to the last step",
         },
         "Your lab": {"end.live": "Watch the cluster", "end.lab": "Stop or remove the nodes"},

@@ -61,21 +61,27 @@ class Monitor:
         publish: Publish = lambda *_: None,
         cluster: ClusterState | None = None,
         is_user_active: Callable[[], bool] = lambda: True,
+        *,
+        is_swapped: Callable[[], bool] = lambda: False,
     ) -> None:
         """`cluster` is the last known state, which is kept until there is new data.
 
         Its `data_nodes` is the number of nodes, from the first one on, on which the course runs PostgreSQL.
 
         While the user is not active and the cluster does not change, the monitor polls less often.
+
+        `is_swapped` returns whether the nodes have the learner's own cluster. If that changes, the monitor starts
+        again, because it would report the members of the other cluster as failed.
         """
         self._lab = lab
+        self._is_swapped = is_swapped
         self._backoff = Backoff(lab.speed, IDLE_FACTOR, is_user_active)
         cluster = cluster or ClusterState()
         self._publisher = StatePublisher(cluster, publish, self._backoff.reset)
         self._data_nodes = cluster.data_nodes
         self._paused = False
         self._containers_due = asyncio.Event()
-        self._nodes_replaced = asyncio.Event()
+        self._cluster_replaced = asyncio.Event()
         self._tasks: set[asyncio.Task[None]] = set()
         self._counts_down = False
         self._reset()
@@ -85,7 +91,8 @@ class Monitor:
         self._collectors = Collectors(self._lab, self._data_nodes)
         self._builder = StateBuilder(self._collectors)
         self._publisher.reset(self._builder)
-        self._nodes_replaced.clear()
+        self._cluster_replaced.clear()
+        self._was_swapped = self._is_swapped()
         self._were_up: set[str] = set()
         self._changes = events.ChangeDetector(self._publisher.publish_event)
         self._writes: dict[str, bool | None] = {}
@@ -116,7 +123,7 @@ class Monitor:
         self.pause(self._paused)
 
     async def run(self) -> None:
-        """Monitor until cancelled; if the lab's nodes are replaced, start again from an empty state."""
+        """Monitor until cancelled; if the nodes or their cluster are replaced, start again from an empty state."""
         unsubscribe = self._lab.subscribe(self._lab_changed)
         timeout = asyncio.get_running_loop().call_later(
             FIRST_READING_TIMEOUT_SECONDS, self._publisher.publish_first_readings
@@ -132,7 +139,7 @@ class Monitor:
                 )
                 tasks = [asyncio.create_task(_run_forever(loop)) for loop in loops]
                 try:
-                    await self._nodes_replaced.wait()
+                    await self._cluster_replaced.wait()
                 finally:
                     await self._stop(tasks)
                 self._writers.forget()
@@ -296,8 +303,9 @@ class Monitor:
             self._patroni_changed()
 
     def _nodes_changed(self) -> None:
-        if list(self._lab.nodes.values()) != list(self._collectors.nodes.values()):
-            self._nodes_replaced.set()
+        has_other_nodes = list(self._lab.nodes.values()) != list(self._collectors.nodes.values())
+        if has_other_nodes or self._is_swapped() != self._was_swapped:
+            self._cluster_replaced.set()
             return
         self._collectors.forget_stopped_nodes()
         outdated = self._collectors.roles.answers.find_outdated()
@@ -316,7 +324,7 @@ class Monitor:
                 and len(current_rows) == len(self._collectors.names)
             ):
                 # The next nodes form another cluster, which must not be compared with this one.
-                self._nodes_replaced.set()
+                self._cluster_replaced.set()
         if reading.value is not None and not outdated:
             self._changes.update("writes", events.write_acceptance_facts(reading.value))
         self._publisher.publish_reading("nodes", reading)

@@ -64,7 +64,7 @@ async def _goto(arguments: argparse.Namespace) -> int:
             async with (
                 reporter.show_activity(),
                 watch,
-                record_cluster(lab, runner.journal, runner.course.definition.data_nodes),
+                record_cluster(lab, runner.journal, runner.course, runner.progress),
             ):
                 ready = await reporting.prepare(
                     runner,

@@ -86,7 +86,7 @@ async def _run_steps(arguments: argparse.Namespace) -> int:
                 if status := printer.finish():
                     return status
                 return 1 if course.problems else 0
-            async with record_cluster(lab, runner.journal, runner.course.definition.data_nodes):
+            async with record_cluster(lab, runner.journal, runner.course, runner.progress):
                 if arguments.json:
                     await reporting.run_steps(runner, steps, reporting.JsonReporter(), reports, arguments.without)
                 else:

@@ -67,6 +67,8 @@ class Route:
     """What it teaches, in a few words."""
     night: str = ""
     """The name of the night (on-call exercise) for which its lessons prepare; empty for none."""
+    then: str = ""
+    """The id of a lesson that is offered at its end, but is not a part of it; empty for none."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -291,11 +293,11 @@ def _read_routes(block: LocatedMapping, key: str) -> Mapping[str, Route]:
     if not isinstance(routes, dict):
         raise LessonError(block.line(key), f"`{key}` must have a name for each route")
     for index, (name, route) in enumerate(routes.items()):
-        fits = isinstance(route, dict) and set(route) - {"summary", "night"} == {"title", "lessons"}
+        fits = isinstance(route, dict) and set(route) - {"summary", "night", "then"} == {"title", "lessons"}
         fits = fits and isinstance(route["title"], str)
         if not fits or not isinstance(route["lessons"], list) or not route["lessons"]:
             raise LessonError(block.entry(key, index), f"the route `{name}` needs `title` and a list `lessons`")
-        for optional in ("summary", "night"):
+        for optional in ("summary", "night", "then"):
             if not isinstance(route.get(optional, ""), str):
                 raise LessonError(block.entry(key, index), f"the route `{name}`: `{optional}` must be text")
     return {
@@ -304,6 +306,7 @@ def _read_routes(block: LocatedMapping, key: str) -> Mapping[str, Route]:
             tuple(map(str, route["lessons"])),
             route.get("summary", "").strip(),
             route.get("night", "").strip(),
+            route.get("then", "").strip(),
         )
         for name, route in routes.items()
     }

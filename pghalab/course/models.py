@@ -192,6 +192,8 @@ class Lesson:
     """The URL of the section of the official manual that covers the rule."""
     end: str = ""
     """The id of the cleanup step that reverts the lesson's changes; empty if they stay, or if there are none."""
+    own_cluster: bool = False
+    """Its first step sets the course's cluster aside, so that the learner can build another one. `end` swaps back."""
     causes: tuple[str, ...] | None = None
     """The names of the diagnoses that the lesson triggers on purpose; None if its author has not listed them."""
     moments: Mapping[str, str] = field(default_factory=dict)
@@ -389,6 +391,12 @@ class Course:
         by_name = {name: lesson for lesson in self.lessons for name in (str(lesson.number), lesson.id)}
         names = (self.get_full_id(name) for name in route.lessons)
         return tuple(by_name[name] for name in names if name in by_name)
+
+    def find_follow_up(self, route_name: str) -> Lesson | None:
+        """Return the lesson that is offered at the end of a route; None if there is none."""
+        route = self.definition.routes.get(route_name)
+        name = "" if route is None else self.get_full_id(route.then)
+        return next((lesson for lesson in self.lessons if name in (str(lesson.number), lesson.id)), None)
 
     def lesson_of(self, step_id: str) -> Lesson:
         """Return the lesson of the step with this id or alias; raises KeyError."""

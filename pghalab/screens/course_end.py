@@ -1,6 +1,7 @@
 """The summary screen after the last lesson of the course or of a route.
 
-A route is a named selection of lessons. It can end with a night, an on-call incident exercise.
+A route is a named selection of lessons. It can end with a night, an on-call incident exercise, or offer a further
+lesson.
 """
 
 from __future__ import annotations
@@ -20,7 +21,14 @@ from pghalab.course.definition import Route
 from pghalab.course.failures import MeasuredFailure
 from pghalab.course.models import Course, Lesson
 from pghalab.course.progress.answered_questions import list_answered_questions
-from pghalab.course.progress.course_progress import Summary, count_done, list_lessons, next_step, summary
+from pghalab.course.progress.course_progress import (
+    Summary,
+    count_done,
+    find_open_step,
+    list_lessons,
+    next_step,
+    summary,
+)
 from pghalab.course.progress.exercises import LABELS, count_solved, list_solved
 from pghalab.course.progress.progress import Progress
 from pghalab.oncall.listing import list_playable_nights
@@ -83,6 +91,7 @@ class CourseEndScreen(ConsoleScreen):
         with KeyScroll(can_focus=True):
             yield Static("", id="learned", classes="part")
             yield Static("", id="night", classes="part")
+            yield Static("", id="follow-up", classes="part")
             yield Static("", id="exercises", classes="part")
             yield Static("", id="answered", classes="part")
             yield Static(Content.styled("What you predicted", "bold"), classes="part predicted")
@@ -145,7 +154,9 @@ class CourseEndScreen(ConsoleScreen):
         return self._night if self._has_finished_route else None
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """Hide the key that starts the on-call exercise, unless one is offered."""
+        """Hide the keys of the on-call exercise and of the further lesson, unless those are offered."""
+        if action == "follow_up":
+            return self.console.session.state.find_follow_up() is not None
         return action != "night" or self._offered_night is not None
 
     def _show_part(self, name: str, text: Content | None) -> None:
@@ -154,7 +165,7 @@ class CourseEndScreen(ConsoleScreen):
         part.update(text or "")
 
     def _show_lessons(self, course: Course, course_summary: Summary) -> None:
-        """Show which lessons are finished, and the on-call exercise that follows the route."""
+        """Show which lessons are finished, and the on-call exercise or the lesson that follows the route."""
         state = self.console.session.state
         route = self._route
         is_finished = self._has_finished_route
@@ -169,7 +180,18 @@ class CourseEndScreen(ConsoleScreen):
         self._show_part("learned", lessons)
         night = self._offered_night
         self._show_part("night", None if night is None else self._describe_night(night))
+        follow_up = state.find_follow_up()
+        self._show_part("follow-up", None if follow_up is None else self._describe_follow_up(follow_up))
         self.refresh_bindings()
+
+    def _describe_follow_up(self, lesson: Lesson) -> Content:
+        text = self.console.session.state.text
+        lines = [
+            plain(f"If you like, continue with lesson {lesson.number}: “{text(lesson.title)}”", "bold"),
+            Content(f"  It takes about {lesson.minutes} minutes. ")
+            + link_keys(self, "Press {end.follow-up} to open it.", f"bold {ACCENT}"),
+        ]
+        return Content("\n").join(lines)
 
     def _describe_night(self, night: ListedNight) -> Content:
         lines = [
@@ -211,6 +233,12 @@ class CourseEndScreen(ConsoleScreen):
         """Start the route's on-call exercise, after confirmation."""
         if (night := self._offered_night) is not None:
             self.call_later(self.run_action, f"app.play_night({night.name!r})")
+
+    def action_follow_up(self) -> None:
+        """Open the lesson that follows the route."""
+        state = self.console.session.state
+        if (lesson := state.find_follow_up()) is not None:
+            self.console.open_step(find_open_step(lesson, state.steps).id)
 
     def action_home(self) -> None:
         """Return to the home screen."""

@@ -23,7 +23,7 @@ from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Course, Step
 from pghalab.course.parsing.discovery import list_other_courses
 from pghalab.course.parsing.titles import read_titles
-from pghalab.course.progress.course_progress import has_begun, next_step
+from pghalab.course.progress.course_progress import find_open_step, has_begun, next_step
 from pghalab.lab.host.paths import lab_folder
 from pghalab.oncall.listing import list_playable_nights
 from pghalab.screens.base import FREQUENT_EVENTS, ActivityLine, ConsoleScreen, SessionMessage, on_session_event
@@ -403,8 +403,7 @@ class HomeScreen(ConsoleScreen):
             return
         lesson = next((lesson for lesson in state.course.lessons if lesson.id == key), None)
         if lesson is not None:
-            own = state.steps
-            step = next((step for step in lesson.steps if own.get(step.id) != "done"), lesson.steps[0])
+            step = find_open_step(lesson, state.steps)
             self._open_step(step)
             offer_lab_reset(self.console, step, again=True)
 

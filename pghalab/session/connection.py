@@ -14,6 +14,7 @@ from functools import partial
 from pghalab.cluster.monitor import Monitor
 from pghalab.course.models import Course
 from pghalab.course.parsing.lab_settings import fit_settings
+from pghalab.course.progress.lesson_progress import is_swapped
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host import environment
 from pghalab.lab.host.log_file import setup_logging
@@ -49,7 +50,7 @@ async def connect(lab_name: str, course: Course, *, read_only_reason: str = "") 
     return Backend(
         lab=lab,
         runner=runner,
-        monitor=partial(Monitor, lab),
+        monitor=partial(Monitor, lab, is_swapped=lambda: is_swapped(runner.progress, course)),
         folder=state_dir(lab_name),
         read_only_reason=read_only_reason,
         is_controlled=lambda: stays_read_only or lock.may_be_held(),

@@ -19,6 +19,7 @@ from pghalab.course.running.preparation import Preparation, find_target_step, is
 from pghalab.course.running.rejoin import rejoin_servers
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
+from pghalab.course.running.service_start import start_nodes
 from pghalab.lab.deploy.lab_export import plan_export, to_compose_file, to_shell_script, write_file
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError, ProgressLine, Report, report_nothing
@@ -178,7 +179,10 @@ async def _end_lesson(runner: Runner, lesson: Lesson, report: Report) -> None:
     """Run the last step of a lesson if it is unfinished; raises LabError."""
     unfinished = runner.find_unfinished_lesson()
     if unfinished is not None and unfinished.id == lesson.id:
-        await runner.start_services(lambda line: report(f"{line}\n"))
+        if lesson.own_cluster:
+            await start_nodes(runner.evaluator, lambda line: report(f"{line}\n"))
+        else:
+            await runner.start_services(lambda line: report(f"{line}\n"))
         if not await NumberedStepRunner(runner, report).run(runner.course.step(lesson.end), False):
             problem = "The lesson could not be ended. To go back to the newest snapshot: pghalab restore"
             report(f"{problem}\n")

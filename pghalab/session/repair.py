@@ -68,10 +68,13 @@ def _is_building(state: SessionState) -> bool:
     if not state.shown:
         return False
     lesson = state.course.lesson_of(state.shown)
-    if lesson not in find_building_lessons(state.course):
+    if lesson.own_cluster:
+        starts = [step for step in lesson.steps if step.kind.exercise]
+    elif lesson in find_building_lessons(state.course):
+        required = (step for step in lesson.steps if not step.optional)
+        starts = [step for step in required if any(spec.name == "service" for spec in step.checks)]
+    else:
         return False
-    required = (step for step in lesson.steps if not step.optional)
-    starts = [step for step in required if any(spec.name == "service" for spec in step.checks)]
     has_nodes = all(row.container == "running" for row in state.cluster.nodes.value or ())
     last_done_at = max((state.statuses[step.id].at for step in lesson.steps if step.kind.acts), default=0.0)
     is_settling = time.time() - last_done_at < SETTLE_SECONDS

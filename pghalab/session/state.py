@@ -305,6 +305,11 @@ class SessionState:
         """Return where to continue; None if the course is done."""
         return next_step(self.course, self.steps, self.place, self.skipped, self.route)
 
+    def find_follow_up(self) -> Lesson | None:
+        """Return the lesson that is offered after the user's route, once that route is finished."""
+        is_finished = next_step(self.course, self.steps, "", self.skipped, self.route) is None
+        return self.course.find_follow_up(self.route) if is_finished else None
+
     def find_neighbour(self, step: Step, by: int) -> Step | None:
         """Return the step before (`by=-1`) or after (`by=1`) a step on the user's route; None at its ends.
 

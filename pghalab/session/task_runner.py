@@ -87,11 +87,12 @@ class BackgroundTasks:
 def compare_output(runner: Runner, run: LiveRun, cluster: ClusterState) -> OutputComparison | None:
     """Compare a run's output with the expected output.
 
-    None if the command did not finish, or the step expects no output.
+    None if the command did not finish, or the step expects no output. A setup step that has failed has no comparison
+    either, because the learner has not typed its command, and its own output names the problem.
     """
-    if run.how != "exited":
-        return None
     step = runner.course.step(run.step)
+    if run.how != "exited" or (step.kind.is_setup and run.status and not step.kind.fails):
+        return None
     return compare_step(step, run.buffer.lines, runner.names, cluster.nodes.value or (), typed=run.typed)
 
 

@@ -102,7 +102,7 @@ class LessonRecorder:
             try:
                 async with self._labs.reserve(image=IMAGE) as name, open_lab_for_course(name) as lab:
                     runner = Runner.open(lab, state_dir(name), course=self._course)
-                    async with record_cluster(lab, runner.journal, runner.course.definition.data_nodes):
+                    async with record_cluster(lab, runner.journal, runner.course, runner.progress):
                         while waiting:
                             await self._record_lesson(name, runner, waiting[0])
                             waiting = waiting[1:] or (jobs.pop(0) if jobs else [])
@@ -117,6 +117,9 @@ class LessonRecorder:
 
     async def _record_lesson(self, name, runner, lesson):
         """Run a lesson and export it; raises RecordingFailed."""
+        if lesson.own_cluster:
+            # A learner arrives with the tutorial's cluster, although the lesson needs none.
+            await prepare(runner, self._course.first_failure)
         await prepare(runner, lesson)
         # The recording shows the quiet cluster before and after the lesson, too.
         await asyncio.sleep(SETTLE_SECONDS)

@@ -71,7 +71,9 @@ async def test_failed_lesson_is_repeated_on_a_new_lab(failures, failed, tmp_path
     monkeypatch.setattr(lessons_module, "run_pghalab", run_nothing)
     monkeypatch.setattr(lessons_module, "remove_image", lambda: None)
     monkeypatch.setattr(
-        lessons_module.Runner, "open", lambda *_, **__: SimpleNamespace(journal=None, course=shipped_course())
+        lessons_module.Runner,
+        "open",
+        lambda *_, **__: SimpleNamespace(journal=None, progress=None, course=shipped_course()),
     )
     chosen = [LESSONS[name] for name in ("switchover", "failover", "member")]
     assert [lesson.id for lesson in await LessonRecorder(COURSE, tmp_path).record(chosen, {})] == failed

@@ -30,7 +30,7 @@ _ACTIONS: Mapping[str, str] = {
         "area-output another-shell next-shell previous-shell why find checks place"
     ),
     "live": "back pause time look zoom stop",
-    "end": "home back live lab",
+    "end": "home follow-up back live lab",
     "answer": "back practise find copy",
     "log": "back next previous first last copy-text",
     "wide": "back left right other copy first last",

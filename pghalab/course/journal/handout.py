@@ -27,6 +27,8 @@ from pghalab.markdown import parse_line, parse_markdown, to_html
 
 MAX_OUTPUT_LINES = 60
 """The most lines of an output."""
+MAX_SETUP_OUTPUT_LINES = 300
+"""The same for a setup step. It prints only what is meant for the reader, such as their own files."""
 MAX_TYPED_COMMANDS = 8
 """The maximum number of typed commands that are shown for a manually completed step."""
 STYLE = """
@@ -227,12 +229,14 @@ class _Handout:
 
     def _render_command(self, lines: Sequence[Run]) -> Iterator[str]:
         user, node = self._export.where(lines[0])
-        if not self._export.is_setup_step(lines[0]):
+        is_setup = self._export.is_setup_step(lines[0])
+        if not is_setup:
             if node:
                 yield f'<p class="where">{escape(f"{user} on {node}")}</p>\n'
             yield f'<pre class="command">{escape(self._join(lines))}</pre>\n'
         if output := self._export.join_outputs(lines):
-            yield f"<pre>{escape(shorten_output(output, MAX_OUTPUT_LINES))}</pre>\n"
+            max_lines = MAX_SETUP_OUTPUT_LINES if is_setup else MAX_OUTPUT_LINES
+            yield f"<pre>{escape(shorten_output(output, max_lines))}</pre>\n"
 
     def _join(self, lines: Sequence[Run]) -> str:
         return "\n".join(map(self._export.command, lines))

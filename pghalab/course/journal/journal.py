@@ -28,6 +28,8 @@ from pghalab.course.journal.storage import (
 from pghalab.course.models import Course, hash_course
 from pghalab.course.output_diff.compare import describe_differences
 from pghalab.course.output_diff.models import OutputComparison, summarize
+from pghalab.course.progress.lesson_progress import is_swapped
+from pghalab.course.progress.progress import Progress
 from pghalab.lab.types import Lab, LabError
 from pghalab.redact import Secrets
 
@@ -227,9 +229,10 @@ async def record_lab_command(journal: Journal, title: str, command: Awaitable[No
 
 
 @asynccontextmanager
-async def record_cluster(lab: Lab, journal: Journal, data_nodes: int) -> AsyncGenerator[None, None]:
+async def record_cluster(lab: Lab, journal: Journal, course: Course, progress: Progress) -> AsyncGenerator[None, None]:
     """Monitor the cluster and add its changes to the journal until the context exits."""
-    monitor = Monitor(lab, journal.record, ClusterState(data_nodes=data_nodes))
+    cluster = ClusterState(data_nodes=course.definition.data_nodes)
+    monitor = Monitor(lab, journal.record, cluster, is_swapped=lambda: is_swapped(progress, course))
     task = asyncio.create_task(monitor.run(), name="watching for the journal")
     try:
         yield

@@ -407,6 +407,7 @@ def _clean_lines(text: str | Iterable[str]) -> tuple[list[str], int]:
     return kept[:MAX_LINES], max(0, len(lines) - MAX_LINES)
 
 
+_NODE_HEADING = re.compile(r"--- \S+")
 _JOB_MESSAGE = re.compile(
     r"\[\d{1,4}\][+-]? +(?:\d{1,10}|(?:Done|Running|Stopped|Terminated|Killed|Exit \d+)\b.*)|\(wd now: .*\)"
 )
@@ -427,9 +428,11 @@ def compare_step(
     """
     if not step.expect and not step.silent:
         return None
+    printed = printed.split("\n") if isinstance(printed, str) else printed
     if typed:
-        lines = printed.split("\n") if isinstance(printed, str) else printed
-        printed = [line for line in lines if not _JOB_MESSAGE.fullmatch(line.rstrip())]
+        printed = [line for line in printed if not _JOB_MESSAGE.fullmatch(line.rstrip())]
+    if step.silent and step.kind.target.node == "all":
+        printed = [line for line in printed if not _NODE_HEADING.fullmatch(line.rstrip())]
     comparison = compare(step.expect, printed, step.match, names, nodes)
     # A `free` rule lets a line be missing, but a step with an `output` check must print at least one line.
     if all(row.printed is None for row in comparison.rows) and any(check.name == "output" for check in step.checks):

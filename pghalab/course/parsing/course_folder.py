@@ -261,7 +261,10 @@ def _keep_routes(routes: Mapping[str, Route], lessons: Container[str]) -> dict[s
     nights.
     """
     complete = {name: route for name, route in routes.items() if all(lesson in lessons for lesson in route.lessons)}
-    return {name: replace(route, night="") for name, route in complete.items()}
+    return {
+        name: replace(route, night="", then=route.then if route.then in lessons else "")
+        for name, route in complete.items()
+    }
 
 
 def _arrange(lessons: Sequence[Lesson], definition: CourseDefinition, problems: list[Problem]) -> list[Lesson]:

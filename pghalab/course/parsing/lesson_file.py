@@ -100,6 +100,7 @@ _LESSON_KEYS = (
     "part",
     "begins_with",
     "end",
+    "own_cluster",
     "remember",
     "manual",
     "causes",
@@ -212,7 +213,7 @@ def _build_lesson(path: Path, front: LocatedMapping) -> Lesson:
     minutes = front.data.get("minutes", DEFAULT_MINUTES)
     if isinstance(minutes, bool) or not isinstance(minutes, int) or not 1 <= minutes <= MAX_MINUTES:
         front.reject("minutes", f"`minutes` must be a whole number from 1 to {MAX_MINUTES}")
-    for key, types in (("optional", FLAG), ("credit", TEXT), ("remember", TEXT)):
+    for key, types in (("optional", FLAG), ("own_cluster", FLAG), ("credit", TEXT), ("remember", TEXT)):
         if key in front.data:
             check_type(front, key, types)
     data = front.without_unread_keys().data
@@ -230,6 +231,7 @@ def _build_lesson(path: Path, front: LocatedMapping) -> Lesson:
         path=path,
         part=str(data.get("part") or ""),
         begins_with=cast(ClusterPrecondition | None, begins_with),
+        own_cluster=data.get("own_cluster", False),
         remember=data.get("remember", "").strip(),
         manual=_read_manual(front),
         causes=_read_names(front, "causes", "a name") if "causes" in data else None,

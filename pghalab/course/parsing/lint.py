@@ -49,7 +49,7 @@ NOTED_STEPS = 3
 ASKED = "Asked: "
 """The start of a paragraph in the notes with a question that audiences often ask, and its answer."""
 LAST_BUILDING_LESSON = 13
-SSH_LESSONS = (*range(1, LAST_BUILDING_LESSON + 1), 17)
+SSH_LESSONS = (*range(1, LAST_BUILDING_LESSON + 1), 17, 42)
 """The lessons whose commands may use `ssh` and a loop, because they build, stop or start the whole cluster."""
 _ETCD_MEMBERS = 5
 _WAITS_FOR_ALL = re.compile(r"(?:^|[;&|])[ \t]*wait[ \t]*(?:$|[;&|])", re.MULTILINE)
@@ -127,7 +127,7 @@ def _check_definition_references(course: Course) -> Iterator[Problem]:
     """Report unknown lessons and steps in the definition of the course."""
     definition = course.definition
     places = {
-        "routes": [name for route in definition.routes.values() for name in route.lessons],
+        "routes": [name for route in definition.routes.values() for name in (*route.lessons, route.then) if name],
         "questions": [*definition.questions.values()],
         "index": [*definition.index],
     }
@@ -170,6 +170,8 @@ def find_blocking_errors(lesson: Lesson, definition: CourseDefinition) -> Iterat
     for name in lesson.causes or ():
         if name not in mistakes:
             yield 1, f"`causes`: unknown diagnosis `{name}`{suggest(name, sorted(mistakes))}"
+    if lesson.own_cluster and not lesson.end:
+        yield 1, "`own_cluster` needs `end`, to bring the course's cluster back"
     for finding in (*lesson.marks, *lesson.still_broken):
         yield from ((finding.check.line, message) for message in _check_spec(finding.check, nodes))
     values: list[str] = []

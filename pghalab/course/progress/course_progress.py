@@ -62,6 +62,11 @@ def lesson_state(lesson: Lesson, states: States, skipped: Container[str] = ()) -
     return "begun", f"{done_pages} of {len(lesson.pages)} done{suffix}"
 
 
+def find_open_step(lesson: Lesson, states: States) -> Step:
+    """Return a lesson's first step that is not done, or else its first step."""
+    return next((step for step in lesson.steps if states.get(step.id) != "done"), lesson.steps[0])
+
+
 def describe_lesson_position(course: Course, route: str, lesson: Lesson) -> str:
     """Return a lesson's position, such as `2nd of 17 lessons`, on the route or else in its part of the course.
 

@@ -63,6 +63,12 @@ def find_unfinished_lesson(progress: Progress, course: Course) -> Lesson | None:
     return next((lesson for lesson in course.lessons if is_unfinished(progress, lesson)), None)
 
 
+def is_swapped(progress: Progress, course: Course) -> bool:
+    """Return whether a lesson has put the learner's own cluster in place of the course's."""
+    lessons = (lesson for lesson in course.lessons if lesson.own_cluster)
+    return any(is_unfinished(progress, lesson) and progress.record(lesson.steps[0].id).done for lesson in lessons)
+
+
 def can_continue(progress: Progress, course: Course, lesson: Lesson) -> bool:
     """Return whether a lesson's effects may still be in the lab: it has not ended, and no other one is unfinished."""
     return not has_ended(progress, lesson) and find_unfinished_lesson(progress, course) in (None, lesson)

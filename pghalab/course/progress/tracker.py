@@ -11,7 +11,13 @@ from pghalab.course.events import CheckResult, CommandStarted
 from pghalab.course.figures import Figures
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.exercises import note_solution
-from pghalab.course.progress.lesson_progress import find_exercise, has_ended, keep_finished_lessons, restore_progress
+from pghalab.course.progress.lesson_progress import (
+    find_exercise,
+    has_ended,
+    keep_finished_lessons,
+    list_required_commands,
+    restore_progress,
+)
 from pghalab.course.progress.progress import CapturedValues, Progress
 from pghalab.course.progress.step_status import StepStatus, StepStatuses
 from pghalab.course.run import Run
@@ -125,6 +131,18 @@ class ProgressTracker:
             if exercise is not None and not self.progress.record(exercise.id).done:
                 # The time of the exercise starts now, also if the step was done before.
                 record.at = time.time()
+            self._reopen_swapped(run.step)
             self.progress.save()
         elif run.code == "checks":
             self.statuses.update({run.step: replace(self.statuses[run.step], results=run.results)})
+
+    def _reopen_swapped(self, step_id: str) -> None:
+        """Reopen a lesson that has ended before the learner's own cluster was finished.
+
+        It then continues with its first step, which brings that cluster back.
+        """
+        lesson = self.course.lesson_of(step_id)
+        if not lesson.own_cluster or step_id != lesson.end:
+            return
+        if not all(self.progress.record(step.id).done for step in list_required_commands(lesson)):
+            self.reopen(step for step in lesson.steps if step.id != lesson.end)

@@ -12,7 +12,12 @@ from typing import Final
 from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.models import CheckSpec, Lesson
 from pghalab.course.progress.lesson_progress import has_ended
-from pghalab.course.running.preparation import RECOVERY_SECONDS, find_built_precondition, has_effect
+from pghalab.course.running.preparation import (
+    RECOVERY_SECONDS,
+    find_built_precondition,
+    find_swapping_lesson,
+    has_effect,
+)
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.waiting import wait_for_precondition
 from pghalab.lab.types import LabError, ReportText
@@ -38,7 +43,7 @@ async def restart_cluster(runner: Runner, report: ReportText, without: Collectio
         started = await runner.start_services(report, without)
         # Stopped nodes could not show whether they have the cluster of the saved progress.
         condition = find_built_precondition(runner)
-        if not started or condition is None or without:
+        if not started or condition is None or without or find_swapping_lesson(runner) is not None:
             return ""
         lack = await wait_for_precondition(runner, condition, RECOVERY_SECONDS, report)
     except LabError as error:

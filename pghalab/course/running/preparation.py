@@ -14,7 +14,6 @@ import asyncio
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from typing import Final
 
-from pghalab.course.config_files.reference import PATRONI_YAML
 from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.events import CheckResult, explain
 from pghalab.course.models import ClusterPrecondition, Course, Lesson, Step
@@ -23,7 +22,7 @@ from pghalab.course.running.cluster_identity import CHECKING_IDENTITY
 from pghalab.course.running.intended_changes import checks_file
 from pghalab.course.running.rejoin import rejoin_servers
 from pghalab.course.running.runner import Runner
-from pghalab.course.running.service_start import ServiceError, remove_incomplete_cluster, undo_start
+from pghalab.course.running.service_start import ServiceError, remove_incomplete_cluster, start_nodes, undo_start
 from pghalab.course.running.slow_machine import watch_speed
 from pghalab.course.running.unstarted_services import find_unstarted, list_started_by
 from pghalab.course.running.wait_notice import report_wait
@@ -37,6 +36,7 @@ from pghalab.course.running.waiting import (
     wait_for_precondition,
 )
 from pghalab.course.steps import WaitStep
+from pghalab.image.node_programs.paths import PATRONI_YAML
 from pghalab.lab.types import LabError, ReportText, report_nothing
 from pghalab.text import join_words
 
@@ -103,13 +103,19 @@ def find_built_precondition(runner: Runner) -> ClusterPrecondition | None:
     return None
 
 
+def find_swapping_lesson(runner: Runner) -> Lesson | None:
+    """Return the unfinished lesson if it has set the course's cluster aside for the learner's own."""
+    unfinished = runner.find_unfinished_lesson()
+    return unfinished if unfinished is not None and unfinished.own_cluster else None
+
+
 async def rejoin_after_failover(runner: Runner, report: ReportText, *, has_started: bool) -> bool:
     """Let diverged servers rewind and rejoin, and return whether there were any.
 
-    A completely built cluster has a pg_hba rule for pg_rewind, so it is not checked. `has_started` is whether services
-    were just started.
+    A completely built cluster has a pg_hba rule for pg_rewind, so it is not checked. On the learner's own cluster, that
+    rule is their task. `has_started` is whether services were just started.
     """
-    if find_built_precondition(runner) == "cluster":
+    if find_built_precondition(runner) == "cluster" or find_swapping_lesson(runner) is not None:
         return False
     return await rejoin_servers(runner.evaluator, report, has_started=has_started)
 
@@ -216,10 +222,14 @@ class Preparation:
                 return await self._run_missing(earlier)
             with report_wait(self._report, "Checking the nodes for stopped services"):
                 await self._announce(is_intact)
-            started = False
-            if needs_lab(self._lesson):
-                started = await runner.start_services(self._report, self._without)
-                await rejoin_after_failover(runner, self._report, has_started=started)
+            swapping = find_swapping_lesson(runner)
+            swaps_back = swapping is not None and swapping.id != self._lesson.id
+            if swaps_back:
+                # The swap stops all services, so a cluster that cannot start must not prevent it.
+                await start_nodes(runner.evaluator, self._report)
+                if not await self._end_lesson(swapping):
+                    return False
+            started = await self._start_services() or swaps_back
             if is_intact and unknown is not None:
                 is_intact = not any([await self._is_effect_gone(step) for step in needed])
             if not is_intact and not await self._restart_lesson():
@@ -241,6 +251,26 @@ class Preparation:
         except LabError as error:
             self._report_problem(str(error))
             return False
+
+    async def _start_services(self) -> bool:
+        """Start what the lesson needs and has stopped, and return whether any service had."""
+        runner = self._runner
+        if not needs_lab(self._lesson):
+            return False
+        if self._continues_with_swap():
+            await start_nodes(runner.evaluator, self._report)
+            return False
+        started = await runner.start_services(self._report, self._without)
+        await rejoin_after_failover(runner, self._report, has_started=started)
+        return started
+
+    def _continues_with_swap(self) -> bool:
+        """Return whether the next step to run swaps the course's cluster and the learner's own."""
+        lesson = self._lesson
+        unfinished = self._runner.find_unfinished_lesson()
+        if not lesson.own_cluster or (unfinished is not None and unfinished.id != lesson.id):
+            return False
+        return unfinished is None or self.goal.id == lesson.end or not self._is_done(lesson.steps[0])
 
     async def _check_effect(self, step: Step) -> list[CheckResult]:
         title = self._runner.names.adapt_text(step.title)

@@ -90,7 +90,7 @@ async def start_services(
         report(str(line))
 
     with report_wait(report, "Waiting for the nodes"):
-        if not await _start_nodes(evaluator, report_change):
+        if not await start_nodes(evaluator, report_change):
             return False
     with report_wait(report, "Checking the firewall rules of the nodes"):
         await evaluator.lab.remove_firewall_rules(report_change)
@@ -217,7 +217,7 @@ async def undo_start(evaluator: StepEvaluator, step: Step, report: ReportText) -
         await _run_on_all(nodes, _STOP_REPLICA, report)
 
 
-async def _start_nodes(evaluator: StepEvaluator, report: ReportText) -> bool:
+async def start_nodes(evaluator: StepEvaluator, report: ReportText) -> bool:
     """Create the missing nodes of a lab that has data, and start the stopped ones. Return whether there are nodes."""
     lab = evaluator.lab
     states = {container.state for container in await lab.containers()}

@@ -142,6 +142,8 @@ class HomeMenu:
             if group.state == "done":
                 lines = (_describe_night(night) for night in nights if night.name == chosen.night)
                 start += (replace(line, summary=line.summary or "The night that ends the route") for line in lines)
+                if (follow_up := self._state.find_follow_up()) is not None:
+                    start.append(self._describe_lesson(follow_up))
         # If the first failure is listed with the routes, it is not repeated among the parts.
         parts = self._list_parts(without=course.first_failure if ways else None)
         if ways and not is_new:

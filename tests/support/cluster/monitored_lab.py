@@ -99,8 +99,8 @@ class MonitoredLab(Wired):
                 await self._changed.wait()
 
     @asynccontextmanager
-    async def watched(self):
-        one = monitor.Monitor(self.lab, self.publish)
+    async def watched(self, **options):
+        one = monitor.Monitor(self.lab, self.publish, **options)
         task = asyncio.create_task(one.run())
         try:
             await self.until(lambda: self.full("etcd") and self.full("patroni") and self.full("nodes"))

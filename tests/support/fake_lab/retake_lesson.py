@@ -22,8 +22,8 @@ def obey(node, command):
     return [CommandResult("exited", 0, 0.1)]
 
 
-def write_lesson(folder, *, end=True):
+def write_lesson(folder, *, front="end: end\n"):
     write_course(folder, *STEPS)
     path = folder / "01-one.md"
-    path.write_text(path.read_text().replace("credit:", "end: end\n" * end + "credit:"))
+    path.write_text(path.read_text().replace("credit:", f"{front}credit:"))
     return folder

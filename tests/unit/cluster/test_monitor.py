@@ -243,6 +243,16 @@ async def test_replaced_nodes_reset_the_monitor(monitored):
     assert not any("other" in text for text in monitored.events())
 
 
+async def test_swapped_cluster_is_not_compared_with_the_one_before(monitored):
+    swaps = []
+    async with monitored.watched(is_swapped=lambda: bool(swaps)):
+        await monitored.until(lambda: monitored.last("patroni").value.leader == "pgha1")
+        monitored.keys = {PREFIX + "leader": "pgha2", PREFIX + "members/pgha2": MEMBER, PREFIX + "initialize": "8"}
+        swaps.append("own")
+        await monitored.until(lambda: (view := monitored.last("patroni").value) and view.leader == "pgha2")
+    assert not any("pgha2" in text for text in monitored.events())
+
+
 TRUTH = {"state": "running", "role": "primary", "timeline": 1, "xlog": {"location": 9}}
 
 

@@ -6,7 +6,9 @@ import pytest
 
 from pghalab.course.events import CommandStarted, OutputPrinted, StepEnded
 from pghalab.course.journal import Journal
+from pghalab.course.output_diff.compare import compare_step
 from pghalab.course.parsing.lint import lint
+from pghalab.course.templating import LabNames
 from pghalab.lab.parallel import MAX_BUFFERED_CHUNKS, run_on_all
 from pghalab.lab.types import CommandResult, LabError, Output
 from tests.support.fake_lab.backend import runner_on
@@ -181,3 +183,10 @@ async def test_internal_error_on_one_node_is_raised():
 )
 def test_lint_rejects_options_that_need_one_node(tmp_path, step, words):
     assert [words in problem.message for problem in lint(write_course(tmp_path, step + NOTES))] == [True]
+
+
+@pytest.mark.parametrize(("printed", "differs"), [("", False), ("no room\n--- pgha1 exited with status 2\n", True)])
+def test_silent_step_prints_only_the_names_of_the_nodes(tmp_path, printed, differs):
+    (step,) = write_course(tmp_path, STEP.replace("expect: an address", "silent: true")).steps
+    comparison = compare_step(step, f"--- pgha1\n{printed}--- pgha2\n", LabNames())
+    assert (comparison is not None) is differs

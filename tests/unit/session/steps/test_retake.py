@@ -24,10 +24,12 @@ def harness(tmp_path, lab, sources):
 
 
 @asynccontextmanager
-async def finished_lesson(harness, *, end=True):
+async def finished_lesson(harness, **options):
     """Open a session in which pghalab has run the lesson, apart from its first exercise."""
     session = Session(
-        SessionState("pgha"), connect=harness.connect, lessons=write_lesson(harness.folder.parent / "lessons", end=end)
+        SessionState("pgha"),
+        connect=harness.connect,
+        lessons=write_lesson(harness.folder.parent / "lessons", **options),
     )
     published = PublishedEvents(session)
     await session.open()
@@ -64,8 +66,9 @@ async def test_solution_is_offered_on_one_later_day(harness):
         assert '"offered_on": "2' in (harness.folder / "progress.json").read_text()
 
 
-async def test_exercise_whose_result_stays_is_not_offered(harness):
-    async with finished_lesson(harness, end=False) as tester:
+@pytest.mark.parametrize("front", ["", "end: end\nown_cluster: true\n"])
+async def test_exercise_whose_result_stays_is_not_offered(harness, front):
+    async with finished_lesson(harness, front=front) as tester:
         assert offer(tester.session, 1) == []
 
 
