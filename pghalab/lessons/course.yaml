@@ -13,6 +13,7 @@ routes:
     summary: From empty machines to a failover
     lessons: [welcome, quorum, image, deploy, names, folders, etcd-config, etcd-start, patroni-config, leader, replicas,
       pg-hba, replication, switchover, failover, member, looking-back]
+    then: alone
   evening:
     title: One evening
     summary: The lessons that matter most

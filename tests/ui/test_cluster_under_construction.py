@@ -42,3 +42,15 @@ async def test_half_built_cluster_raises_an_alarm_only_after_its_lesson(folder, 
 
         screen.go_to("hba-rules-before")
         await until(pilot, lambda: "Press B to start what has stopped." in shown(console))
+
+
+async def test_own_cluster_raises_no_alarm_while_the_learner_builds_it(folder, monkeypatch):
+    monkeypatch.setattr(repair, "SETTLE_SECONDS", 0.0)
+    console = Console(folder, lessons=LESSONS_FOLDER)
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await at_step(console, pilot, "alone-task")
+        state = console.app.session.state
+        console.runner.tracker.mark_done("alone-begin")
+        console.feed(views.nodes(etcd=1, patroni=0), views.etcd(alive=1, leader=0))
+        await until(pilot, lambda: state.critical_problems())
+        assert repair.find_repair(state) is None

@@ -16,12 +16,13 @@ from tests.support.course.shipped import shipped_course
 from tests.support.ui.console import Console, opened, shown, until
 
 EVENING = [step.id for lesson in shipped_course().find_route("evening") for step in lesson.steps]
+BUILD = [step.id for lesson in shipped_course().find_route("build") for step in lesson.steps]
 NIGHT = "a night on call: “Some of tonight's orders are missing”"
 
 
-async def open_end(console, pilot, **solved):
+async def open_end(console, pilot, route="evening", **solved):
     await opened(console, pilot)
-    console.app.session.state.route = "evening"
+    console.app.session.state.route = route
     for step, how in solved.items():
         console.runner.progress.record(step.replace("_", "-")).solved = how
     screen = CourseEndScreen()
@@ -80,3 +81,26 @@ async def test_night_is_not_offered(folder, reason):
         assert ("6 of 7 lessons done. Go home to continue." in text) is (reason == "unfinished")
         assert ("You have finished" in text) is (reason != "unfinished")
         assert "You can now answer" not in text and "Your exercises" not in text
+
+
+@pytest.mark.parametrize("policy", [None, PARTICIPANT], ids=["alone", "class"])
+async def test_finished_route_offers_its_further_lesson(folder, policy):
+    console = Console(folder, lessons=LESSONS_FOLDER, done=BUILD)
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        console.app.policy = policy or console.app.policy
+        await open_end(console, pilot, "build")
+        text = shown(console)
+        assert "You have finished the route “Build it yourself”" in text
+        assert "continue with lesson 42: “Build it alone”" in text
+        await pilot.press("o")
+        await until(pilot, lambda: "Clear the nodes" in shown(console))
+        assert console.app.session.state.find_follow_up().id == "alone"
+
+
+async def test_unfinished_route_offers_no_further_lesson(folder):
+    console = Console(folder, lessons=LESSONS_FOLDER, done=BUILD[:-1])
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        screen = await open_end(console, pilot, "build")
+        await pilot.press("o")
+        assert console.app.screen is screen
+        assert "lesson 42" not in shown(console)

@@ -45,9 +45,24 @@ etcd-back:
   mistake: ssh pgha3 "nohup etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 &"
   names: pgha4
   solution: for n in pgha4 pgha5; do ssh $n sudo systemctl start etcd; done
+patroni-write-member:
+  mistake: |
+    echo '{scope: mine, name: pgha1, restapi: {listen: "0.0.0.0:8008"}, etcd3: {hosts: "pgha4:2379"}}' > ~/practice.yaml
+  names: "Patroni's validator: restapi.connect_address"
+  solution: |
+    sed -i 's/8008"/&, connect_address: "192.168.50.10:8008"/' ~/practice.yaml
+patroni-write-server:
+  mistake: |
+    sed -i 's|}$|, postgresql: {listen: "localhost:5432", connect_address: "pgha1:5432", data_dir: /pgdata/17/data, authentication: {superuser: {username: postgres, password: one}, replication: {username: repl, password: two}}}}|' ~/practice.yaml
+  names: which the other nodes cannot reach
+  solution: sed -i 's/localhost/localhost,pgha1/' ~/practice.yaml
+patroni-write-bootstrap:
+  mistake: |
+    sed -i 's|}$|, bootstrap: {dcs: {ttl: 40}, pg_hba: [host all repl samenet md5]}}|' ~/practice.yaml
+  names: no pg_hba rule lets repl replicate
+  solution: sed -i 's/host all/host replication/' ~/practice.yaml
 patroni-roles-copy: {mistake: cp /createRoles.sh /pgha/, names: does not exist, undo: rm /pgha/createRoles.sh}
-patroni-read-server: {mistake: [-A16, -A2], names: has not printed}
-patroni-read-tags: {mistake: [tail, head], names: has not printed}
+patroni-prepared: {mistake: "cut -d: -f1-4 ~/.pgpass", names: has not printed}
 patroni-empty: {mistake: rm /pgdata/17/data/*, names: is not empty, solution: rm -rf /pgdata/17/data/*}
 leader-start: {mistake: [patroni.yaml, patroni.yml], names: file name}
 leader-roles: {mistake: psql -c \du, names: syntax error}
@@ -601,3 +616,28 @@ app-repair:
   solution: |
     sed -i -e '1a import signal\ndef late(*_): raise psycopg.OperationalError("no answer")\nsignal.signal(signal.SIGALRM, late)' \
       -e 's/db.execute(.*)/signal.alarm(5); &; signal.alarm(0)/' -e 's/log("error/signal.alarm(0); &/' ~/orders.py; orders test
+alone-quorum:
+  mistake: |
+    echo 'data-dir: /pgha/data/etcd' > /pgha/config/etcd.yaml; sudo systemctl start etcd
+  names: Fewer than three members
+  undo: sudo systemctl stop etcd; rm -r /pgha/data/etcd/member
+  solution: |
+    members=$(for n in pgha1 pgha2 pgha3 pgha4 pgha5; do echo $n=http://$n:2380; done | paste -sd,)
+    for n in pgha1 pgha2 pgha3 pgha4 pgha5; do echo "{name: $n, data-dir: /pgha/data/etcd, initial-cluster: '$members', listen-peer-urls: 'http://0.0.0.0:2380', listen-client-urls: 'http://0.0.0.0:2379', initial-advertise-peer-urls: 'http://$n:2380', advertise-client-urls: 'http://$n:2379'}" | ssh $n 'cat > /pgha/config/etcd.yaml; sudo systemctl start etcd'; done
+alone-leader:
+  mistake: patroni --generate-sample-config > /pgha/config/patroni.yaml; sudo systemctl start patroni
+  names: No member has the leader key
+  solution: |
+    sed -i -e "/^scope/s/'.*/pgha_patroni_cluster/" -e "/data_dir/s|'.*|/pgdata/17/data|" -e '/ listen/s/: .*:/: 0.0.0.0:/' /pgha/config/patroni.yaml
+    sed -i -e "s/#FIXME/$(head -n 1 ~/.pgpass | cut -d: -f5)/" -e '/^log:/a\  dir: /var/log/patroni' /pgha/config/patroni.yaml
+    printf '\nnamespace: pgha\netcd3:\n  hosts: pgha1:2379,pgha2:2379,pgha3:2379\n' >> /pgha/config/patroni.yaml
+    sudo systemctl restart patroni
+alone-replicas:
+  mistake: scp /pgha/config/patroni.yaml pgha2:/pgha/config/; ssh pgha2 sudo systemctl start patroni
+  names: two streaming replicas
+  solution: |
+    for n in pgha2 pgha3; do sed -e "/^name/s/pgha1/$n/" -e "s/192.168.50.10/$n/" /pgha/config/patroni.yaml | ssh $n 'cat > /pgha/config/patroni.yaml; sudo systemctl restart patroni'; done
+alone-shop:
+  mistake: psql -h localhost -c "create role shop login password '$(head -n 1 ~/.pgpass | cut -d':' -f5)'"
+  names: database "shop" does not exist
+  solution: createdb -h localhost --owner shop shop

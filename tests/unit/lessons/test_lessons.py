@@ -6,6 +6,7 @@ import yaml
 from pghalab.course.captured_values import find_values
 from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.output import output
+from pghalab.course.config_files.setup_scripts import render_patroni_yaml
 from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.course.running.preparation import find_building_steps
 from pghalab.course.steps import EditStep, QuestionStep, ReadStep, WaitStep
@@ -13,6 +14,7 @@ from pghalab.presenter.pages import MAX_TEXT_ROWS, USUAL_COLUMNS
 from pghalab.widgets.lesson.output_layout import lay_out
 from tests.support.course import inherited_files
 from tests.support.course.shipped import shipped_course
+from tests.support.fake_lab.lab import FakeLab
 from tests.support.paths import ROOT
 
 # The released lessons. New ones follow them.
@@ -111,7 +113,7 @@ def test_only_some_steps_are_judged_by_their_output_alone(course):
         "deploy-versions", "etcd-nodelist", "etcd-sudo", "leader-list", "leader-log", "leader-keys",
         "replicas-pgha2-streaming", "replicas-list-final", "hba-rules-before", "hba-show-config",
         "replication-look", "replication-look-again", "replication-refused", "replication-senders",
-        "back-processes", "back-ports",
+        "back-processes", "back-ports", "patroni-prepared", "alone-test", "alone-files",
     }  # fmt: skip
 
 
@@ -207,15 +209,15 @@ def test_first_command_comes_within_ten_steps(course):
     assert any(page.kind.target.command for page in pages[:10])
 
 
-@pytest.mark.parametrize(("route", "minutes"), [("build", 103), ("evening", 91), ("inherit", 128), ("teach", 72)])
+@pytest.mark.parametrize(("route", "minutes"), [("build", 108), ("evening", 91), ("inherit", 128), ("teach", 72)])
 def test_route_keeps_its_time(course, route, minutes):
     assert sum(lesson.minutes for lesson in course.find_route(route)) <= minutes
 
 
 def test_tutorial_stays_short(course):
     tutorial = course.lessons[:13]
-    assert sum(len(lesson.steps) for lesson in tutorial) <= 91
-    assert sum(lesson.minutes for lesson in tutorial) <= 63
+    assert sum(len(lesson.steps) for lesson in tutorial) <= 96
+    assert sum(lesson.minutes for lesson in tutorial) <= 68
     assert not any(isinstance(step.kind, WaitStep) for lesson in tutorial for step in lesson.steps)
 
 
@@ -241,28 +243,34 @@ def test_each_exercise_is_tried_in_two_ways(course):
     assert [name for name in exercises if "solution" not in attempts.get(name, {})] == []
 
 
-def list_patroni_yaml_pages(course):
-    return [step for step in course.steps if step.id.startswith("patroni-read-")]
+def list_keys(text):
+    return set(re.findall(r"^[ +]*(?:- )?([\w-]+)(?::(?!\d)|$)", text, re.MULTILINE))
 
 
-def test_each_line_of_patroni_yaml_is_shown_once(course):
+def test_each_key_of_patroni_yaml_is_written_or_explained(course):
     script = (LESSONS_FOLDER.parent / "image" / "rootfs" / "patroniSetup.sh").read_text(encoding="utf-8")
     template = script.partition('write_file "$PATRONI_CFG" 600 <<END\n')[2].partition("\nEND\n")[0]
-    written = template.replace("$network", "192.168.50.0/24").replace("$auth", "scram-sha-256")
-    shown = "\n".join(step.expect for step in list_patroni_yaml_pages(course))
-    key = re.compile(r"^ *(?:- )?(?!password)([\w-]+):(?!\d)", re.MULTILINE)
-    assert sorted(key.findall(shown)) == sorted(key.findall(written))
-    rule = re.compile(r"^ +- ((?:local|host) .*)$", re.MULTILINE)
-    assert rule.findall(shown) == rule.findall(written)
+    texts = " ".join(f"{step.prose} {step.notes}" for step in course.lesson_of("patroni-plan").steps)
+    code = re.findall(r"`([^`]+)`", re.sub(r"```.*?```", "", texts, flags=re.DOTALL))
+    # The line about `log` explains these two.
+    assert list_keys(template) - set(re.findall(r"[\w-]+", " ".join(code))) <= {"dir", "level", "checkpoint", "tags"}
 
 
-def test_each_key_of_patroni_yaml_is_explained_on_its_page(course):
-    # These keys belong to the one above them, whose line explains them.
-    parts = {"dir", "level", "username", "checkpoint"}
-    key_with_value = re.compile(r"^ *(?:- )?([\w-]+): ", re.MULTILINE)
-    for step in list_patroni_yaml_pages(course):
-        explained = set(re.findall(r"[\w-]+", " ".join(re.findall(r"`([^`]+)`", step.after))))
-        assert set(key_with_value.findall(step.expect)) - parts <= explained, step.id
+def test_each_added_line_is_in_patroni_yaml(course):
+    lab = FakeLab()
+    lines = render_patroni_yaml(lab, lab.nodes["pgha1"]).splitlines()
+    pages = [step.prose for step in course.steps if step.id.startswith("patroni-read-")]
+    added = re.findall(r"^\+(.*)", "\n".join(pages).replace("{{auth_method}}", lab.auth_method), re.MULTILINE)
+    assert len(added) > 25
+    assert [line for line in added if line not in lines] == []
+
+
+def test_task_on_the_nodes_has_the_words_of_its_page(course):
+    def list_words(text):
+        return re.findall(r"[\w./~-]*\w[\w/]*", text)
+
+    saved = (LESSONS_FOLDER / "files/usr/share/pghalab/task.txt").read_text(encoding="utf-8")
+    assert list_words(saved) == list_words(course.step("alone-task").prose.partition("To read this task again")[0])
 
 
 def test_page_to_read_has_no_text_after_its_block(course):

@@ -60,6 +60,8 @@ async def test_postgresql_timeline_never_jumps_within_a_lesson(runner):
     history = ClusterTimeline(line for line in lines if json.loads(line).get("source") == "patroni")
     assert len(history.moments) > 100
     for lesson in list_recordable(COURSE):
+        if lesson.own_cluster:
+            continue
         first, *_, last = take_lesson(runner, lesson)
         moments = [first, *(at for at in history.moments if first < at < last), last]
         views = (history.at(at).patroni.value for at in moments)
