@@ -42,6 +42,7 @@ LONGEST = (
     "test_lessons",
     "test_released_commands",
     "test_exercises",
+    "test_own_cluster",
     "test_early_failover",
     "test_production_row_rescue",
     "test_drill_workloads",
