@@ -302,7 +302,7 @@ async def test_returning_user_sees_one_continue_and_folded_parts(folder):
     async with console.app.run_test(size=(120, 40)) as pilot:
         await opened(console, pilot)
         await until(pilot, lambda: continue_label(console).startswith("Continue Building the image ›"))
-        assert list_lines(console)[1].startswith("Build it ›") and list_lines(console)[1].endswith("2 of 17 done")
+        assert list_lines(console)[1].startswith("Build it ›") and list_lines(console)[1].endswith("2 of 18 done")
         assert not any("#" in line for line in list_lines(console))
         await pilot.press("j", "enter", "j", "j")
         quorum = shipped_course().lesson_of(list_step_ids("quorum")[0])

@@ -49,7 +49,7 @@ async def test_home_shows_only_the_lessons_of_the_route(folder):
         await pilot.press("down", "down", "enter")
         await until(pilot, lambda: continue_label(console).endswith("“One evening” is done"))
         assert list_counted(console) == dict.fromkeys(EVENING, "done")
-        assert next(line for line in list_lines(console) if line.startswith("Build it ›")).endswith("2 of 17 done")
+        assert next(line for line in list_lines(console) if line.startswith("Build it ›")).endswith("2 of 18 done")
 
 
 async def test_search_does_not_move_the_place(folder):
