@@ -14,7 +14,7 @@ from pghalab.course.journal import Journal
 from pghalab.course.journal.reader import read_commands
 from pghalab.course.models import Course, Problem, Step
 from pghalab.course.node_names import LESSON_PREFIX, replace_node_names
-from pghalab.course.output_diff.compare import MEMBER_LINE, compare, describe_differences
+from pghalab.course.output_diff.compare import MEMBER_LINE, compare, describe_differences, drop_node_headings
 from pghalab.course.output_diff.models import OutputComparison
 from pghalab.course.output_diff.rules import AUTOMATIC, TYPES, mask_values
 from pghalab.course.recording import command_pattern
@@ -38,7 +38,8 @@ class RecordedOutput:
     @property
     def comparison(self) -> OutputComparison:
         """The output compared with the expected one."""
-        return compare(self.step.expect, self.text, self.step.match, LabNames())
+        lines = drop_node_headings(self.step, self.text.split("\n"))
+        return compare(self.step.expect, lines, self.step.match, LabNames())
 
 
 def read_recorded_outputs(course: Course, journal: Journal, names: LabNames, secret: str) -> list[RecordedOutput]:

@@ -414,6 +414,13 @@ _JOB_MESSAGE = re.compile(
 """Messages of an interactive shell about background jobs."""
 
 
+def drop_node_headings(step: Step, lines: Iterable[str]) -> list[str]:
+    """Return the lines to compare. A silent step on all nodes still has a heading for each node, which is left out."""
+    if step.silent and step.kind.target.node == "all":
+        return [line for line in lines if not _NODE_HEADING.fullmatch(line.rstrip())]
+    return list(lines)
+
+
 def compare_step(
     step: Step,
     printed: str | Iterable[str],
@@ -431,9 +438,7 @@ def compare_step(
     printed = printed.split("\n") if isinstance(printed, str) else printed
     if typed:
         printed = [line for line in printed if not _JOB_MESSAGE.fullmatch(line.rstrip())]
-    if step.silent and step.kind.target.node == "all":
-        printed = [line for line in printed if not _NODE_HEADING.fullmatch(line.rstrip())]
-    comparison = compare(step.expect, printed, step.match, names, nodes)
+    comparison = compare(step.expect, drop_node_headings(step, printed), step.match, names, nodes)
     # A `free` rule lets a line be missing, but a step with an `output` check must print at least one line.
     if all(row.printed is None for row in comparison.rows) and any(check.name == "output" for check in step.checks):
         comparison = compare(step.expect, "", MatchRules(), names, nodes)

@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from pghalab.course.authoring.output_recorder import RecordedOutput, find_outdated_outputs
 from pghalab.course.events import CommandStarted, OutputPrinted, StepEnded
 from pghalab.course.journal import Journal
 from pghalab.course.output_diff.compare import compare_step
@@ -188,5 +189,6 @@ def test_lint_rejects_options_that_need_one_node(tmp_path, step, words):
 @pytest.mark.parametrize(("printed", "differs"), [("", False), ("no room\n--- pgha1 exited with status 2\n", True)])
 def test_silent_step_prints_only_the_names_of_the_nodes(tmp_path, printed, differs):
     (step,) = write_course(tmp_path, STEP.replace("expect: an address", "silent: true")).steps
-    comparison = compare_step(step, f"--- pgha1\n{printed}--- pgha2\n", LabNames())
-    assert (comparison is not None) is differs
+    output = f"--- pgha1\n{printed}--- pgha2\n"
+    assert (compare_step(step, output, LabNames()) is not None) is differs
+    assert bool(find_outdated_outputs([RecordedOutput(step, tmp_path, output)])) is differs
