@@ -81,7 +81,7 @@ class StepController(LessonController):
             case "refuse":
                 screen.notify(decision.reason, markup=False)
             case "run" if screen.step_view.concealed:
-                console.confirm("Show and run the solution? It repairs the lab.", "Run the solution", self._run)
+                console.confirm("Show and run the solution? It can overwrite your work.", "Run the solution", self._run)
             case "run":
                 self._run()
 
