@@ -7,6 +7,7 @@ import pytest
 from pghalab.course.events import explain
 from pghalab.course.parsing.lint import LAST_BUILDING_LESSON
 from pghalab.course.running.runner import Runner
+from pghalab.course.steps.base import EVERY_NODE
 from pghalab.lab.host.paths import state_dir
 from tests.support.live.shown_diagnoses import assert_no_mistake_was_shown
 from tests.support.live.subjects import ATTEMPTS, COURSE
@@ -56,7 +57,10 @@ async def take(typist, lab, name, step, attempt):
         return (await runner.fetch_target(step, runner.names.adapt_command(command.rstrip("\n")))).command
 
     if attempt:
-        await asyncio.to_thread(typist.open_shell, (await runner.fetch_target(step)).who)
+        target = await runner.fetch_target(step)
+        # A step on every node opens the shell of the first one.
+        node = lab.settings.node_names[0] if target.node == EVERY_NODE else target.node
+        await asyncio.to_thread(typist.open_shell, f"{target.user}@{node}")
     if mistake := attempt.get("mistake"):
         if isinstance(mistake, list):
             mistake = step.kind.target.command.replace(*mistake)
