@@ -1,5 +1,7 @@
 """Each state of a real cluster is whole on the screen: in a lesson at both sizes, and on the projector."""
 
+from functools import partial
+
 import pytest
 
 from pghalab.cluster.map.drawing import draw_map
@@ -13,11 +15,17 @@ from tests.support.ui.screen_text import lines
 
 async def show_states(console, pilot, draw):
     """Feed each state, and yield its name once every line of its drawing is on the screen."""
+
+    def is_shown(cluster):
+        # A state can change the map's size, because the story appears or ends. So each poll draws it again.
+        drawn = ["".join(map(format_cell, line)).strip() for line in draw(cluster)]
+        rows = lines(console.app)
+        return all(any(part in row for row in rows) for part in drawn)
+
     for name in NAMES:
         cluster = load_state(name)
         console.feed(*cluster.readings.items())
-        drawn = ["".join(map(format_cell, line)).strip() for line in draw(cluster)]
-        await until(pilot, lambda drawn=drawn: all(any(part in row for row in lines(console.app)) for part in drawn))
+        await until(pilot, partial(is_shown, cluster))
         yield name
 
 
