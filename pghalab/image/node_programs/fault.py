@@ -12,7 +12,6 @@ import json
 import re
 import shlex
 import subprocess
-import time
 import urllib.request
 from collections.abc import Callable
 from contextlib import redirect_stdout
@@ -23,7 +22,7 @@ from typing import Any
 import psycopg
 
 from .paths import ETCD_YAML, PATRONI_YAML, PGDATA
-from .servers import Connection, list_servers, read_nodes
+from .servers import Connection, list_servers, read_nodes, wait_until
 
 FOLDER = Path("/var/lib/postgresql/fault")
 """Has one file for each active fault, with the original files and settings."""
@@ -61,11 +60,8 @@ def show(node: str, command: str) -> None:
 
 def wait_for(what: str, condition: Callable[[], object], seconds: float = 90) -> None:
     """Wait until a condition is true."""
-    until = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > until:
-            raise SystemExit(f"fault: {what} did not happen within {seconds:g} s")
-        time.sleep(0.3)
+    if not wait_until(condition, seconds):
+        raise SystemExit(f"fault: {what} did not happen within {seconds:g} s")
 
 
 def connect(**options: Any) -> Connection:

@@ -13,6 +13,7 @@ from typing import Any
 
 import psycopg
 
+from .background import build_detached_environment
 from .ledger import (
     Row,
     find_gaps,
@@ -87,9 +88,7 @@ def start() -> int:
     leaders = find_leaders(servers)
     query(f"drop table if exists web_orders; {TABLE}")
     # With the leader first, a client must also get past the dead server when it connects again.
-    environment = {**os.environ, "PGHOST": ",".join(dict.fromkeys([*leaders, *servers]))}
-    # When a lesson step is interrupted, pghalab kills all processes that have this variable.
-    environment.pop("PGHALAB_RUN", None)
+    environment = build_detached_environment() | {"PGHOST": ",".join(dict.fromkeys([*leaders, *servers]))}
     with LOG.open("w") as log:
         client = subprocess.Popen(
             [sys.executable, str(CLIENT)],

@@ -18,9 +18,11 @@ import subprocess
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from .background import build_detached_environment
 from .paths import ETCD_YAML, PATRONI_YAML, PGDATA, SWAP_STATE
 from .servers import answers, list_servers, read_nodes, read_patroni, wait_until
 
@@ -212,17 +214,16 @@ def has_left(node: str, cluster: str) -> bool:
 def wait_for_nodes(cluster: str) -> None:
     deadline = time.monotonic() + BARRIER_SECONDS
     for node in read_nodes():
-        while node != socket.gethostname() and not has_left(node, cluster):
-            if time.monotonic() > deadline:
-                problem = f"{node} has not set its files aside, or `ssh {node}` does not work for postgres"
-                raise SystemExit(f"swap-cluster: {problem}. Nothing is lost. Run this step again.")
-            time.sleep(0.5)
+        if node == socket.gethostname():
+            continue
+        if not wait_until(partial(has_left, node, cluster), deadline - time.monotonic()):
+            problem = f"{node} has not set its files aside, or `ssh {node}` does not work for postgres"
+            raise SystemExit(f"swap-cluster: {problem}. Nothing is lost. Run this step again.")
 
 
 def start(unit: str) -> bool:
-    """Start a service. An interruption of the step ends the processes that have its `PGHALAB_RUN`."""
-    environment = {name: value for name, value in os.environ.items() if name != "PGHALAB_RUN"}
-    return subprocess.run(["systemctl", "start", unit], env=environment).returncode == 0
+    """Start a service, which keeps running if the step is interrupted. Return whether it has started."""
+    return subprocess.run(["systemctl", "start", unit], env=build_detached_environment()).returncode == 0
 
 
 def is_member() -> bool:

@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO, Final
 
+from ..background import build_detached_environment
 from ..paths import SWAP_STATE
 from ..servers import list_servers, read_nodes, wait_until
 from . import cluster, failures, logins, shop
@@ -131,14 +132,13 @@ def revive_all(units: Mapping[str, Sequence[str]]) -> list[str]:
 def guard(units: Mapping[str, Sequence[str]], lock: IO[str]) -> Iterator[None]:
     """Leave a process behind that revives the nodes if this one ends during the block.
 
-    An interrupted step kills all processes that have its `PGHALAB_RUN`, too soon for any clean-up. The guardian also
-    holds the lock, so that the next test waits for it.
+    An interrupted step kills the test too soon for any clean-up. The guardian also holds the lock, so that the next
+    test waits for it.
     """
-    environment = {name: value for name, value in os.environ.items() if name != "PGHALAB_RUN"}
     services = [f"{node}:{unit}" for node, names in units.items() for unit in names]
     guardian = subprocess.Popen(
         [sys.argv[0], "guard", *services],
-        env=environment,
+        env=build_detached_environment(),
         stdin=subprocess.PIPE,
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
