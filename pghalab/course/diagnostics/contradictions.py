@@ -22,6 +22,7 @@ from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.program_logs import Program
 from pghalab.course.config_files.reference import read_config_load
 from pghalab.course.diagnostics.base import Detection, MistakeType, query_nodes
+from pghalab.course.diagnostics.causes import find_possible_causes
 from pghalab.course.diagnostics.service_errors import is_working
 from pghalab.lab.types import Node
 
@@ -51,14 +52,13 @@ async def withdraw_contradicted(
 
 def _find_affected_program(detection: Detection, mistake_types: Mapping[str, MistakeType]) -> Program | None:
     """Return the program whose failure a mistake claims, directly or through other mistakes; None if it claims none."""
-    effects = set(detection.explains)
-    while (
-        more := {name for effect in effects & mistake_types.keys() for name in mistake_types[effect].explains} - effects
-    ):
-        effects |= more
-    if AlertKind.ETCD_MEMBER_DOWN in effects:
+
+    def can_cause(*kinds: AlertKind) -> bool:
+        return not {*kinds, *find_possible_causes(kinds, mistake_types)}.isdisjoint(detection.explains)
+
+    if can_cause(AlertKind.ETCD_MEMBER_DOWN):
         return "etcd"
-    return None if effects.isdisjoint(AlertKind) else "patroni"
+    return "patroni" if can_cause(*AlertKind) else None
 
 
 async def _is_contradicted(probe: ClusterProbe, detection: Detection, program: Program, node: Node) -> bool:
