@@ -388,15 +388,20 @@ class Course:
         route = self.definition.routes.get(name)
         if route is None:
             return tuple(lesson for lesson in self.lessons if lesson is not self.first_failure)
-        by_name = {name: lesson for lesson in self.lessons for name in (str(lesson.number), lesson.id)}
-        names = (self.get_full_id(name) for name in route.lessons)
-        return tuple(by_name[name] for name in names if name in by_name)
+        lessons = map(self._find_lesson, route.lessons)
+        return tuple(lesson for lesson in lessons if lesson is not None)
 
     def find_follow_up(self, route_name: str) -> Lesson | None:
         """Return the lesson that is offered at the end of a route; None if there is none."""
         route = self.definition.routes.get(route_name)
-        name = "" if route is None else self.get_full_id(route.then)
-        return next((lesson for lesson in self.lessons if name in (str(lesson.number), lesson.id)), None)
+        return None if route is None else self._find_lesson(route.then)
+
+    def _find_lesson(self, number_or_id: str) -> Lesson | None:
+        return self._lessons_by_name.get(self.get_full_id(number_or_id))
+
+    @cached_property
+    def _lessons_by_name(self) -> Mapping[str, Lesson]:
+        return {name: lesson for lesson in self.lessons for name in (str(lesson.number), lesson.id)}
 
     def lesson_of(self, step_id: str) -> Lesson:
         """Return the lesson of the step with this id or alias; raises KeyError."""

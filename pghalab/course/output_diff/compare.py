@@ -21,6 +21,7 @@ from pghalab.course.models import Step
 from pghalab.course.output_diff.explanations import explain_difference
 from pghalab.course.output_diff.models import FITTING, DiffRow, OutputComparison, OutputDifference, RowVerdict
 from pghalab.course.output_diff.rules import AUTOMATIC, TYPES, VOLATILE_COLUMNS, MatchRules, mask_values
+from pghalab.course.steps.base import EVERY_NODE
 from pghalab.course.templating import LabNames
 from pghalab.text import clean
 
@@ -416,7 +417,7 @@ _JOB_MESSAGE = re.compile(
 
 def drop_node_headings(step: Step, lines: Iterable[str]) -> list[str]:
     """Return the lines to compare. A silent step on all nodes still has a heading for each node, which is left out."""
-    if step.silent and step.kind.target.node == "all":
+    if step.silent and step.kind.target.node == EVERY_NODE:
         return [line for line in lines if not _NODE_HEADING.fullmatch(line.rstrip())]
     return list(lines)
 
