@@ -180,6 +180,7 @@ async def _end_lesson(runner: Runner, lesson: Lesson, report: Report) -> None:
     unfinished = runner.find_unfinished_lesson()
     if unfinished is not None and unfinished.id == lesson.id:
         if lesson.own_cluster:
+            # The swap stops all services, so a cluster that cannot start must not prevent it.
             await start_nodes(runner.evaluator, lambda line: report(f"{line}\n"))
         else:
             await runner.start_services(lambda line: report(f"{line}\n"))

@@ -230,7 +230,8 @@ def _has_addresses(value: Any) -> bool:
 def format_value(value: Any) -> str:
     """Return a value of a configuration as text for the learner."""
     if _has_addresses(value):
-        return format_value(*value.values())
+        (addresses,) = value.values()
+        return format_value(addresses)
     if isinstance(value, Mapping) and set(value) == {"one_of"}:
         return " or ".join(map(format_value, value["one_of"]))
     if isinstance(value, Mapping) and set(value) == {"length"}:

@@ -253,7 +253,7 @@ class Preparation:
             return False
 
     async def _start_services(self) -> bool:
-        """Start what the lesson needs and has stopped, and return whether any service had."""
+        """Start the stopped nodes and services that the lesson needs. Return whether a service was started."""
         runner = self._runner
         if not needs_lab(self._lesson):
             return False
