@@ -25,10 +25,12 @@ from tests.support.live.labs import (
     restore_cluster,
 )
 from tests.support.live.limits import MAX_PROOF_SECONDS, MAX_SOAK_SECONDS
+from tests.support.live.node_logs import read_node_logs
 from tests.support.live.production import ProductionCluster, add_production_features
 from tests.support.live.setup_retry import retry_set_up
 from tests.support.live.snapshot_source import SnapshotSource
 
+LABS = pytest.StashKey[list[LabSettings]]()
 # Each of these builds images and lists the builds of the engine, so they run one after the other.
 BUILDING = ("test_crash_recovery", "test_console_faults", "test_image")
 # The longest tests begin first, or the last of them would run on alone. The others follow in their order.
@@ -74,6 +76,17 @@ def pytest_collection_modifyitems(items):
             if item.path.stem in BUILDING:
                 item.add_marker(pytest.mark.xdist_group("images"))
     items.sort(key=lambda item: LONGEST.index(item.path.stem) if item.path.stem in LONGEST else len(LONGEST))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item, call):
+    """Add the nodes' logs to the report of a failed proof, before its labs are removed."""
+    report = yield
+    if report.failed and call.when != "teardown" and hasattr(report.longrepr, "addsection"):
+        for settings in item.stash.get(LABS, ()):
+            logs = read_node_logs(item.funcargs["engine"], load_settings(settings.name, read_only=True))
+            report.longrepr.addsection(f"Logs of the lab {settings.name}", logs)
+    return report
 
 
 @pytest.fixture(scope="session")
@@ -131,9 +144,10 @@ def chance():
 
 
 @pytest.fixture
-async def make_settings(engine, image):
+async def make_settings(engine, image, request):
     """Return a function that creates settings of a new lab on a free subnet. The lab is removed afterwards."""
     made: list[LabSettings] = []
+    request.node.stash[LABS] = made
 
     async def make(nodes=1):
         made.append(await free_settings(engine, image, nodes, made))
