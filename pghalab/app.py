@@ -33,7 +33,14 @@ from pghalab.screens.base import SessionMessage, on_session_event
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.next_app import NextApp, OpenCourse, OpenNight, OpenPlayground, OpenRecording
 from pghalab.session.backend import Connect, RecordingInfo
-from pghalab.session.events import ConfirmationAsked, LabCommandFinished, NoticePosted, NoticesChanged, RunFinished
+from pghalab.session.events import (
+    ConfirmationAsked,
+    LabCommandFinished,
+    NoticePosted,
+    NoticesChanged,
+    RunFinished,
+    TaskStarted,
+)
 from pghalab.session.repair import find_early_build, find_obstacle, find_repair
 from pghalab.theme import DARK, LIGHT, PRESENTATION_THEMES
 from pghalab.widgets.keys import bindings, format_keys, key
@@ -41,6 +48,7 @@ from pghalab.widgets.keys import bindings, format_keys, key
 if TYPE_CHECKING:
     from textual.command import Provider
 
+    from pghalab.screens.base_app import KeyPress
     from pghalab.screens.dialogs import HelpScreen
     from pghalab.screens.menu_entries import MenuEntry
 
@@ -103,6 +111,8 @@ class PghalabApp(PresentingApp):
         self._on_forced_exit = on_forced_exit
         self._is_exiting = False
         self._close_timed_out = False
+        self._task_press: KeyPress | None = None
+        """The last key press before the running task began."""
         for theme in (DARK, LIGHT, *PRESENTATION_THEMES.values()):
             self.register_theme(theme)
         if not os.environ.get("TEXTUAL_ANIMATIONS"):
@@ -172,10 +182,22 @@ class PghalabApp(PresentingApp):
         if self.screen_stack and not isinstance(self.screen, HomeScreen):
             self.notify("\n".join(message.event.new), severity="warning", markup=False)
 
+    @on_session_event(TaskStarted)
+    def _task_started(self) -> None:
+        self._task_press = self.last_press if self.screen_stack else None
+
     @on_session_event(ConfirmationAsked)
     def _confirmation_asked(self) -> None:
+        from pghalab.screens.repair_dialogs import ask_to_repeat
+
         active = self.session.task_runner.active
-        if active is not None and not self._shows_step(active.step):
+        # After another key, the dialog would take keys that were meant for the screen. The repair key opens it then.
+        if self.session.task_runner.question and self.last_press == self._task_press:
+            ask_to_repeat(self)
+        elif self.session.task_runner.question:
+            text = format_keys(self, "The repair needs your confirmation. Press {app.repair}.")
+            self.notify(text, severity="warning", markup=False)
+        elif active is not None and not self._shows_step(active.step):
             text = f"{self.session.task_runner.running} needs your confirmation in the lesson."
             self.notify(text, severity="warning", markup=False)
 
@@ -204,12 +226,20 @@ class PghalabApp(PresentingApp):
 
         # The menu and a presentation show the result themselves.
         has_menu = any(isinstance(screen, LabMenuScreen) for screen in self.screen_stack)
-        if self.screen_stack and not has_menu and self.presentation is None:
+        # So does the banner of a failed repair.
+        is_shown = has_menu or self.presentation is not None or self._shows_failed_repair()
+        if self.screen_stack and not is_shown:
             task_runner = self.session.task_runner
             text, has_failed = task_runner.lab_outcome()
             lines = [line for line in task_runner.lab_output.lines if line.strip()]
             rest = lines[0] if len(lines) == 1 else format_keys(self, "Press {app.lab} for the output.")
             self.notify(f"{text}. {rest}", severity="error" if has_failed else "information", markup=False)
+
+    def _shows_failed_repair(self) -> bool:
+        from pghalab.screens.lesson.screen import LessonScreen
+
+        has_banner = bool(self.screen_stack) and isinstance(self.screen, (HomeScreen, LessonScreen))
+        return has_banner and self.session.state.failed_repair is not None
 
     # Actions
 
@@ -229,11 +259,20 @@ class PghalabApp(PresentingApp):
         """Apply the repair that the lab needs now, after confirmation if it would lose data.
 
         The repair builds the nodes' image, rewinds an old leader, brings the lab into the state that the open lesson
-        needs, or starts the stopped services.
+        needs, or starts the stopped services. If that has failed, it starts the lesson over.
         """
+        from pghalab.screens.repair_dialogs import ask_to_repeat, offer_start_over
+
         state = self.session.state
         repair = find_repair(state)
-        if (build := find_early_build(state)) is not None:
+        if self.session.task_runner.question:
+            ask_to_repeat(self)
+        elif repair is not None and repair.by == "start over" and repair.lesson is not None:
+            offer = offer_start_over(self, self.last_press, repair.lesson, repair.problem)
+            self.run_worker(offer, group="repair", exclusive=True, exit_on_error=False)
+        elif state.stall is not None:
+            self.run_worker(self._start_stalled_services(), group="repair", exclusive=True, exit_on_error=False)
+        elif (build := find_early_build(state)) is not None:
             self.session.task_runner.run_step(build.id)
         elif repair is not None and repair.by == "rejoin":
             question = f"{repair.problem}. A rewind drops all changes that only it has, even committed ones."
@@ -242,6 +281,10 @@ class PghalabApp(PresentingApp):
             self.prepare_lesson(state.course.lesson_of(state.shown))
         else:
             self.session.start_services()
+
+    async def _start_stalled_services(self) -> None:
+        await self.session.task_runner.stop_step()
+        self.session.start_services()
 
     def action_time(self) -> None:
         """Open the history of the cluster."""

@@ -24,6 +24,7 @@ from pghalab.lab.types import LabError
 from pghalab.out import confirm, say, say_error
 from pghalab.session.lab_tasks import restart_lesson
 from pghalab.session.snapshots import plan_restart
+from pghalab.session.start_over import advise_way_out
 
 
 def add_arguments(parser: CommandParser) -> None:
@@ -93,12 +94,14 @@ def _restart_lesson(arguments: argparse.Namespace, course: Course, lesson: Lesso
 async def _end_and_reset(lab_name: str, course: Course, lesson: Lesson) -> int:
     """Revert a lesson's changes by running its cleanup step, and reset its progress."""
     async with open_lab_for_course(lab_name) as lab:
+        runner = Runner.open(lab, state_dir(lab_name), course=course)
         try:
             with print_output() as report:
-                await restart_lesson(Runner.open(lab, state_dir(lab_name), course=course), lesson, report)
+                await restart_lesson(runner, lesson, report)
         except LabError as error:
             if error.kind != "reported":
                 raise
+            say(await advise_way_out(lab, runner, lesson))
             return 1
     return 0
 

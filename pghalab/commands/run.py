@@ -25,6 +25,7 @@ from pghalab.course.step_lookup import find_lesson
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.types import LabError
 from pghalab.out import say, say_error
+from pghalab.session.start_over import advise_way_out
 
 
 def add_arguments(parser: CommandParser) -> None:
@@ -95,7 +96,15 @@ async def _run_steps(arguments: argparse.Namespace) -> int:
                     with reporting.TextReporter(len(steps), counts=lambda step: step.id in counted) as reporter:
                         async with reporter.show_activity():
                             await reporting.run_steps(runner, steps, reporter, reports, arguments.without)
+                    if failed := [report.step for report in reports if not report.ok]:
+                        # A step that has failed while preparing belongs to an earlier lesson than the one that waits.
+                        blocked = next((step for step in steps if _is_required(runner, step)), failed[0])
+                        say(await advise_way_out(lab, runner, course.lesson_of(blocked.id)))
     return _summary(course, steps, reports, time.monotonic() - started, quiet=arguments.json)
+
+
+def _is_required(runner: Runner, step: Step) -> bool:
+    return step.kind.acts and not step.optional and not runner.statuses[step.id].done
 
 
 def _summary(course: Course, steps: list[Step], reports: list[StepReport], seconds: float, *, quiet: bool) -> int:

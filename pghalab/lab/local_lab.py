@@ -286,6 +286,15 @@ class LocalLab:
         work = self._with_settings(lifecycle.remove_volumes)
         await self._run("is removing volumes", work, report, finish_restore=False)
 
+    async def remove_data(self, report: Report = report_nothing) -> None:
+        """Remove the containers and the volumes, but keep the network and the snapshots."""
+
+        async def work(report: Report) -> None:
+            await lifecycle.remove_nodes_and_data(await self.engine(), self._settings)
+            report("the nodes and their data were removed\n")
+
+        await self._run("is removing nodes", work, report, finish_restore=False)
+
     async def down(self, report: Report = report_nothing, *, volumes: bool = False) -> None:
         """Remove the containers and the network, and with `volumes` also the data and snapshots."""
         work = self._with_settings(partial(lifecycle.down, volumes=volumes))

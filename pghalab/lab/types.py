@@ -98,6 +98,10 @@ class LabError(Exception):
         return f"{head}\n{self.fix}" if self.fix else head
 
 
+class DeclinedError(LabError):
+    """A task has ended, because the user has answered its question with no."""
+
+
 @dataclass(frozen=True, slots=True)
 class ProgressLine:
     """A progress message: a task has reached part `number` of `of` parts."""

@@ -21,13 +21,14 @@ from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import can_continue
 from pghalab.course.running.in_place_repair import repair_in_place, repeats_failure
 from pghalab.course.running.runner import Runner
-from pghalab.lab.types import LabError, Report
+from pghalab.lab.types import DeclinedError, LabError, Report
 from pghalab.presenter.confirmation import Confirmation, Confirmations
 from pghalab.presenter.rollback import describe_rollback, is_past_start, roll_back
 from pghalab.session.backend import Backend
 from pghalab.session.events import LabCommandFinished, RunFinished, SessionEvent
 from pghalab.session.lab_tasks import prepare_lab
 from pghalab.session.session import Session
+from pghalab.session.start_over import can_start_over, plan_start_over
 from pghalab.session.task_runner import LabCommand
 
 SNAPSHOT = "demo-start"
@@ -124,11 +125,19 @@ class LabPreparation:
         """Repair the lab without repeating steps, by starting stopped services and ending maintenance mode.
 
         If that is not enough, prepare the lab for the step, but ask before the lesson's deliberate failure is caused
-        again. `has_run` means that the step's command was entered, and `is_done` that it has also succeeded.
+        again. If that fails too, offer to start the lesson over. `has_run` means that the step's command was entered,
+        and `is_done` that it has also succeeded.
         """
 
         async def command(backend: Backend, report: Report) -> None:
-            runner = backend.runner
+            try:
+                await repair(backend.runner, report)
+            except DeclinedError:
+                raise
+            except LabError as error:
+                await self._offer_start_over(backend, step, error, report)
+
+        async def repair(runner: Runner, report: Report) -> None:
             changes = await repair_in_place(runner, step, lambda line: report(f"{line}\n"), has_run=has_run)
             if changes:
                 self._on_repair(" ".join(changes))
@@ -140,11 +149,26 @@ class LabPreparation:
             goal = _find_following(runner, step) if is_done else step
             is_repeated = (has_run and not is_done and step.disrupts) or await repeats_failure(runner, goal)
             if is_repeated and not await self._confirmations.wait_for_answer(REPEAT_FAILURE):
-                raise LabError(NOT_REPEATED)
+                raise DeclinedError(NOT_REPEATED)
             await prepare_lab(runner, goal.id, report, announce_repair=self._on_repair)
             self.has_result = is_done
 
         self._begin(_Request(partial(self._start, "Repair the lab", step, command), then, on_failure))
+
+    async def _offer_start_over(self, backend: Backend, step: Step, failure: LabError, report: Report) -> None:
+        """After a failed repair, replace the lab's data and prepare it for the step. Raises `failure` after a no."""
+        state = self._session.state
+        lesson = state.course.lesson_of(step.id)
+        if not await can_start_over(backend.lab, lesson):
+            raise failure
+        plan = await plan_start_over(backend.lab, state.course, lesson)
+        problem = failure.what.partition("\n")[0]
+        question = f"The repair has failed. {problem}\n\nStart over? {plan.describe(state.text)}"
+        if not await self._confirmations.wait_for_answer(Confirmation(question, "Start over")):
+            raise failure
+        self._on_repair(f"Lesson {lesson.number} starts over.")
+        await self._session.replace_data(backend, plan, report)
+        await prepare_lab(backend.runner, step.id, report)
 
     def _start(self, title: str, step: Step, command: LabCommand) -> bool:
         self.has_result = False

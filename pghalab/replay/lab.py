@@ -210,7 +210,7 @@ class RecordedLab:
         raise recording_error()
 
     configure = snapshot = restore = build = up = start = stop = restart = rm = rmvolumes = down = _refuse
-    remove_firewall_rules = _refuse
+    remove_data = remove_firewall_rules = _refuse
 
 
 class RecordedMonitor:

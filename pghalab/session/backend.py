@@ -52,6 +52,9 @@ class SessionLab(Lab, Protocol):
     async def down(self, report: Report = ..., *, volumes: bool = False) -> None:
         """Remove the nodes and the network, and with `volumes` also the data and the snapshots."""
 
+    async def remove_data(self, report: Report = ...) -> None:
+        """Remove the nodes and their data; the network and the snapshots stay."""
+
     async def rmvolumes(self, report: Report = ...) -> None:
         """Remove the data of a lab without nodes; the snapshots stay."""
 

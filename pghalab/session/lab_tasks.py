@@ -15,11 +15,11 @@ from pathlib import Path
 from pghalab.course.events import SUCCESSFUL, StepEnded, cut_expectation
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import credit_reopened_steps, list_surviving_steps, restore_progress
-from pghalab.course.running.preparation import Preparation, find_target_step, is_passive, rejoin_after_failover
+from pghalab.course.running.preparation import Confirm, Preparation, find_target_step, is_passive, rejoin_after_failover
 from pghalab.course.running.rejoin import rejoin_servers
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
-from pghalab.course.running.service_start import start_nodes
+from pghalab.course.running.service_start import start_nodes, wait_until_started
 from pghalab.lab.deploy.lab_export import plan_export, to_compose_file, to_shell_script, write_file
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError, ProgressLine, Report, report_nothing
@@ -77,8 +77,9 @@ class NumberedStepRunner:
                 if isinstance(event, StepEnded):
                     ended = event
         if ended.outcome not in SUCCESSFUL:
-            reason = cut_expectation(ended.reason).rstrip(".")
-            self.failure = f"The step “{title}” failed: {reason}."
+            reason, *quotes = ended.reason.split("\n")
+            reason = cut_expectation(reason).rstrip(".")
+            self.failure = "\n".join([f"The step “{title}” failed: {reason}.", *quotes])
             self._write(f"    {title}: {ended.outcome}: {ended.reason}\n")
         return ended.outcome in SUCCESSFUL
 
@@ -99,6 +100,7 @@ async def prepare_lab(
     *,
     ends_lesson: bool = False,
     announce_repair: Callable[[str], object] | None = None,
+    confirm_repeat: Confirm | None = None,
     keeps_failure: bool = False,
 ) -> None:
     """Prepare the lab for the lesson or step with the id `place`; raises LabError, or KeyError for an unknown id.
@@ -125,6 +127,7 @@ async def prepare_lab(
         report_problem=write_problem,
         ends_any=ends_lesson,
         announce_repair=announce_repair,
+        confirm_repeat=confirm_repeat,
         keeps_failure=keeps_failure,
     )
     if not await preparation.prepare():
@@ -159,7 +162,7 @@ async def retake_exercise(runner: Runner, exercise: Step, report: Report = repor
         lines.add(sum(not is_passive(step) for step in commands))
         for step in commands:
             if not await lines.run(step, True):
-                raise LabError(f"The step “{runner.names.adapt_text(step.title)}” failed.", kind="reported")
+                raise LabError(lines.failure, kind="reported")
     except BaseException:
         # On a new cluster, nothing of the lesson is done.
         if any(progress.record(step.id).done for step in commands):
@@ -184,22 +187,26 @@ async def _end_lesson(runner: Runner, lesson: Lesson, report: Report) -> None:
             await start_nodes(runner.evaluator, lambda line: report(f"{line}\n"))
         else:
             await runner.start_services(lambda line: report(f"{line}\n"))
-        if not await NumberedStepRunner(runner, report).run(runner.course.step(lesson.end), False):
-            problem = "The lesson could not be ended. To go back to the newest snapshot: pghalab restore"
-            report(f"{problem}\n")
-            raise LabError(problem, kind="reported")
+        lines = NumberedStepRunner(runner, report)
+        if not await lines.run(runner.course.step(lesson.end), False):
+            report("The lesson could not be ended.\n")
+            raise LabError(lines.failure, kind="reported")
 
 
-async def start_services(runner: Runner, report: Report) -> None:
-    """Start the stopped services that have data, and let an old leader rejoin; raises LabError."""
+async def start_services(runner: Runner, report: Report) -> bool:
+    """Start the stopped services that have data, and let an old leader rejoin. Return whether there was work to do.
+
+    Raises LabError unless the services are running afterwards.
+    """
 
     def write(line: str) -> None:
         report(f"{line}\n")
 
     has_started = await runner.start_services(write)
     has_rejoined = await rejoin_after_failover(runner, write, has_started=has_started)
-    if not (has_started or has_rejoined):
-        write("Nothing has stopped. The doctor looks for other problems.")
+    if has_started:
+        await wait_until_started(runner.evaluator, write)
+    return has_started or has_rejoined
 
 
 async def rewind_old_leader(runner: Runner, report: Report) -> None:
@@ -224,9 +231,10 @@ async def replace_lab(
     course = runner.course
     progress = runner.progress
     lasting = list_surviving_steps(progress, course)
-    await backend.lab.down(report, volumes=not keeps_snapshots)
     if keeps_snapshots:
-        await backend.lab.rmvolumes(report)
+        await backend.lab.remove_data(report)
+    else:
+        await backend.lab.down(report, volumes=True)
     restore_progress(progress, course, (), "", {}, lasting=lasting)
     runner.tracker.save()
     forget_results([step.id for step in course.steps if step.id not in lasting and step.kind.acts])

@@ -13,10 +13,12 @@ import time
 from dataclasses import dataclass
 from typing import Literal
 
+from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.health import etcd
 from pghalab.cluster.models import ClusterState
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import find_building_lessons, list_needed_steps
+from pghalab.course.running.preparation import needs_lab
 from pghalab.course.steps import ActionStep
 from pghalab.session.state import SessionState
 
@@ -30,14 +32,18 @@ class Repair:
     """The lab's most severe problem, and the kind of repair that the console offers for it."""
 
     problem: str
-    by: Literal["prepare", "continue", "start", "rejoin", "doctor", "lesson"]
+    by: Literal["prepare", "continue", "start", "rejoin", "doctor", "lesson", "start over", "none"]
     """`prepare`: prepare the open lesson; `continue`: bring back what the unfinished lesson needs; `start`: start what
     has stopped; `rejoin`: let an old leader log in for its rewind; `doctor`: look for the cause; `lesson`: the open
-    lesson has caused it, and continues with it."""
+    lesson has caused it, and continues with it; `start over`: replace the lab's data; `none`: nothing else is left."""
+    lesson: Lesson | None = None
+    """The lesson to start over."""
 
 
 def find_repair(state: SessionState) -> Repair | None:
     """Return the lab's most severe problem; None if there is none, or if finding it is the user's exercise."""
+    if (dead_end := _find_dead_end(state)) is not None:
+        return dead_end
     is_building = _is_building(state)
     # No lesson stops the whole lab, so this gives no exercise away.
     if is_lab_stopped(state.cluster) and not is_building:
@@ -58,6 +64,40 @@ def find_repair(state: SessionState) -> Repair | None:
     if state.is_disrupted:
         return Repair(problems[0], "lesson")
     return Repair(problems[0], "start" if has_stopped(state.cluster) else "doctor")
+
+
+def _find_dead_end(state: SessionState) -> Repair | None:
+    """Return the way out after a failed repair, or from a step that has stalled."""
+    if (failed := state.failed_repair) is not None:
+        return Repair(failed.problem, "start over" if failed.can_start_over else "none", failed.lesson)
+    if state.stall is None or not state.shown:
+        return None
+    if has_stopped(state.cluster) and not state.is_disrupted:
+        return Repair(state.stall.describe(), "start")
+    lesson = state.course.lesson_of(state.shown)
+    return Repair(state.stall.describe(), "start over", lesson) if needs_lab(lesson) else None
+
+
+def has_cluster_problem(state: SessionState) -> bool:
+    """Return whether the open lesson cannot begin, or the cluster has an alert that is more than a notice."""
+    return bool(state.obstacle) or any(alert.severity != "notice" for alert in find_alerts(state.cluster))
+
+
+def describe_open_problem(state: SessionState) -> str:
+    """Return the cluster's most severe problem, or else that the open step is not done; empty if neither applies."""
+    problems = [alert.text for alert in find_alerts(state.cluster) if alert.severity != "notice"]
+    # An alert could name the fault that the learner has to find.
+    if problems and not state.in_exercise:
+        return problems[0].rstrip(".")
+    is_open = bool(state.shown) and state.course.step(state.shown).kind.acts and state.is_due(state.shown)
+    return "This step is not done" if is_open else ""
+
+
+def find_working_lesson(state: SessionState) -> Lesson:
+    """Return the lesson in which the user continues; the last one of a finished course."""
+    if (place := state.next_step()) is not None:
+        return place[0]
+    return state.course.lesson_of(state.place) if state.place else state.course.lessons[-1]
 
 
 def _is_building(state: SessionState) -> bool:
@@ -106,8 +146,7 @@ def find_obstacle(state: SessionState) -> str:
     lesson = state.course.lesson_of(state.shown)
     if not any(step.kind.acts and not state.is_done(step.id) for step in lesson.steps):
         return ""
-    # After a failed preparation, the obstacle is only the work of the steps that it has not reached.
-    return state.preparation_failures.get(lesson.id) or state.obstacle
+    return state.obstacle
 
 
 def find_step_to_continue(state: SessionState) -> Step | None:

@@ -31,10 +31,11 @@ from pghalab.course.steps import CommandTarget
 from pghalab.lab.doctor import check_machine
 from pghalab.lab.host.files import disk_full_error
 from pghalab.lab.settings import load_settings
-from pghalab.lab.types import DoctorFinding, LabError, Report, User
+from pghalab.lab.types import DeclinedError, DoctorFinding, LabError, Report, User
 from pghalab.session.backend import Backend, Connect
 from pghalab.session.cluster_watcher import ClusterWatcher
 from pghalab.session.connection import connect as connect_lab
+from pghalab.session.dead_ends import DeadEndWatcher
 from pghalab.session.events import ControlChanged, CourseRead, LabErrorChanged, LabOpened
 from pghalab.session.failover_watcher import FailoverWatcher
 from pghalab.session.lab_tasks import (
@@ -45,17 +46,18 @@ from pghalab.session.lab_tasks import (
     rewind_old_leader,
     start_services,
 )
-from pghalab.session.repair import find_step_to_continue
+from pghalab.session.repair import describe_open_problem, find_step_to_continue, find_working_lesson
 from pghalab.session.shells.command_tracker import CommandTracker
 from pghalab.session.shells.ipc_server import IpcServer
 from pghalab.session.shells.open_shells import Shells
 from pghalab.session.snapshots import AutoSnapshots, SnapshotController
+from pghalab.session.start_over import StartOver, can_start_over, start_over
 from pghalab.session.state import SessionState
 from pghalab.session.steps.progress_actions import ProgressActions
 from pghalab.session.steps.setup_steps import SetupStepQueue
 from pghalab.session.steps.step_command import StepCommand, find_command, find_shell_location
 from pghalab.session.steps.step_watcher import StepWatcher
-from pghalab.session.task_runner import BackgroundTasks, TaskRunner
+from pghalab.session.task_runner import BackgroundTasks, LabCommand, TaskRunner
 
 if TYPE_CHECKING:
     from pghalab.course.diagnostics import Diagnosis
@@ -89,6 +91,7 @@ class Session:
             self.state, self.task_runner, self._is_user_active, self.auto_snapshots.save_early
         )
         self._failover_watcher = FailoverWatcher(self.state, self.task_runner)
+        self._dead_ends = DeadEndWatcher(self.state, self.task_runner)
         self.command_tracker = CommandTracker(
             self.state, self.task_runner, self.step_watcher, self._background, self.cluster_watcher
         )
@@ -179,6 +182,7 @@ class Session:
         self._background.spawn(self._keep_open(backend), "open")
         self._background.spawn(self.step_watcher.run(backend), "checking the open step")
         self._background.spawn(self._failover_watcher.run(backend), "watching for a failover")
+        self._background.spawn(self._dead_ends.run(backend), "watching for a stall")
         self._background.spawn(self.watch_course(), "watching the lessons")
         if backend.read_only_reason:
             self._background.spawn(self._wait_for_other_console(backend), "waiting for the controlling console")
@@ -318,15 +322,51 @@ class Session:
         lesson = self.state.course.lesson_of(goal.id)
 
         async def prepare(backend: Backend, report: Report) -> None:
-            try:
-                await prepare_lab(backend.runner, place, report, ends_lesson=ends_lesson)
-            except LabError as error:
-                self.state.preparation_failures[lesson.id] = error.what.partition("\n")[0]
-                raise
+            confirm = self.task_runner.ask
+            await prepare_lab(backend.runner, place, report, ends_lesson=ends_lesson, confirm_repeat=confirm)
 
         # The user may read on meanwhile, so their position moves now and not when the lab is ready.
         self.progress_actions.work_on(goal.id)
-        return self.task_runner.run_lab_command(title, prepare)
+        return self._run_repair(title, lesson, prepare)
+
+    def _run_repair(self, title: str, lesson: Lesson, command: LabCommand) -> bool:
+        """Start a lab command after whose failure the console offers to start a lesson over."""
+
+        async def repair(backend: Backend, report: Report) -> None:
+            try:
+                await command(backend, report)
+            except DeclinedError:
+                raise
+            except LabError as error:
+                can_help = await can_start_over(backend.lab, lesson)
+                self._dead_ends.note_failed_repair(lesson, error, can_start_over=can_help)
+                raise
+
+        return self.task_runner.run_lab_command(title, repair)
+
+    def start_over(self, plan: StartOver) -> bool:
+        """Start a lesson over on replaced data; return False, with a notice, if that is not possible now."""
+
+        async def command(backend: Backend, report: Report) -> None:
+            try:
+                await self.replace_data(backend, plan, report)
+            except LabError as error:
+                self._dead_ends.note_failed_repair(plan.lesson, error, can_start_over=False)
+                raise
+
+        return self.task_runner.run_lab_command("Start the lesson over", command)
+
+    async def replace_data(self, backend: Backend, plan: StartOver, report: Report) -> None:
+        """Carry out a plan to start over, as a part of a lab command; raises LabError."""
+        await self.auto_snapshots.wait()
+        self.progress_actions.forget_results([step.id for step in plan.lesson.steps])
+        is_restored = False
+        try:
+            is_restored = await start_over(backend.lab, backend.runner, plan, report)
+        finally:
+            self.auto_snapshots.lab_restored(plan.lesson.id if is_restored else "")
+            steps = self.state.course.steps
+            self.progress_actions.forget_results([step.id for step in steps if not self.state.is_done(step.id)])
 
     def prepare_lesson(self, lesson: Lesson, *, ends_lesson: bool = False) -> bool:
         """Prepare the lab for a lesson, as `run_prerequisites` does."""
@@ -335,8 +375,8 @@ class Session:
     def restart_lesson(self, lesson: Lesson) -> bool:
         """Revert a lesson's changes and reset its progress; return False, with a notice, if that cannot start now."""
         self.progress_actions.work_on(lesson.steps[0].id)
-        return self.task_runner.run_lab_command(
-            "Restart the lesson", lambda backend, report: restart_lesson(backend.runner, lesson, report)
+        return self._run_repair(
+            "Restart the lesson", lesson, lambda backend, report: restart_lesson(backend.runner, lesson, report)
         )
 
     def retake_exercise(self, exercise: Step) -> bool:
@@ -344,8 +384,9 @@ class Session:
 
         The user has agreed that the last step of any unfinished lesson runs first.
         """
-        has_started = self.task_runner.run_lab_command(
-            "Prepare the exercise", lambda backend, report: retake_exercise(backend.runner, exercise, report)
+        lesson = self.state.course.lesson_of(exercise.id)
+        has_started = self._run_repair(
+            "Prepare the exercise", lesson, lambda backend, report: retake_exercise(backend.runner, exercise, report)
         )
         if has_started:
             self.progress_actions.forget_results([exercise.id])
@@ -390,14 +431,21 @@ class Session:
         if (step := find_step_to_continue(self.state)) is not None:
             # Starting everything would end a failure that the lesson needs, and would not bring back a lost one.
             return self.run_prerequisites(step.id, "Continue the lesson")
-        return self.task_runner.run_lab_command(
-            "Start the services", lambda backend, report: start_services(backend.runner, report)
-        )
+
+        async def start(backend: Backend, report: Report) -> None:
+            if await start_services(backend.runner, report):
+                return
+            if problem := describe_open_problem(self.state):
+                raise LabError(f"{problem}, but nothing has stopped.")
+            report("Nothing has stopped. The doctor looks for other problems.\n")
+
+        return self._run_repair("Start the services", find_working_lesson(self.state), start)
 
     def rewind_old_leader(self) -> bool:
         """Let an old leader rejoin, even if that drops commits; return False, with a notice, if it cannot start now."""
-        return self.task_runner.run_lab_command(
-            "Rewind the old leader", lambda backend, report: rewind_old_leader(backend.runner, report)
+        lesson = find_working_lesson(self.state)
+        return self._run_repair(
+            "Rewind the old leader", lesson, lambda backend, report: rewind_old_leader(backend.runner, report)
         )
 
     # Queries of the screens

@@ -14,6 +14,8 @@ from __future__ import annotations
 import copy
 import time
 from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.models import ClusterState
@@ -36,8 +38,21 @@ from pghalab.lab.types import LabError
 from pghalab.session.backend import Backend
 from pghalab.session.events import Bus, NoticesChanged, StatesChanged
 
+if TYPE_CHECKING:
+    from pghalab.course.running.stall import Stall
+
 DONE_BY_CHECKS = "done by its checks; no command was seen"
 _EMPTY_COURSE = Course(lessons=(), problems=())
+
+
+@dataclass(frozen=True, slots=True)
+class FailedRepair:
+    """A preparation or a repair that has failed."""
+
+    lesson: Lesson
+    problem: str
+    """The reason in its first line. Further lines quote the programs, or have a fix."""
+    can_start_over: bool
 
 
 class SessionState:
@@ -61,8 +76,10 @@ class SessionState:
         """The message about a failover that no lesson has caused, until the user turns the page."""
         self.lockout = ""
         """A message if an old leader's `pg_rewind` cannot log in, as only lesson 12 adds that rule; else empty."""
-        self.preparation_failures: dict[str, str] = {}
-        """Why the preparation of a lesson has failed, by its id, until the lesson can begin or another task starts."""
+        self.failed_repair: FailedRepair | None = None
+        """The last preparation or repair, if it has failed and its problem is still there."""
+        self.stall: Stall | None = None
+        """Set while the open step's command has run, the step is not done, and the cluster no longer changes."""
         self.lacks_image = False
         """The engine works, but has no image yet. It is checked only in the lessons before the build."""
         self.cluster = ClusterState()

@@ -21,7 +21,7 @@ from pghalab.course.output_diff.compare import compare_step
 from pghalab.course.run import Run
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.lab.host.files import disk_full_error
-from pghalab.lab.types import CommandResult, LabError, Report, ReportLine
+from pghalab.lab.types import CommandResult, DeclinedError, LabError, Report, ReportLine
 from pghalab.lab.wait import Wait
 from pghalab.session.backend import Backend
 from pghalab.session.cluster_watcher import ClusterWatcher
@@ -165,6 +165,8 @@ class TaskRunner:
         self.lab_result: CommandResult | None = None
         self.stopping = False
         """The task is being cancelled and reverts its unfinished changes."""
+        self.question = ""
+        """The question for whose answer the lab command is waiting; empty if there is none."""
         self._task: asyncio.Task[None] | None = None
         self._confirmation: asyncio.Future[bool] | None = None
 
@@ -249,6 +251,12 @@ class TaskRunner:
         asyncio.get_running_loop().call_soon(self._task.cancel)
         self._state.bus.publish(RunProgressed() if self.active is not None else LabCommandProgressed())
 
+    async def stop_step(self) -> None:
+        """Stop the running step, if there is one, and wait until it has ended."""
+        if self.active is not None:
+            self.stop()
+            await self.wait()
+
     @property
     def running(self) -> str:
         """The title of the current task; empty if there is none."""
@@ -318,10 +326,18 @@ class TaskRunner:
         self._cluster_watcher.refresh()
         self._state.bus.publish(RunFinished(run.step, outcome))
 
-    async def _confirm(self, diff: str) -> bool:
+    async def _confirm(self, subject: str) -> bool:
         self._confirmation = asyncio.get_running_loop().create_future()
         self._state.bus.publish(ConfirmationAsked())
         return await self._confirmation
+
+    async def ask(self, question: str) -> bool:
+        """Ask the user a question on behalf of the running lab command, and return whether they agree."""
+        self.question = question
+        try:
+            return await self._confirm(question)
+        finally:
+            self.question = ""
 
     def confirm(self, yes: bool) -> None:
         """Answer a `ConfirmationAsked` event."""
@@ -369,6 +385,9 @@ class TaskRunner:
             await command(backend, report)
             result = CommandResult("exited", 0, self.lab_wait.seconds)
         except asyncio.CancelledError:
+            result = CommandResult("stopped", None, self.lab_wait.seconds)
+        except DeclinedError as error:
+            report(f"{error}\n")
             result = CommandResult("stopped", None, self.lab_wait.seconds)
         except Exception as error:
             if not (isinstance(error, LabError) and error.kind == "reported"):

@@ -13,12 +13,15 @@ from textual.content import Content
 from textual.dom import DOMNode
 
 from pghalab.course.events import cut_expectation
-from pghalab.session.repair import find_early_build, find_repair
+from pghalab.session.repair import Repair, find_early_build, find_repair
 from pghalab.session.state import SessionState
 from pghalab.theme import ACCENT, BAD, WARN
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.text import plain
+
+MAX_QUOTES = 2
+"""The most log lines in a banner. The question before starting over has all of them."""
 
 
 def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bool = False) -> Content:
@@ -33,12 +36,14 @@ def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bo
     if state.without_engine and repair.by == "prepare":
         hint = "Press {app.repair} for its recording." if offers_recording else "Press {app.doctor} for details."
         return link_keys(node, f"! This lesson needs a container engine. {hint}", f"bold {WARN}")
+    if repair.by in ("start over", "none") or state.stall is not None:
+        return _describe_dead_end(node, state, repair)
     keys = {
         "prepare": "Press {app.repair} to prepare this lesson.",
         "continue": "Press {app.repair} to continue your lesson.",
         "start": "Press {app.repair} to start what has stopped.",
         "rejoin": "Press {app.repair} to rewind it.",
-        "doctor": "Press {app.doctor} for details.",
+        "doctor": "Press {app.doctor} for details, or {app.repair} to repair it.",
     }
     key = link_keys(node, keys[repair.by])
     # The first problem is enough, without what was expected.
@@ -50,6 +55,23 @@ def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bo
     if repair.by in ("prepare", "rejoin"):
         return (plain(f"! {text}. ") + key).stylize(f"bold {WARN}")
     return (plain(f"✗ {text}. ") + key).stylize(f"bold {BAD}")
+
+
+def _describe_dead_end(node: DOMNode, state: SessionState, repair: Repair) -> Content:
+    """Return the banner for a failed repair or a stalled step: the problem, the programs' log lines and the way out."""
+    problem, *details = repair.problem.splitlines()
+    if repair.by == "start":
+        offer = "Press {app.repair} to start what has stopped."
+    elif repair.by == "start over" and repair.lesson is not None:
+        offer = f"Press {{app.repair}} to start lesson {repair.lesson.number} over, or {{app.doctor}} for details."
+    else:
+        offer = "Press {app.doctor} for details, or {app.lab} for the output."
+    if state.failed_repair is None:
+        head = plain(f"! {problem}", f"bold {WARN}")
+    else:
+        head = plain(f"✗ The repair has failed. {cut_expectation(problem)}", f"bold {BAD}")
+    quotes = [plain(f"  {line.strip()}", WARN) for line in details[:MAX_QUOTES]]
+    return Content("\n").join([head, *quotes, link_keys(node, f"  {offer}", f"bold {WARN}")])
 
 
 def describe_return_key(node: DOMNode, state: SessionState) -> Content:

@@ -1,4 +1,4 @@
-"""Find the decisive line in the logs of etcd and Patroni: why one has exited, or the error that it repeats."""
+"""Find the decisive line in the logs of etcd and Patroni: why one has exited, or the line that it repeats."""
 
 from __future__ import annotations
 
@@ -40,6 +40,10 @@ _MIN_REPEAT_SECONDS = 2
 _MIN_FLOOD_LINES = 10
 """So many lines also count as a repeated error: etcd can log so fast that the tail spans less than a second."""
 _MAX_START_SECONDS = 60
+_LAST_LINES = 20
+"""The lines at the end of a log that cover at least two attempts of a program that fails in a loop."""
+_LOOP_BEGINS = "Lock owner:"
+_NO_ACTION = "no action."
 _MARK = "==> pghalab "
 _SERVER_LOGS = f"{SERVER_LOGS} {SERVER_LOGS.replace(PGDATA, f'{PGDATA}.failed')}"
 """PostgreSQL's log files, also in the `.failed` directory to which Patroni moves the data after a failed bootstrap."""
@@ -148,6 +152,27 @@ async def read_repeated_error(probe: ClusterProbe, node: Node, program: Program)
     return format_log_excerpt(probe, reasons[-1] if reasons else errors[0])
 
 
+async def read_repeated_decision(probe: ClusterProbe, node: Node) -> str:
+    """Return the last line of a running Patroni if it repeats it in each loop, and is not that of a healthy member."""
+    for log in await fetch_logs(probe, node, LOGS["patroni"]):
+        lines = [entry.text for entry in _parse_last_start(log.text) if entry.at is not None]
+        decisions = [line for line in lines if not line.startswith(_LOOP_BEGINS)][-_LAST_LINES:]
+        if log.age <= _RECENT_SECONDS and decisions:
+            is_stuck = decisions.count(decisions[-1]) > 1 and not decisions[-1].startswith(_NO_ACTION)
+            return format_log_excerpt(probe, decisions[-1]) if is_stuck else ""
+    return ""
+
+
+async def read_repeated_server_error(probe: ClusterProbe, node: Node) -> str:
+    """Return the fatal error that PostgreSQL keeps logging; empty if there is none."""
+    lines = (await _read_server_log(probe, node, _RECENT_SECONDS)).splitlines()[-_LAST_LINES:]
+    # If the error occurs in both halves, the server has not recovered from it since.
+    middle = len(lines) // 2
+    earlier = find_fatal_error("\n".join(lines[:middle]))
+    latest = find_fatal_error("\n".join(lines[middle:]))
+    return format_log_excerpt(probe, latest) if latest == earlier else ""
+
+
 def find_last_error(text: str) -> str:
     """Return the last error in a log, else its last line."""
     entries = _parse_last_start(text)
@@ -212,7 +237,7 @@ def _list_repeated_errors(log: LogTail) -> list[str]:
     timed = [(entry.at, entry) for entry in _parse_last_start(log.text) if entry.at is not None]
     times_by_error: dict[str, list[float]] = {}
     for at, entry in timed:
-        if "no action." in entry.text:
+        if _NO_ACTION in entry.text:
             times_by_error.clear()
         elif entry.level == "error" and timed[-1][0] - at + log.age <= _RECENT_SECONDS:
             times_by_error.setdefault(entry.text, []).append(at)

@@ -85,6 +85,11 @@ class Record:
     """The lost rows that the step has counted."""
 
     @property
+    def is_users_work(self) -> bool:
+        """Whether the user has done the step, even if it was reopened or repeated since."""
+        return self.was_own or (self.done and not self.prepared)
+
+    @property
     def first_answer(self) -> int | None:
         """The first answer to its question. Earlier releases saved only the last one."""
         return self.choice if self.first_choice is None else self.first_choice
@@ -244,7 +249,7 @@ class Progress:
         """
         record = self.record(step)
         record.is_due_again = False
-        record.prepared = prepared and not _is_users_work(record)
+        record.prepared = prepared and not record.is_users_work
         if not record.done:
             record.done = True
             record.at = time.time()
@@ -311,7 +316,7 @@ class Progress:
         """Mark steps as not done because their effect is lost, but remember whether and how the user had done them."""
         self.resets += 1
         for record in map(self.record, steps):
-            record.was_own = _is_users_work(record)
+            record.was_own = record.is_users_work
             record.done = record.prepared = record.is_due_again = False
             record.at = 0.0
             record.exit_status = None
@@ -375,10 +380,6 @@ class Progress:
         if notice not in self.notices:
             self.notices.append(notice)
         _log.warning("%s", notice)
-
-
-def _is_users_work(record: Record) -> bool:
-    return record.was_own or (record.done and not record.prepared)
 
 
 def _has_run(record: Record) -> bool:

@@ -1,6 +1,6 @@
 """Repair the lab in the middle of a lesson, but keep the failure that the lesson has injected on purpose.
 
-The only changes are to start stopped services and to end maintenance mode. Neither deletes data.
+The only changes are to start stopped nodes and services, and to end maintenance mode. Neither deletes data.
 
 A disruption is a step that injects such a failure. Its `process` checks are assertions that a process is running or
 stopped on a node.
@@ -23,7 +23,7 @@ from pghalab.course.progress.lesson_progress import list_needed_steps
 from pghalab.course.running.intended_changes import list_intended_mistakes
 from pghalab.course.running.preparation import is_effect_gone, needs_lab
 from pghalab.course.running.runner import Runner
-from pghalab.course.running.service_start import Service, describe_services, find_stopped_services
+from pghalab.course.running.service_start import Service, describe_services, find_stopped_services, start_nodes
 from pghalab.lab.types import LabError, ReportText
 from pghalab.text import join_words
 
@@ -41,18 +41,21 @@ def asks_for_pause(course: Course, step: Step) -> bool:
 
 
 async def repair_in_place(runner: Runner, step: Step, report: ReportText, *, has_run: bool) -> list[str]:
-    """Start stopped services and end maintenance mode, except where the lesson needs them so; raises LabError.
+    """Start stopped nodes and services and end maintenance mode, except where the lesson needs them so.
 
-    `has_run` is whether the command of `step` was already entered. Return a sentence for each change.
+    `has_run` is whether the command of `step` was already entered. Return a sentence for each change; raises LabError.
     """
     if not needs_lab(runner.course.lesson_of(step.id)):
         return []
     # A paused Patroni starts no server, but without etcd or Patroni the pause cannot be ended. So try before and after.
     has_resumed = await _end_pause(runner, step, report)
     if _list_failures(runner, step, has_run=has_run):
-        services = await find_unintended_stops(runner, step, has_run=has_run)
+        # A lesson's commands run on the nodes, so no lesson stops a container.
+        nodes = [container.name for container in await runner.lab.containers() if container.state != "running"]
+        await start_nodes(runner.evaluator, report)
+        services = await find_unintended_stops(runner, step, has_run=has_run, restarted=nodes)
         await runner.start_only(services, report)
-        started = describe_services(services)
+        started = [*nodes, *describe_services(services)]
     else:
         started = await runner.list_stopped()
         await runner.start_services(report)
@@ -64,17 +67,21 @@ async def repair_in_place(runner: Runner, step: Step, report: ReportText, *, has
     return changes
 
 
-async def find_unintended_stops(runner: Runner, step: Step, *, has_run: bool) -> list[Service]:
+async def find_unintended_stops(
+    runner: Runner, step: Step, *, has_run: bool, restarted: Collection[str] = ()
+) -> list[Service]:
     """Return the stopped services that are not a part of the lesson's current failure; raises LabError.
 
     The `process` checks of the disruptions name the services that are stopped on purpose. If a disruption has no such
-    check, any service may be, so the list is empty.
+    check, any service may be, apart from those on the `restarted` nodes.
     """
     failures = _list_failures(runner, step, has_run=has_run)
-    if not failures or not all(any(spec.name == "process" for spec in failure.checks) for failure in failures):
+    names_its_stops = all(any(spec.name == "process" for spec in failure.checks) for failure in failures)
+    if not failures or not (names_its_stops or restarted):
         return []
     intended = _find_intended_stops(runner, [*_list_earlier_failures(runner, step), *failures])
-    return [service for service in await find_stopped_services(runner.evaluator) if service not in intended]
+    stopped = [service for service in await find_stopped_services(runner.evaluator) if service not in intended]
+    return [service for service in stopped if names_its_stops or service.node in restarted]
 
 
 async def repeats_failure(runner: Runner, step: Step) -> bool:

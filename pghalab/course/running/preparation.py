@@ -24,6 +24,7 @@ from pghalab.course.running.rejoin import rejoin_servers
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.service_start import ServiceError, remove_incomplete_cluster, start_nodes, undo_start
 from pghalab.course.running.slow_machine import watch_speed
+from pghalab.course.running.stall import end_at_stall
 from pghalab.course.running.unstarted_services import find_unstarted, list_started_by
 from pghalab.course.running.wait_notice import report_wait
 from pghalab.course.running.waiting import (
@@ -37,16 +38,19 @@ from pghalab.course.running.waiting import (
 )
 from pghalab.course.steps import WaitStep
 from pghalab.image.node_programs.paths import PATRONI_YAML
-from pghalab.lab.types import LabError, ReportText, report_nothing
+from pghalab.lab.types import DeclinedError, LabError, ReportText, report_nothing
 from pghalab.text import join_words
 
 RECOVERY_SECONDS: Final = 90.0
 """The timeout for a restarted cluster to become healthy. After a crash, the 30 s leader lease must expire first."""
 _PERSISTENT_PRECONDITIONS: Final[tuple[ClusterPrecondition, ...]] = ("cluster", "replicas", "leader", "etcd", "nodes")
 """The preconditions that stay true once they are reached, the most complete one first."""
+_LOST_RESULTS: Final = "The lab has lost the result of earlier steps."
 
 RunStep = Callable[[Step, bool], Awaitable[bool]]
 """Runs a step and returns whether it succeeded; True as the second argument reruns a done step. Calls may overlap."""
+Confirm = Callable[[str], Awaitable[bool]]
+"""Asks the user a question, and returns whether they agree."""
 
 
 def find_target_step(course: Course, place: str) -> Step:
@@ -117,7 +121,8 @@ async def rejoin_after_failover(runner: Runner, report: ReportText, *, has_start
     """
     if find_built_precondition(runner) == "cluster" or find_swapping_lesson(runner) is not None:
         return False
-    return await rejoin_servers(runner.evaluator, report, has_started=has_started)
+    async with end_at_stall(runner.evaluator):
+        return await rejoin_servers(runner.evaluator, report, has_started=has_started)
 
 
 def _find_steps_for(course: Course, condition: ClusterPrecondition) -> list[Step]:
@@ -170,6 +175,7 @@ class Preparation:
         report_total: Callable[[int], object] = lambda steps: None,
         report_problem: ReportText | None = None,
         announce_repair: Callable[[str], object] | None = None,
+        confirm_repeat: Confirm | None = None,
         keeps_failure: bool = False,
         ends_any: bool = False,
         without: Collection[str] = (),
@@ -178,7 +184,8 @@ class Preparation:
 
         `run` runs one step, and `report` receives progress messages. `report_total` is called with the number of steps
         that change something, and `report_problem`, by default `report`, with the reason why the lab is not ready.
-        `announce_repair` is called with the reason for a repair, before the lab changes.
+        `announce_repair` is called with the reason for a repair, before the lab changes. `confirm_repeat` is asked
+        once, before the first step is repeated that the user has done. Without it, such steps are repeated silently.
 
         With `keeps_failure`, the last disruption stays even if no later step needs it. The last step of an unfinished
         lesson of another course may delete data that the user needs, so it runs only if `ends_any` is true. Patroni is
@@ -192,6 +199,7 @@ class Preparation:
         self._report_problem = report_problem or report
         self._without = without
         self._announce_repair = announce_repair
+        self._confirm_repeat = confirm_repeat
         self._keeps_failure = keeps_failure
         self.goal = find_target_step(runner.course, place)
         """The step at which the user continues."""
@@ -200,7 +208,7 @@ class Preparation:
         self._building = find_building_steps(runner.course, self._lesson)
 
     async def prepare(self) -> bool:
-        """Return whether the lab is ready. If not, the reason was reported."""
+        """Return whether the lab is ready. If not, the reason was reported. Raises DeclinedError."""
         async with watch_speed(self._runner.lab.speed, self._report):
             return await self._prepare()
 
@@ -232,7 +240,7 @@ class Preparation:
             started = await self._start_services() or swaps_back
             if is_intact and unknown is not None:
                 is_intact = not any([await self._is_effect_gone(step) for step in needed])
-            if not is_intact and not await self._restart_lesson():
+            if not is_intact and not await self._restart_lesson(earlier):
                 return False
             unfinished = runner.find_unfinished_lesson()
             # A lesson that has begun has changed the cluster on purpose.
@@ -246,8 +254,11 @@ class Preparation:
             with report_wait(self._report, "Checking why Patroni cannot start"):
                 lab = await runner.diagnose_lab()
             causes = [cause for cause in lab.diagnoses if explains_stop(cause) or cause == select_obstacle(lab)]
-            self._report_problem(f"{error} {describe_causes(causes)}".rstrip())
+            separator = "\n" if "\n" in str(error) else " "
+            self._report_problem(f"{error}{separator}{describe_causes(causes)}".rstrip())
             return False
+        except DeclinedError:
+            raise
         except LabError as error:
             self._report_problem(str(error))
             return False
@@ -307,8 +318,21 @@ class Preparation:
         elif needs_lab(self._lesson) and (stopped := await self._runner.list_stopped()):
             self._announce_repair(f"{join_words(stopped)} must be started again.")
 
-    async def _restart_lesson(self) -> bool:
+    async def _require_consent(self, steps: Sequence[Step], reason: str) -> None:
+        """Ask whether steps may be repeated, if the user has done any of them; raises DeclinedError."""
+        own = [step for step in steps if self._runner.progress.record(step.id).is_users_work]
+        if self._confirm_repeat is None or not own:
+            return
+        title = self._runner.names.adapt_text(own[0].title)
+        count = "1 step that you have done:" if len(own) == 1 else f"{len(own)} steps that you have done, from"
+        question = f"{reason}\n\nLet pghalab repeat {count} “{title}”? The figures that you have measured stay."
+        if not await self._confirm_repeat(question):
+            raise DeclinedError("None of your steps was repeated, so the lab is not ready yet.")
+        self._confirm_repeat = None
+
+    async def _restart_lesson(self, repeated: Sequence[Step]) -> bool:
         """Revert the lesson's changes by running its last step, and mark its steps as not done."""
+        await self._require_consent(repeated, _describe_restart(self._lesson))
         self._report(_describe_restart(self._lesson))
         if not await self._run(self._runner.course.step(self._lesson.end), False):
             return False
@@ -350,21 +374,31 @@ class Preparation:
         elif lack is not None and _needs_user(lack):
             self._report_problem(lack.describe())
             return False
-        if not await self._run_missing(self._building):
+        # Without a missing step that changes something, a cluster that has stalled stays so.
+        stalled = lack if lack is not None and lack.stall and is_built(runner, self._building) else None
+        if stalled is None and not await self._run_missing(self._building):
             return False
         if condition is None:
             return True
-        if (lack := await self._wait(condition, RECOVERY_SECONDS)) is None:
+        lack = stalled or await self._wait(condition, RECOVERY_SECONDS)
+        if lack is None:
             return True
-        if _needs_user(lack):
-            self._report_problem(lack.describe())
-            return False
-        for step in self._building:
-            if await self._is_effect_gone(step):
-                await self._run(step, True)
-                if (lack := await self._wait(condition, 0.0)) is None:
-                    return True
+        if not _needs_user(lack) and await self._repeat_lost_steps(condition):
+            return True
         self._report_problem(lack.describe())
+        return False
+
+    async def _repeat_lost_steps(self, condition: ClusterPrecondition) -> bool:
+        """Repeat the building steps whose result is gone, until one fails. Return whether the condition is met."""
+        for step in self._building:
+            # Later steps replace the result of some steps, such as an empty data directory. Their guard knows that.
+            if not await self._is_effect_gone(step) or await self._runner.find_refusal(step.id):
+                continue
+            await self._require_consent([step], _LOST_RESULTS)
+            if not await self._run(step, True):
+                return False
+            if await self._wait(condition, 0.0) is None:
+                return True
         return False
 
     async def _reopen_unbuilt(self) -> None:
@@ -428,18 +462,18 @@ class Preparation:
         return self._runner.progress.record(step.id).done
 
     async def _run_missing(self, steps: Sequence[Step]) -> bool:
-        """Run the steps that are not done, independent ones in parallel, and return False after the first failure."""
+        """Run the steps that are not done, independent ones in parallel, and stop all at the first failure."""
         waiting = [step for step in steps if not self._is_done(step)]
+        await self._require_consent([step for step in waiting if not is_passive(step)], _LOST_RESULTS)
         if count := sum(not is_passive(step) for step in waiting):
             title = self._runner.names.adapt_text(self.goal.title)
             self._report(f"{count} {'step is' if count == 1 else 'steps are'} missing before “{title}”")
             self._report_total(count)
         missing = {step.id for step in waiting}
         running: dict[asyncio.Task[bool], Step] = {}
-        succeeded = True
         try:
             while waiting or running:
-                ready = [step for step in waiting if succeeded and not self._list_needs(step, steps) & missing]
+                ready = [step for step in waiting if not self._list_needs(step, steps) & missing]
                 for step in ready:
                     waiting.remove(step)
                     running[asyncio.create_task(self._run_if_needed(step), name=f"the step {step.id}")] = step
@@ -451,13 +485,13 @@ class Preparation:
                     ended, _ = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
                 for task in ended:
                     missing.discard(running.pop(task).id)
-                    if not task.result():
-                        succeeded = False
+                if not all([task.result() for task in ended]):
+                    return False
         finally:
             for task in running:
                 task.cancel()
             await asyncio.gather(*running, return_exceptions=True)
-        return succeeded
+        return True
 
     @staticmethod
     def _list_needs(step: Step, steps: Sequence[Step]) -> set[str]:

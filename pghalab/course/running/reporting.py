@@ -36,6 +36,7 @@ from pghalab.course.running.failure_causes import find_causes, find_causes_while
 from pghalab.course.running.preparation import Preparation, needs_lab
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.running.runner import Runner
+from pghalab.course.running.stall import StallWatch, can_stall
 from pghalab.course.running.stall_diagnosis import follow_errors, poll_in_background
 from pghalab.lab.types import Report, ReportText, report_nothing
 from pghalab.lab.wait import Wait
@@ -209,7 +210,7 @@ class TextReporter(ActivityBar, Reporter):
         # If a program has exited, the failed checks only follow from that.
         is_explained = any(report.run.reason in (cause.problem, *cause.evidence) for cause in report.diagnoses)
         if report.run.reason and not is_explained:
-            self.print_line(f"    {report.run.reason}")
+            self.print_line(indent(report.run.reason, "    "))
         if report.comparison is not None:
             self.print_line(f"    output: {summarize(report.comparison)}")
         if not report.ok:
@@ -237,10 +238,18 @@ async def run_step(runner: Runner, step: Step, reporter: Reporter, options: RunO
         # While the lab is being prepared, another background task looks for errors.
         return bool(run.results) and not options.concurrent and not isinstance(reporter, SilentReporter)
 
+    watch = StallWatch(runner.evaluator)
+
+    async def report_stall() -> None:
+        # A preparation's step ends at a stall, and reports it itself.
+        if can_stall(step) and not options.concurrent and not isinstance(reporter, SilentReporter):
+            reporter.print_line(indent((await watch.wait()).describe(), "    "))
+
     search = poll_in_background(follow_errors(runner, step, is_waiting, reporter.show_cause))
-    async with search, aclosing(running) as events:
+    async with search, poll_in_background(report_stall()), aclosing(running) as events:
         async for event in events:
             run.apply(event)
+            watch.note_event(event)
             if isinstance(event, OutputPrinted):
                 output.add(event.output.text)
             elif isinstance(event, CommandEnded) and event.ended.how == "exited":

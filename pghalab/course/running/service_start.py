@@ -17,8 +17,10 @@ from typing import Final
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.patroni import SCOPE
 from pghalab.course.checks.patroni_start_order import read_start_context
+from pghalab.course.checks.stuck_programs import quote_stuck_programs
 from pghalab.course.models import Step
 from pghalab.course.running.evaluator import CONNECT_TIMEOUT_SECONDS, StepEvaluator
+from pghalab.course.running.stall import StalledError, StallWatch, end_at_stall
 from pghalab.course.running.start_order_guard import (
     ANSWER_TIMEOUT_SECONDS,
     LEADER_TIMEOUT_SECONDS,
@@ -41,7 +43,9 @@ _START_ETCD: Final = f"""if [ -d {ETCD_MEMBER_DIR} ] && ! pgrep -x etcd > /dev/n
   {_DETACHED} etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 < /dev/null &
   echo "started etcd"
 fi"""
-_START_PATRONI: Final = f"""
+# After a restart of the node, a thread of etcd can have the process id in PostgreSQL's lock files. Nodes of earlier
+# releases do not remove them when they start.
+_START_PATRONI: Final = f"""pgrep -x postgres > /dev/null || rm -f {PGDATA}/postmaster.pid /run/postgresql/.s.PGSQL.*
 {_DETACHED} patroni /pgha/config/patroni.yaml > /var/log/patroni/patroni.out 2>&1 < /dev/null &
 echo started Patroni"""
 
@@ -106,6 +110,52 @@ async def start_services(
     return True
 
 
+async def wait_until_started(evaluator: StepEvaluator, report: ReportText) -> None:
+    """Wait until each Patroni reports a running PostgreSQL; raises LabError after a stall, or if a service stops."""
+    late: list[str] = []
+    stopped_before: set[Service] = set()
+    try:
+        async with end_at_stall(evaluator):
+            while True:
+                stopped = await find_stopped_services(evaluator)
+                # A process that was just started may not be listed yet, so only a second sight counts.
+                if again := [service for service in stopped if service in stopped_before]:
+                    raise await _describe_stopped_again(evaluator, again)
+                stopped_before = set(stopped)
+                late_before = late
+                late = await _list_late_servers(evaluator)
+                if not stopped and not late:
+                    return
+                if late and late != late_before:
+                    report(f"Waiting for PostgreSQL on {join_words(late)}")
+                await asyncio.sleep(_SETTLE_SECONDS if stopped else RETRY_EVERY)
+    except StalledError as error:
+        raise LabError(error.stall.describe(f"PostgreSQL has not started on {join_words(late)}")) from error
+
+
+async def _describe_stopped_again(evaluator: StepEvaluator, services: Sequence[Service]) -> LabError:
+    async with aclosing(evaluator.new_probe()) as probe:
+        quotes = await quote_stuck_programs(probe)
+    return LabError("\n".join([f"{join_words(describe_services(services))} stopped again.", *quotes]))
+
+
+async def _list_late_servers(evaluator: StepEvaluator) -> list[str]:
+    """Return the nodes whose Patroni is running, but does not report a running PostgreSQL."""
+
+    async def is_late(node: Node) -> bool:
+        try:
+            has_patroni = any(process.name == "patroni" for process in await probe.processes(node))
+            return has_patroni and (await probe.patroni(node)).get("state") != "running"
+        except LabError:
+            # No answer does not show that it has started.
+            return True
+
+    async with aclosing(evaluator.new_probe()) as probe:
+        nodes = probe.data_nodes()
+        answers = await asyncio.gather(*map(is_late, nodes))
+    return [node.name for node, answer in zip(nodes, answers, strict=True) if answer]
+
+
 async def start_only(
     evaluator: StepEvaluator, start_order: StartOrderGuard, services: Sequence[Service], report: ReportText
 ) -> None:
@@ -129,6 +179,7 @@ async def _start_servers(
     began = time.monotonic()
     leader_deadline = Deadline(LEADER_TIMEOUT_SECONDS, speed)
     answer_deadline = Deadline(ANSWER_TIMEOUT_SECONDS, speed)
+    watch = StallWatch(evaluator)
     reported = False
     while waiting:
         names = [node.name for node in waiting]
@@ -160,6 +211,8 @@ async def _start_servers(
                 reported = True
             if time.monotonic() - began >= _SETTLE_SECONDS:
                 await _require_etcd(evaluator)
+                if (stall := await watch.check()) is not None:
+                    raise ServiceError(stall.describe(decision.reason))
             await asyncio.sleep(RETRY_EVERY)
 
 

@@ -9,7 +9,7 @@ import asyncio
 import logging
 import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
-from contextlib import aclosing
+from contextlib import aclosing, nullcontext
 from dataclasses import replace
 from functools import partial
 from itertools import chain
@@ -28,6 +28,7 @@ from pghalab.course.events import (
     RunEvent,
     StepEnded,
     StepStarted,
+    cut_expectation,
     explain,
 )
 from pghalab.course.figures import Figures, fetch_figures
@@ -49,6 +50,7 @@ from pghalab.course.running.program_exit import CHECK_EXIT_EVERY, describe_await
 from pghalab.course.running.reference_update import update_references
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.slow_machine import describe_timeout
+from pghalab.course.running.stall import Stall, StalledError, can_stall, end_at_stall, follow_until_stall
 from pghalab.course.running.start_order_guard import StartOrderGuard
 from pghalab.course.step_lookup import is_measuring_step
 from pghalab.course.steps import EVERY_NODE, ActionStep, CommandStep, CommandTarget, EditStep
@@ -205,17 +207,39 @@ class StepExecution:
             if (refusal := await self.find_refusal()) is not None:
                 yield refusal
                 return
-            for phase in (self._act(), self.run_checks()):
-                async with aclosing(phase) as events:
-                    async for event in events:
-                        yield event
-                if self.run.outcome is not None:
-                    return
+            work = self._act_and_check()
+            if self._ends_at_stall:
+                work = follow_until_stall(self._evaluator, work)
+            async with aclosing(work) as events:
+                async for event in events:
+                    yield event
+        except StalledError as error:
+            # The step can end while the stall is being detected.
+            if self.run.outcome is None:
+                yield self._end_stalled(error.stall)
         except LabError as error:
             yield self.end("failed", str(error), code="lab")
         except Exception as error:
             _log.exception("step %s", self.step.id)
             yield self.end("failed", f"internal error: {type(error).__name__}: {error}", code="fault")
+
+    @property
+    def _ends_at_stall(self) -> bool:
+        """Whether the step is a part of a preparation. The user's own step keeps its timeouts."""
+        return self._options.concurrent and can_stall(self.step)
+
+    async def _act_and_check(self) -> AsyncGenerator[RunEvent, None]:
+        for phase in (self._act(), self.run_checks()):
+            async with aclosing(phase) as events:
+                async for event in events:
+                    yield event
+            if self.run.outcome is not None:
+                return
+
+    def _end_stalled(self, stall: Stall) -> StepEnded:
+        if failed := list_failures(self.run.results, self._evaluator.links()):
+            return self.end("failed", stall.describe(cut_expectation(explain(failed[0]))), code="checks")
+        return self.end("failed", stall.describe("the step has not finished"), code="command")
 
     # May it run?
 
@@ -239,7 +263,8 @@ class StepExecution:
                 return self.end("refused", message, code=code)
         if not self.step.kind.starts_patroni_on:
             return None
-        decision = await self._start_order.wait_for_decision(self.step, self._options.without)
+        async with end_at_stall(self._evaluator) if self._ends_at_stall else nullcontext():
+            decision = await self._start_order.wait_for_decision(self.step, self._options.without)
         if decision.verdict == "start":
             return None
         code, message, first = self._start_order.describe_refusal(self.step, decision)

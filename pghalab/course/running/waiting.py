@@ -1,4 +1,4 @@
-"""Wait until a starting cluster meets a lesson's precondition, and stop early if a permanent fault is diagnosed.
+"""Wait until a starting cluster meets a lesson's precondition, stalls, or has a fault that is known to be permanent.
 
 A precondition is the state of the cluster that a lesson needs at its start. Building steps are the steps of earlier
 lessons that create this state.
@@ -23,11 +23,11 @@ from pghalab.course.models import ClusterPrecondition
 from pghalab.course.running.rejoin import rejoin_servers
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.slow_machine import SLOW_ADVICE, describe_timeout
+from pghalab.course.running.stall import Stall, StalledError, end_at_stall
 from pghalab.course.running.unstarted_services import describe_unstarted
 from pghalab.course.running.wait_notice import report_wait
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import ReportText
-from pghalab.suggested_commands import complete_commands
 
 RETRY_EVERY: Final = 1.0
 DIAGNOSE_EVERY: Final = 3.0
@@ -92,15 +92,17 @@ class UnmetPrecondition:
     """The diagnosed mistakes that waiting cannot resolve."""
     slow_limit: str = ""
     """The clause that reports the timeout, if the machine was slow."""
+    stall: Stall | None = None
 
     def describe(self) -> str:
-        """Return the error message for the user, with the causes or the next command to try."""
+        """Return the error message for the user, with the causes or the lines that the programs keep logging."""
         if self.causes:
             return f"The cluster is not ready. {describe_causes(self.causes)}"
+        if self.stall is not None:
+            return self.stall.describe(f"The cluster is not ready: {cut_expectation(self.text)}")
         if self.slow_limit:
             return f"The cluster is not ready: {self.slow_limit}; {self.text}. {SLOW_ADVICE}"
-        fix = complete_commands("Go back to the newest snapshot with `pghalab restore`, or run `pghalab doctor`.")
-        return f"The cluster is not ready: {self.text}. {fix}"
+        return f"The cluster is not ready: {self.text}."
 
 
 def describe_causes(causes: Sequence[Diagnosis]) -> str:
@@ -162,10 +164,21 @@ async def wait_for_precondition(
 ) -> UnmetPrecondition | None:
     """Poll a precondition for up to `patience` seconds. Return None once it is met, else why it is not.
 
-    The timeout is longer on a slow machine. The wait ends early if a permanent fault is diagnosed, or if a needed
-    service was never started. A server that lacks the pg_hba rule for its rewind is given a temporary one; raises
-    LabError if it does not rejoin.
+    The timeout is longer on a slow machine. The wait ends early if the cluster stalls. It ends even sooner if a
+    permanent fault is diagnosed, or if a needed service was never started. A server that lacks the pg_hba rule for its
+    rewind is given a temporary one; raises LabError if it does not rejoin.
     """
+    try:
+        async with end_at_stall(runner.evaluator):
+            return await _poll_precondition(runner, condition, patience, report)
+    except StalledError as error:
+        missing = await runner.find_missing(condition)
+        return UnmetPrecondition(missing, stall=error.stall) if missing else None
+
+
+async def _poll_precondition(
+    runner: Runner, condition: ClusterPrecondition, patience: float, report: ReportText
+) -> UnmetPrecondition | None:
     deadline = Deadline(patience, runner.lab.speed)
     stages: set[str] = set()
     diagnosed = time.monotonic()

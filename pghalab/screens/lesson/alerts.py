@@ -41,7 +41,9 @@ class AlertController(LessonController):
         ]
         notice = self._describe_notice()
         if self._is_typing:
-            first = next(filter(None, alerts), Content(""))
+            # A stalled step outranks the line about its own run.
+            urgent = alerts[-1:] if state.stall is not None else []
+            first = next(filter(None, (*urgent, *alerts)), Content(""))
             return [add_leave_key(screen, alert) for alert in (notice, first) if alert]
         offer = describe_return_key(screen, state) or offer_build(screen, state)
         return [alert for alert in (notice, *alerts, offer) if alert]
@@ -77,7 +79,8 @@ class AlertController(LessonController):
             return plain(f"✗ {str(state.lab_error).splitlines()[0]}", BAD)
         problem = describe_problem(screen, state, offers_recording=screen.console.offers_recording)
         # The repair key does not work while another command is running, which may be that very repair.
-        if problem and not self._session.task_runner.busy:
+        # It stops a step that has stalled, though.
+        if problem and (state.stall is not None or not self._session.task_runner.busy):
             return problem
         warnings = line_content(join_cells(list_warnings(state.cluster)))
         if state.leader_change and not warnings:
@@ -91,6 +94,8 @@ class AlertController(LessonController):
         the progress of the page's setup steps.
         """
         task_runner = self._session.task_runner
+        if task_runner.question:
+            return self._add_key(plain(f"! {task_runner.running} needs your confirmation", WARN), "{app.repair} asks")
         if task_runner.busy and not self._screen.shows_running_command:
             return self._add_key(plain(task_runner.activity(), WARN), "" if task_runner.stopping else _STOPS)
         if (saving := self._session.auto_snapshots.saving) is not None and not task_runner.busy:

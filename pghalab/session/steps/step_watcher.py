@@ -29,7 +29,6 @@ from pghalab.session.events import (
     ObstacleChanged,
     RunFinished,
     SessionEvent,
-    TaskStarted,
 )
 from pghalab.session.repair import find_later_build
 from pghalab.session.state import SessionState
@@ -96,8 +95,6 @@ class StepWatcher:
                 self.check_soon()
             case RunFinished() | LabCommandFinished():
                 self.check_soon()
-            case TaskStarted():
-                self._state.preparation_failures.clear()
             case ClusterUpdated(cluster, change):
                 previous = self._last_cluster
                 self._last_cluster = _summarise_cluster(cluster)
@@ -228,10 +225,8 @@ class StepWatcher:
                 # The next round asks again. Until then, the last answer for this lesson stays.
                 self._checked_lesson = ""
                 obstacle = state.obstacle if lesson.id == self._answered_lesson else ""
-            elif not obstacle:
-                state.preparation_failures.pop(lesson.id, None)
-                if needs_lab(lesson) and not has_begun(backend.runner.progress, lesson) and self._is_current():
-                    self._on_ready(step.id)
+            elif not obstacle and self._is_current() and _is_at_start(backend, lesson):
+                self._on_ready(step.id)
             self._answered_lesson = lesson.id
             lacks_image = await self._lacks_image(backend, lesson)
             if (obstacle, lacks_image) != (state.obstacle, state.lacks_image):
@@ -271,6 +266,10 @@ class StepWatcher:
             # No answer will come, and the user needs the offer of the recording.
             return explain(results[0])
         return next((explain(result) for result in results if result.known), None)
+
+
+def _is_at_start(backend: Backend, lesson: Lesson) -> bool:
+    return needs_lab(lesson) and not has_begun(backend.runner.progress, lesson)
 
 
 def _can_recheck(step: Step) -> bool:

@@ -205,6 +205,11 @@ class FakeLab:
         """Remove the containers."""
         await self._told(report, "rm", "absent")
 
+    async def remove_data(self, report: Report = report_nothing) -> None:
+        """Remove the containers and the volumes."""
+        self.created = ""
+        await self._told(report, "remove data", "absent")
+
     async def rmvolumes(self, report: Report = report_nothing) -> None:
         """Remove the volumes."""
         await self._told(report, "rmvolumes")

@@ -45,8 +45,8 @@ async def test_new_nodes_keep_all_snapshots(talk_harness, monkeypatch):
     await rehearse(talk_harness)
     async with talk(talk_harness, "build", titled=True) as tester:
         await tester.answer(PAST_BUILD, yes=True)
-        await tester.until(lambda: "rmvolumes" in talk_harness.lab.acted)
-        assert talk_harness.lab.acted[:3] == [f"snapshot {SNAPSHOT}-2", "down", "rmvolumes"]
+        await tester.until(lambda: "remove data" in talk_harness.lab.acted)
+        assert talk_harness.lab.acted[:2] == [f"snapshot {SNAPSHOT}-2", "remove data"]
 
 
 async def test_unfinished_lesson_is_put_back(talk_harness):

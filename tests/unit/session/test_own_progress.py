@@ -9,6 +9,7 @@ from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.setup_step_lesson import LESSON, play_on
 from tests.support.session.learner import learning
 from tests.support.session.setup_steps import opened
+from tests.support.waiting import until
 
 
 def list_own(state):
@@ -59,7 +60,10 @@ async def test_own_step_counts_after_a_preparation_has_repeated_it(harness):
             session.task_runner.run_step(step)
             await session.task_runner.wait()
         harness.lab.nodes["pgha2"].processes.clear()
-        await prepare(session, "solve")
+        assert session.run_prerequisites("solve")
+        await until(lambda: session.task_runner.question)
+        session.task_runner.confirm(True)
+        await session.task_runner.wait()
         assert [run.step for run in harness.runner.ran].count("start") == 2
         assert list_own(session.state) == ["choose", "start"]
 

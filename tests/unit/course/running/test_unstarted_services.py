@@ -64,7 +64,7 @@ async def test_wait_ends_at_a_server_that_nothing_has_started(runner, lab, sourc
     async with asyncio.timeout(30):
         lack = await waiting.wait_for_precondition(runner, "replicas", 3600.0, print)
     assert "Patroni is not running on pgha3, and has no data there" in lack.describe()
-    assert "pghalab doctor" in lack.describe()
+    assert lack.describe() == f"The cluster is not ready: {lack.text}."
 
 
 @pytest.mark.parametrize("state", ["running", "stopped", "silent"])
