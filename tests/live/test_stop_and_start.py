@@ -1,0 +1,99 @@
+"""The cluster comes back with its rows after every kind of stop."""
+
+import itertools
+
+import pytest
+
+from pghalab.image.node_programs.paths import PGDATA
+from tests.support.live.cluster import START_ETCD
+from tests.support.live.course_lab import wait
+
+ROUNDS = 30
+START = ("run", "--to", "hba-proof", "--no-optional")
+# A restarted node assigns process ids from 1 again. Here, the ids in the lock files belong to etcd for certain.
+REUSE_IDS = f"""thread=$(ps -L -C etcd -o tid= | tail -n 1 | tr -d ' ')
+sed "1s/.*/$thread/" /tmp/postmaster.pid > {PGDATA}/postmaster.pid
+head -n 5 {PGDATA}/postmaster.pid > /run/postgresql/.s.PGSQL.5432.lock"""
+
+
+def get_container(cluster, number):
+    return cluster.engine.client.containers.get(cluster.settings.container_names[number])
+
+
+def run_on(cluster, number, command):
+    result = get_container(cluster, number).exec_run(["bash", "-lc", command], user="postgres")
+    assert result.exit_code == 0, result.output.decode()
+    return result.output.decode().strip()
+
+
+def query(cluster, number, sql):
+    return run_on(cluster, number, f'psql -XAtqc "{sql}"')
+
+
+def find_leader(cluster):
+    (leader,) = [number for number in range(3) if query(cluster, number, "select pg_is_in_recovery()") == "f"]
+    return leader
+
+
+def add_row(cluster, rows):
+    """Insert a row, and wait until each server has `rows` rows. This proves that both replicas are streaming."""
+    query(cluster, find_leader(cluster), "insert into evenings default values")
+    for number in range(3):
+        wait(lambda number=number: query(cluster, number, "select count(*) from evenings") == str(rows), "the new row")
+
+
+def save_table(cluster):
+    # With all steps done, `run` only starts the cluster.
+    cluster.pghalab(*START)
+    query(cluster, find_leader(cluster), "create table evenings (n serial)")
+    cluster.pghalab("snapshot", "empty")
+
+
+def switch_over(cluster):
+    candidate = cluster.settings.node_names[(find_leader(cluster) + 1) % 3]
+    assert "Successfully" in run_on(cluster, 0, f"patronictl switchover --candidate {candidate} --force")
+
+
+def stop(cluster, how):
+    if how == "kill":
+        for number in range(5):
+            get_container(cluster, number).kill()
+    else:
+        cluster.pghalab("stop")
+
+
+def test_old_lock_files_do_not_keep_the_cluster_from_starting(cluster):
+    save_table(cluster)
+    # After a restore, the replicas have not followed the leader's promotion yet.
+    cluster.pghalab("restore", "empty")
+    name = run_on(cluster, 0, "etcdctl get --print-value-only /pgha/pgha_patroni_cluster/leader")
+    leader = cluster.settings.node_names.index(name)
+    run_on(cluster, leader, f"cp {PGDATA}/postmaster.pid /tmp/")
+    stop(cluster, "kill")
+    cluster.pghalab("start")
+    run_on(cluster, leader, f"test ! -e {PGDATA}/postmaster.pid")
+    # Nodes of earlier releases keep both files.
+    run_on(cluster, leader, START_ETCD)
+    wait(lambda: run_on(cluster, leader, "pgrep -x etcd || true"), "etcd")
+    run_on(cluster, leader, REUSE_IDS)
+    cluster.pghalab(*START)
+    add_row(cluster, 1)
+
+
+@pytest.mark.soak
+def test_cluster_comes_back_every_time(cluster):
+    save_table(cluster)
+    rows = 0
+    cases = itertools.cycle(itertools.product(("restore", "switchover", "nothing"), ("stop", "kill")))
+    for number, (before, how) in zip(range(1, ROUNDS + 1), cases, strict=False):
+        print(f"round {number}: {before}, then {how}", flush=True)
+        if before == "restore":
+            cluster.pghalab("restore", "empty")
+            rows = 0
+        elif before == "switchover":
+            switch_over(cluster)
+        stop(cluster, how)
+        cluster.pghalab("start")
+        cluster.pghalab(*START)
+        rows += 1
+        add_row(cluster, rows)
