@@ -41,7 +41,7 @@ from pghalab.session.events import (
     RunFinished,
     TaskStarted,
 )
-from pghalab.session.repair import find_early_build, find_obstacle, find_repair
+from pghalab.session.repair import find_dead_end, find_early_build, find_obstacle, find_ordinary_repair
 from pghalab.theme import DARK, LIGHT, PRESENTATION_THEMES
 from pghalab.widgets.keys import bindings, format_keys, key
 
@@ -256,23 +256,27 @@ class PghalabApp(PresentingApp):
         self.open_tool(DoctorScreen())
 
     def action_repair(self) -> None:
+        """Repair the lab. At a dead end, offer to start the lesson over."""
+        from pghalab.screens.repair_dialogs import ask_to_repeat, offer_way_out
+
+        dead_end = find_dead_end(self.session.state)
+        if self.session.task_runner.question:
+            ask_to_repeat(self)
+        elif dead_end is not None and dead_end.by == "start over":
+            offer = offer_way_out(self, self.last_press, dead_end, self._repair)
+            self.run_worker(offer, group="repair", exclusive=True, exit_on_error=False)
+        else:
+            self._repair()
+
+    def _repair(self) -> None:
         """Apply the repair that the lab needs now, after confirmation if it would lose data.
 
         The repair builds the nodes' image, rewinds an old leader, brings the lab into the state that the open lesson
-        needs, or starts the stopped services. If that has failed, it starts the lesson over.
+        needs, or starts the stopped services.
         """
-        from pghalab.screens.repair_dialogs import ask_to_repeat, offer_start_over
-
         state = self.session.state
-        repair = find_repair(state)
-        if self.session.task_runner.question:
-            ask_to_repeat(self)
-        elif repair is not None and repair.by == "start over" and repair.lesson is not None:
-            offer = offer_start_over(self, self.last_press, repair.lesson, repair.problem)
-            self.run_worker(offer, group="repair", exclusive=True, exit_on_error=False)
-        elif state.stall is not None:
-            self.run_worker(self._start_stalled_services(), group="repair", exclusive=True, exit_on_error=False)
-        elif (build := find_early_build(state)) is not None:
+        repair = find_ordinary_repair(state)
+        if (build := find_early_build(state)) is not None:
             self.session.task_runner.run_step(build.id)
         elif repair is not None and repair.by == "rejoin":
             question = f"{repair.problem}. A rewind drops all changes that only it has, even committed ones."
@@ -281,10 +285,6 @@ class PghalabApp(PresentingApp):
             self.prepare_lesson(state.course.lesson_of(state.shown))
         else:
             self.session.start_services()
-
-    async def _start_stalled_services(self) -> None:
-        await self.session.task_runner.stop_step()
-        self.session.start_services()
 
     def action_time(self) -> None:
         """Open the history of the cluster."""

@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from pghalab.course.models import Lesson
 from pghalab.lab.types import LabError
-from pghalab.screens.dialogs import Confirm
+from pghalab.screens.dialogs import Choose, Confirm
+from pghalab.session.repair import Repair
 from pghalab.session.start_over import plan_start_over
 
 if TYPE_CHECKING:
     from pghalab.screens.base_app import BaseApp, KeyPress
+
+_RETRY = "retry"
+_START_OVER = "start-over"
+_CHOICES = [(_RETRY, "First try a repair that keeps the data"), (_START_OVER, "Start over")]
 
 
 def ask_to_repeat(console: BaseApp) -> None:
@@ -19,19 +24,27 @@ def ask_to_repeat(console: BaseApp) -> None:
     console.push_screen(Confirm(task_runner.question, "Repeat"), lambda yes: task_runner.confirm(bool(yes)))
 
 
-async def offer_start_over(console: BaseApp, press: KeyPress, lesson: Lesson, problem: str) -> None:
-    """Show the problem and what starting over would lose, and start the lesson over if the user agrees."""
+async def offer_way_out(console: BaseApp, press: KeyPress, dead_end: Repair, retry: Callable[[], object]) -> None:
+    """Show the problem and what starting over would lose. Then start over, or call `retry`, as the user chooses."""
     session = console.session
     state = session.state
-    if state.backend is None:
+    if state.backend is None or dead_end.lesson is None:
         return
     try:
-        plan = await plan_start_over(state.backend.lab, state.course, lesson)
+        plan = await plan_start_over(state.backend.lab, state.course, dead_end.lesson)
     except LabError as error:
         state.bus.notice(str(error), "error")
         return
-    question = f"{problem}\n\nStart over? {plan.describe(state.text)}"
-    if await console.open_dialog(press, Confirm(question, "Start over", danger=True)):
-        await session.task_runner.stop_step()
-        if session.start_over(plan):
-            console.select_step(lesson.steps[0].id)
+    question = f"{dead_end.problem}\n\nStart over? {plan.describe(state.text)}"
+    if dead_end.may_retry:
+        choice = await console.open_dialog(press, Choose(question, _CHOICES))
+    else:
+        is_agreed = await console.open_dialog(press, Confirm(question, "Start over", danger=True))
+        choice = _START_OVER if is_agreed else None
+    if choice is None:
+        return
+    await session.task_runner.stop_step()
+    if choice == _RETRY:
+        retry()
+    elif session.start_over(plan):
+        console.select_step(plan.lesson.steps[0].id)

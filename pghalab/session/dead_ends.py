@@ -3,13 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 
 from pghalab.course.models import Lesson
 from pghalab.course.running import stall
 from pghalab.course.running.stall import Stall, StallWatch, can_stall
 from pghalab.lab.types import LabError
 from pghalab.session.backend import Backend
-from pghalab.session.events import ClusterUpdated, ObstacleChanged, SessionEvent, StatesChanged, TaskStarted
+from pghalab.session.events import (
+    ClusterUpdated,
+    CommandTyped,
+    ObstacleChanged,
+    SessionEvent,
+    StatesChanged,
+    TaskStarted,
+)
 from pghalab.session.live_run import LiveRun
 from pghalab.session.repair import has_cluster_problem
 from pghalab.session.state import FailedRepair, SessionState
@@ -33,10 +41,13 @@ class DeadEndWatcher:
     def note_failed_repair(self, lesson: Lesson, error: LabError, *, can_start_over: bool) -> None:
         """Remember a failed repair until the problem is gone, a step is done, or another task starts."""
         self._had_problem = has_cluster_problem(self._state)
-        self._state.failed_repair = FailedRepair(lesson, error.what, can_start_over)
+        was_slow = self._state.backend is not None and self._state.backend.lab.speed.was_slow
+        self._state.failed_repair = FailedRepair(lesson, error.what, can_start_over, may_retry=was_slow)
 
     def _on_event(self, event: SessionEvent) -> None:
         state = self._state
+        if isinstance(event, CommandTyped) and state.failed_repair is not None:
+            state.failed_repair = replace(state.failed_repair, may_retry=True)
         if not isinstance(event, (TaskStarted, StatesChanged, ClusterUpdated, ObstacleChanged)):
             return
         if state.stall is not None and self._find_open_attempt() is not self._watched:

@@ -38,12 +38,17 @@ class Repair:
     lesson has caused it, and continues with it; `start over`: replace the lab's data; `none`: nothing else is left."""
     lesson: Lesson | None = None
     """The lesson to start over."""
+    may_retry: bool = False
+    """The ordinary repair, which loses no data, is offered beside starting over."""
 
 
 def find_repair(state: SessionState) -> Repair | None:
     """Return the lab's most severe problem; None if there is none, or if finding it is the user's exercise."""
-    if (dead_end := _find_dead_end(state)) is not None:
-        return dead_end
+    return find_dead_end(state) or find_ordinary_repair(state)
+
+
+def find_ordinary_repair(state: SessionState) -> Repair | None:
+    """Return the repair like `find_repair`, but without regard to a failed repair or a stalled step."""
     is_building = _is_building(state)
     # No lesson stops the whole lab, so this gives no exercise away.
     if is_lab_stopped(state.cluster) and not is_building:
@@ -66,16 +71,16 @@ def find_repair(state: SessionState) -> Repair | None:
     return Repair(problems[0], "start" if has_stopped(state.cluster) else "doctor")
 
 
-def _find_dead_end(state: SessionState) -> Repair | None:
+def find_dead_end(state: SessionState) -> Repair | None:
     """Return the way out after a failed repair, or from a step that has stalled."""
     if (failed := state.failed_repair) is not None:
-        return Repair(failed.problem, "start over" if failed.can_start_over else "none", failed.lesson)
+        if not failed.can_start_over:
+            return Repair(failed.problem, "none")
+        return Repair(failed.problem, "start over", failed.lesson, failed.may_retry)
     if state.stall is None or not state.shown:
         return None
-    if has_stopped(state.cluster) and not state.is_disrupted:
-        return Repair(state.stall.describe(), "start")
     lesson = state.course.lesson_of(state.shown)
-    return Repair(state.stall.describe(), "start over", lesson) if needs_lab(lesson) else None
+    return Repair(state.stall.describe(), "start over", lesson, may_retry=True) if needs_lab(lesson) else None
 
 
 def has_cluster_problem(state: SessionState) -> bool:

@@ -53,6 +53,8 @@ class FailedRepair:
     problem: str
     """The reason in its first line. Further lines quote the programs, or have a fix."""
     can_start_over: bool
+    may_retry: bool = False
+    """Another attempt could succeed, because the machine was slow, or the user has typed a command since."""
 
 
 class SessionState:

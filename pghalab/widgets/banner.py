@@ -36,7 +36,7 @@ def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bo
     if state.without_engine and repair.by == "prepare":
         hint = "Press {app.repair} for its recording." if offers_recording else "Press {app.doctor} for details."
         return link_keys(node, f"! This lesson needs a container engine. {hint}", f"bold {WARN}")
-    if repair.by in ("start over", "none") or state.stall is not None:
+    if repair.by in ("start over", "none"):
         return _describe_dead_end(node, state, repair)
     keys = {
         "prepare": "Press {app.repair} to prepare this lesson.",
@@ -60,12 +60,12 @@ def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bo
 def _describe_dead_end(node: DOMNode, state: SessionState, repair: Repair) -> Content:
     """Return the banner for a failed repair or a stalled step: the problem, the programs' log lines and the way out."""
     problem, *details = repair.problem.splitlines()
-    if repair.by == "start":
-        offer = "Press {app.repair} to start what has stopped."
-    elif repair.by == "start over" and repair.lesson is not None:
-        offer = f"Press {{app.repair}} to start lesson {repair.lesson.number} over, or {{app.doctor}} for details."
-    else:
+    if repair.lesson is None:
         offer = "Press {app.doctor} for details, or {app.lab} for the output."
+    elif repair.may_retry:
+        offer = f"Press {{app.repair}} to repair the lab or to start lesson {repair.lesson.number} over."
+    else:
+        offer = f"Press {{app.repair}} to start lesson {repair.lesson.number} over, or {{app.doctor}} for details."
     if state.failed_repair is None:
         head = plain(f"! {problem}", f"bold {WARN}")
     else:

@@ -2,13 +2,15 @@
 
 import json
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.course.running.in_place_repair import asks_for_pause, find_unintended_stops, repair_in_place
 from pghalab.course.running.service_start import Service
-from pghalab.presenter import findings
+from pghalab.lab.types import LabError
+from pghalab.presenter import findings, lab_preparation
 from pghalab.presenter.lab_preparation import NOT_REPEATED
 from pghalab.presenter.warnings import PAUSED
 from tests.support.cluster import views
@@ -109,6 +111,29 @@ async def test_services_of_the_lessons_failure_stay_stopped(runner, lab, step_id
 async def test_failure_without_a_process_check_starts_nothing(runner, lab):
     del lab.nodes["pgha4"].processes["etcd"]
     assert await find_unintended_stops(runner, reach(runner, "member-disk"), has_run=True) == []
+
+
+@pytest.mark.parametrize(("step_id", "has_run"), [("failover-list", False), ("member-disk", True)])
+async def test_stopped_node_is_started_and_the_failure_stays(runner, lab, step_id, has_run):
+    del lab.nodes["pgha1"].processes["patroni"]
+    lab.nodes["pgha3"].processes.clear()
+    lab.states = {name: lab.container(name, "exited" if name == "pgha3" else "running") for name in lab.nodes}
+    runner.start_only = AsyncMock()
+    await repair_in_place(runner, reach(runner, step_id), print, has_run=has_run)
+    assert lab.acted == ["start"]
+    assert runner.start_only.await_args.args[0] == [Service("etcd", "pgha3"), Service("Patroni", "pgha3")]
+
+
+@pytest.mark.parametrize("yes", [False, True])
+async def test_failed_repair_offers_to_start_over(talk_harness, monkeypatch, yes):
+    monkeypatch.setattr(lab_preparation, "repair_in_place", AsyncMock(side_effect=LabError("No leader.")))
+    monkeypatch.setattr(lab_preparation, "can_start_over", AsyncMock(return_value=True))
+    async with talk(talk_harness, "crash") as tester:
+        await tester.go_to("kill", "ready")
+        tester.show.repair()
+        await tester.answer("The repair has failed. No leader.", yes=yes)
+        await tester.wait_for("say" if yes else "stopped", "kill")
+        assert any(act.startswith(("restore", "remove data")) for act in talk_harness.lab.acted) == yes
 
 
 async def test_pause_of_a_lesson_stays(runner, lab, sources):

@@ -1,0 +1,167 @@
+"""After a failed repair, and in a step that has stalled, the repair key starts the lesson over."""
+
+import asyncio
+
+import pytest
+
+from pghalab.course.run import Run
+from pghalab.course.running import preparation, stall
+from pghalab.lab.types import CommandResult, LabError
+from pghalab.screens.dialogs import Choose, Confirm
+from pghalab.session.events import CommandTyped
+from pghalab.session.snapshots import DISABLE_VARIABLE
+from tests.support.fake_lab.course import LESSON
+from tests.support.ui.console import Console, alerts, at_step, notified, shown, until
+
+STEP = """
+## Start etcd on {node}
+
+```yaml step
+id: {node}
+kind: command
+node: {node}
+command: start etcd
+silent: true
+checks:
+  - process: {{on: [{node}], name: etcd}}
+    within: 0.1
+```
+"""
+START_OVER = "Press B to start lesson 1 over"
+
+
+@pytest.fixture
+def console(folder, tmp_path):
+    """A lesson of two steps, of which the second one fails."""
+    lessons = tmp_path / "lessons"
+    lessons.mkdir()
+    steps = STEP.format(node="pgha1") + STEP.format(node="pgha2")
+    text = LESSON.format(id="only", steps=steps).replace("credit:", "begins_with: nodes\ncredit:")
+    (lessons / "01-only.md").write_text(text)
+    console = Console(folder, lessons=lessons)
+
+    def start(node, command):
+        console.start_etcd(node.name)
+        return [CommandResult("exited", 0, 0.1)]
+
+    console.lab.nodes["pgha1"].script = start
+    console.lab.nodes["pgha2"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
+    return console
+
+
+async def reach_second_step(console, pilot):
+    screen = await at_step(console, pilot, "pgha1")
+    await pilot.press("r")
+    await until(pilot, lambda: console.app.session.state.is_done("pgha1") and not console.app.session.task_runner.busy)
+    await pilot.press("n")
+    await until(pilot, lambda: console.app.session.state.shown == "pgha2")
+    return screen
+
+
+async def fail_repair(console, pilot):
+    await pilot.press("B")
+    await until(pilot, lambda: START_OVER in alerts(console))
+    assert "The repair has failed. This step is not done, but nothing has stopped." in alerts(console)
+
+
+async def ask(console, pilot):
+    await pilot.press("B")
+    await until(pilot, lambda: isinstance(console.app.screen, (Confirm, Choose)))
+    return shown(console)
+
+
+async def test_snapshot_is_restored_only_after_a_yes(console, monkeypatch):
+    monkeypatch.delenv(DISABLE_VARIABLE, raising=False)
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        screen = await reach_second_step(console, pilot)
+        await fail_repair(console, pilot)
+        assert "Later changes on the nodes are lost" in await ask(console, pilot)
+        await pilot.press("n")
+        await until(pilot, lambda: console.app.screen is screen)
+        assert console.lab.acted == ["snapshot before only"]
+        console.end_etcd()
+        await ask(console, pilot)
+        await pilot.press("y")
+        await until(pilot, lambda: "Start the lesson over: done" in notified(console))
+        assert console.lab.acted == ["snapshot before only", "restore before-only"]
+        assert screen.step.id == "pgha1" and not console.app.session.state.is_done("pgha1")
+        assert START_OVER not in alerts(console)
+
+
+@pytest.mark.parametrize("has_snapshot", [False, True])
+async def test_new_cluster_replaces_a_missing_or_broken_snapshot(console, monkeypatch, has_snapshot):
+    monkeypatch.setenv(DISABLE_VARIABLE, "" if has_snapshot else "1")
+    monkeypatch.setattr(preparation, "RECOVERY_SECONDS", 0.0)
+
+    async def fail(*arguments, **options):
+        raise LabError("Patroni did not become the leader.")
+
+    console.lab.restore = fail
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await reach_second_step(console, pilot)
+        await fail_repair(console, pilot)
+        assert "builds a new cluster" in await ask(console, pilot)
+        await pilot.press("y")
+        await until(pilot, lambda: "remove data" in console.lab.acted and not console.app.session.task_runner.busy)
+        # This small course cannot create nodes. The offer that has failed is not made again.
+        await until(pilot, lambda: "The repair has failed" in alerts(console))
+        assert "Press B" not in alerts(console) and "Press D" in alerts(console)
+
+
+async def test_stalled_step_keeps_running_and_shows_the_way_out(console, monkeypatch):
+    monkeypatch.delenv(DISABLE_VARIABLE, raising=False)
+    monkeypatch.setattr(stall, "SAMPLE_SECONDS", 0.01)
+    monkeypatch.setattr(stall, "QUIET_SECONDS", 0.01)
+
+    async def hang(node, command):
+        await asyncio.Event().wait()
+        yield
+
+    console.lab.nodes["pgha2"].script = hang
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await reach_second_step(console, pilot)
+        await pilot.press("r")
+        await until(pilot, lambda: "Nothing has changed" in alerts(console) and "lesson 1 over" in alerts(console))
+        assert console.app.session.task_runner.busy
+        await ask(console, pilot)
+        await pilot.press("down", "enter")
+        await until(pilot, lambda: "Start the lesson over: done" in notified(console))
+        assert "restore before-only" in console.lab.acted
+
+
+async def test_repair_is_offered_again_after_a_typed_command(console):
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await reach_second_step(console, pilot)
+        await fail_repair(console, pilot)
+        session = console.app.session
+        first_repair = session.task_runner.lab_wait
+        session.bus.publish(CommandTyped(Run("pgha2")))
+        await until(pilot, lambda: "Press B to repair the lab or to start lesson 1 over" in alerts(console))
+        await ask(console, pilot)
+        await pilot.press("enter")
+        await until(pilot, lambda: session.task_runner.lab_wait is not first_repair)
+        assert session.task_runner.lab_command == "Start the services"
+
+
+async def test_offer_ends_when_the_step_is_done(console):
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await reach_second_step(console, pilot)
+        await fail_repair(console, pilot)
+        console.start_etcd("pgha2")
+        console.app.session.step_watcher.check_soon()
+        await until(pilot, lambda: START_OVER not in alerts(console))
+
+
+@pytest.mark.parametrize("answer", ["n", "y"])
+async def test_repair_asks_before_it_repeats_a_step(console, answer):
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await reach_second_step(console, pilot)
+        session = console.app.session
+        console.end_etcd()
+        console.runner.tracker.reopen([session.state.course.step("pgha1")])
+        session.run_prerequisites("pgha2")
+        await until(pilot, lambda: isinstance(console.app.screen, Confirm))
+        assert "repeat 1 step that you have done: “Start etcd on pgha1”?" in shown(console)
+        await pilot.press(answer)
+        await until(pilot, lambda: not session.task_runner.busy)
+        assert session.state.is_done("pgha1") == (answer == "y") and session.state.failed_repair is None
