@@ -6,11 +6,16 @@ lesson's author that labels one or more checks. It is reached when they all pass
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from pghalab.course.events import CheckResult
 from pghalab.course.models import Step
 from pghalab.course.progress.step_status import StepStatus
+from pghalab.text import join_words
+
+_OPENING_WORDS = frozenset({"a", "an", "the", "no", "only", "there", "this"})
+"""The first words of a finding that get a capital. Any other may be a name, such as `etcd`, whose case matters."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +52,18 @@ def list_failures_without_goal(step: Step, status: StepStatus) -> tuple[CheckRes
     """Return the results that did not pass, of the checks that belong to no goal."""
     of_goals = {number for number, spec in enumerate(step.checks, 1) if spec.goal}
     return tuple(result for result in _list_failures(status) if result.number not in of_goals)
+
+
+def format_finding(finding: str, nodes: Sequence[str] = ()) -> str:
+    """Return a check's finding as a sentence, with the nodes on which it was made.
+
+    The expected state is left out: the goal describes it, and the finding of a wrong value includes the right one.
+    """
+    if nodes:
+        finding = f"On {join_words(nodes)}, {finding}"
+    elif finding.partition(" ")[0] in _OPENING_WORDS:
+        finding = finding[0].upper() + finding[1:]
+    return finding if finding.endswith((".", "?", "!", "…")) else f"{finding}."
 
 
 def _list_failures(status: StepStatus) -> list[CheckResult]:

@@ -84,8 +84,8 @@ async def test_reasons_appear_after_an_attempt(console):
         await until(pilot, lambda: "✗ failed" in shown(console))
         assert str(view.content).split("\n") == [
             "✗ The first member is up",
-            "  etcd is not running on pgha1; expected: running",
-            "! etcd is not running on pgha2; expected: running",
+            "  etcd is not running on pgha1.",
+            "! etcd is not running on pgha2.",
         ]
         assert shown(console).count("etcd is not running on pgha1") == 1
         assert "C: checks" in offered(console)
@@ -142,12 +142,12 @@ async def test_letter_answers_a_question_while_the_text_has_the_focus(console):
 async def test_protecting_check_appears_when_it_breaks():
     before, after = (StepStatus(results=results(False, holds, False, False)) for holds in (True, False))
     assert await draw(after, untried=True) == [f"○ {DEAD}", f"○ {LEADS}"]
-    assert await draw(before, after, untried=True) == [f"○ {DEAD}", f"○ {LEADS}", "! saw; expected: wanted"]
+    assert await draw(before, after, untried=True) == [f"○ {DEAD}", f"○ {LEADS}", "! saw."]
 
 
 async def test_protecting_check_appears_if_it_alone_keeps_the_step_open():
     status = StepStatus(results=results(True, False, True, True))
-    assert await draw(status, untried=True) == [f"✓ {DEAD}", f"✓ {LEADS}", "! saw; expected: wanted"]
+    assert await draw(status, untried=True) == [f"✓ {DEAD}", f"✓ {LEADS}", "! saw."]
 
 
 async def test_hidden_fault_is_explained_only_in_the_words_of_the_lesson():
@@ -166,3 +166,18 @@ async def test_long_advice_is_whole_and_indented():
 async def test_done_step_marks_a_goal_that_is_no_longer_true():
     status = StepStatus("done", results(True, False, False, True))
     assert await draw(status) == [f"✓ {DEAD}", f"✓ {LEADS} · has changed since"]
+
+
+@pytest.mark.parametrize(
+    ("actual", "nodes", "is_known", "message"),
+    [
+        ("/x does not exist", ["pgha2"], True, "On pgha2, /x does not exist."),
+        ("ttl is 30, not 20", ["pgha1", "pgha2"], True, "On pgha1 and pgha2, ttl is 30, not 20."),
+        ("the cluster has no leader", [None], True, "The cluster has no leader."),
+        ("etcd is not running on pgha1", ["pgha1"], True, "etcd is not running on pgha1."),
+        ("pgha1 does not answer", ["pgha1"], False, "This cannot be checked: pgha1 does not answer."),
+    ],
+)
+async def test_reason_is_a_sentence_without_the_expected_state(actual, nodes, is_known, message):
+    failures = tuple(CheckResult("x", False, actual, "exists", node, is_known, number=3) for node in nodes)
+    assert (await draw(StepStatus(results=failures)))[2:] == [f"  {message}"]

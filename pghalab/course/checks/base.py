@@ -16,6 +16,8 @@ from pghalab.lab.types import LabError, Node
 T = TypeVar("T")
 GROUPS = ("all", "data", "leader", "replicas")
 """Names of groups of nodes in the parameter `on`."""
+MAX_CONTRASTED_CHARACTERS = 70
+"""A finding leaves the expected value out if either value is longer. The list of checks still shows it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,6 +99,15 @@ async def or_error(answer: Awaitable[T]) -> T | LabError:
         return await answer
     except LabError as error:
         return error
+
+
+def contrast(actual: object, expected: object) -> str:
+    """Return a value for a finding, with the expected one if that differs and both are short: `100, not 150`."""
+    actual_text = str(actual)
+    expected_text = str(expected)
+    if actual_text == expected_text or max(len(actual_text), len(expected_text)) > MAX_CONTRASTED_CHARACTERS:
+        return actual_text
+    return f"{actual_text}, not {expected_text}"
 
 
 def describe_error(error: LabError, node: str) -> str:

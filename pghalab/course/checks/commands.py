@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, cast
 
-from pghalab.course.checks.base import FLAG, ON, TEXT, CheckContext, CheckType, Param
+from pghalab.course.checks.base import FLAG, ON, TEXT, CheckContext, CheckType, Param, contrast
 from pghalab.course.checks.output import search_text
 from pghalab.course.checks.probe import TIMEOUT_SECONDS
 from pghalab.course.checks.program_logs import format_log_excerpt
@@ -66,11 +66,11 @@ async def command(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
         printed = f"`{excerpt}`" if excerpt else "nothing"
         if prints and prints not in out:
             if detail:
-                values[node.name] = f"{detail}; expected: {one_line(prints)}"
+                values[node.name] = f"the result is {contrast(detail, one_line(prints))}"
             return False, f"the check printed {printed}, not `{one_line(prints)}`"
         if matches and not await _search_output(matches, out):
             if detail:
-                values[node.name] = f"found: {detail}"
+                values[node.name] = f"the result is {detail}"
             return False, f"the check printed {printed}"
         return True, f"printed `{excerpt}`" if excerpt else "the command succeeds"
 

@@ -20,6 +20,7 @@ from pghalab.course.checks.base import (
     CheckContext,
     CheckType,
     Param,
+    contrast,
     describe_error,
     or_error,
 )
@@ -100,7 +101,10 @@ async def _check_health(
     faults = await asyncio.gather(*(_describe_fault(ctx, endpoint) for endpoint in members))
     unhealthy = [reason for reason in faults if reason]
     healthy = len(members) - len(unhealthy)
-    finding = "; ".join([format_count(healthy, "healthy member"), *unhealthy, *missing])
+    count = f"etcd has {format_count(healthy, 'healthy member')}"
+    if healthy < expected:
+        count += f", not {expected}"
+    finding = "; ".join([count, *unhealthy, *missing])
     return CheckResult("etcd is healthy", healthy >= expected, finding, format_count(expected, "healthy member"))
 
 
@@ -114,10 +118,10 @@ async def _check_members(
         return CheckResult(check, False, _explain_no_answer(missing), expected_text)
     listed = await ctx.probe.etcd_members(ctx.probe.lab.nodes[members[0].node])
     started = [member for member in listed if member.started]
-    findings = [format_count(len(started), "started member")]
+    finding = f"etcd has {format_count(len(started), 'started member')}"
     if len(started) != expected:
-        findings += missing
-    return CheckResult(check, len(started) == expected, "; ".join(findings), expected_text)
+        finding = "; ".join([f"{finding}, not {expected}", *missing])
+    return CheckResult(check, len(started) == expected, finding, expected_text)
 
 
 async def _check_quorum_lost(
@@ -172,7 +176,7 @@ async def etcd_member(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[
             return state == "expected", f"the member on {node.name} was added but never started"
         if state == "encrypted":
             urls = sorted((*member.peer_urls, *member.client_urls))
-            return all(url.startswith("https://") for url in urls), ", ".join(urls)
+            return all(url.startswith("https://") for url in urls), f"the member's URLs are {', '.join(urls)}"
         is_running = any(process.name == "etcd" for process in await ctx.probe.processes(node))
         if state in ("stopped", "empty") and member.client_urls and not is_running:
             has_data = bool(await ctx.probe.find_existing(node, [_WAL_DIR]))
@@ -210,14 +214,14 @@ def _check_leader(members: Sequence[EtcdEndpoint], missing: list[str]) -> CheckR
     leaders = [endpoint.node for endpoint in members if endpoint.is_leader]
     terms = _get_terms(members)
     if not leaders:
-        finding = "no leader"
+        finding = "etcd has no leader"
     elif len(leaders) == 1:
         finding = f"{leaders[0]} is the leader"
     else:
         finding = f"{' and '.join(leaders)} are leaders"
     if terms:
         noun = "term" if len(terms) == 1 else "terms"
-        finding += f", {noun} {', '.join(map(str, terms))}"
+        finding += f" in {noun} {', '.join(map(str, terms))}"
     return CheckResult(check, len(leaders) == 1 and len(terms) == 1, finding, expected)
 
 
@@ -239,6 +243,10 @@ async def dcs_key(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     is_equal = "equals" not in params or value == str(params["equals"])
     ok = exists == present and is_equal and part in (value or "")
     finding = f"etcd has no key `{key}`" if value is None else f"the key `{key}` is {truncate(value, 60) or 'empty'}"
+    if exists and not is_equal:
+        finding += f", not {params['equals']}"
+    elif value is not None and part not in value:
+        finding = f"the key `{key}` does not contain {part}"
     check = f"Patroni's key `{key}` in etcd" if present else f"Patroni's key `{key}` is gone from etcd"
     return [CheckResult(check, ok, finding, expected)]
 
@@ -264,8 +272,15 @@ async def etcd_key(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
             return None
 
     answers = await asyncio.gather(*map(fetch_value, ctx.probe.lab.nodes.values()))
-    values = sorted({value or "no such key" for value in answers if value is not None})
-    finding = " and ".join(values) or "no etcd member answers"
+    values = sorted({value or "missing" for value in answers if value is not None})
+    if not values:
+        finding = "no etcd member answers"
+    elif values == ["missing"]:
+        finding = f"etcd has no key {key}"
+    elif len(values) == 1:
+        finding = f"the key {key} is {contrast(values[0], expected)}"
+    else:
+        finding = f"the members disagree on the key {key}: {' and '.join(values)}"
     ok = values == [expected] and not silent
     conclusive = not silent or bool(set(values) - {expected})
     return [CheckResult(f"the etcd key {key}", ok, "; ".join([finding, *sorted(silent)]), expected, known=conclusive)]
@@ -285,9 +300,9 @@ async def etcd_space(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[C
     view = await ctx.probe.etcd_view()
     full = "NOSPACE" in view.alarms
     if full:
-        finding = "alarm NOSPACE"
+        finding = "etcd has the alarm NOSPACE"
     elif view.alive:
-        finding = "no alarm"
+        finding = "etcd has no alarm"
     else:
         finding = "no etcd member answers"
     if params.get("full"):
@@ -299,11 +314,14 @@ async def etcd_space(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[C
         if len(sizes) != 2:
             raise LabError(f"etcd on {node.name} reports no size", kind="no-answer")
         used, limit = sizes
-        return used <= limit / 2, f"etcd uses {format_size(used)} of {format_size(limit)}"
+        finding = f"etcd uses {format_size(used)} of {format_size(limit)}"
+        if used > limit / 2:
+            return False, f"{finding}, which is more than half"
+        return True, finding
 
     expected = "at most half of the limit"
     return [
-        CheckResult("etcd accepts writes", finding == "no alarm", finding, "no alarm"),
+        CheckResult("etcd accepts writes", bool(view.alive) and not full, finding, "no alarm"),
         *await ctx.per_node("all", "etcd's database has room", expected, check_node),
     ]
 

@@ -10,7 +10,7 @@ from typing import Any
 
 from pghalab.cluster.data_dirs import PATRONI_MARKER
 from pghalab.course.checks.addresses import ExpectedAddresses
-from pghalab.course.checks.base import FLAG, ON, TEXT, TEXTS, VALUES, CheckContext, CheckType, Param
+from pghalab.course.checks.base import FLAG, ON, TEXT, TEXTS, VALUES, CheckContext, CheckType, Param, contrast
 from pghalab.course.checks.hba_rules import describe_rule_differences
 from pghalab.course.checks.node_files import parse_node_yaml
 from pghalab.course.checks.probe import LABELS, File
@@ -18,16 +18,15 @@ from pghalab.course.events import NO_EXPECTATION, CheckResult
 from pghalab.course.yaml_lines import YamlError
 from pghalab.lab.types import LabError, Node
 from pghalab.redact import Secrets, list_secrets
-from pghalab.text import join_words
 
 
 async def image(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
     """Check that the nodes' container image is built, and reports the versions of the software in it."""
     versions = await ctx.probe.image()
     if versions is None:
-        finding = "not built"
+        finding = "the image is not built"
     elif not versions:
-        finding = "built, but lists no versions"
+        finding = "the image is built, but lists no versions"
     else:
         finding = ", ".join(f"{name} {version}" for name, version in versions.items())
     return [CheckResult("the image is built", bool(versions), finding, "an image that lists its versions")]
@@ -40,7 +39,7 @@ async def containers(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[C
     async def check_node(node: Node) -> tuple[bool, str]:
         container = by_name.get(node.name)
         if container is None or container.state == "absent":
-            return False, "no container"
+            return False, f"{node.name} has no container"
         if container.state == "foreign":
             return False, f"the container {node.name} does not belong to this lab"
         if container.state != "running":
@@ -99,7 +98,7 @@ async def path(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
             return False, f"{file_path} exists"
         differences = _find_file_differences(file, params)
         if differences:
-            return False, f"{file_path} {join_words(differences)}"
+            return False, f"{file_path} {', and '.join(differences)}"
         if params.keys() <= {"on", "path", "type"}:
             return True, f"{file_path} exists"
         return True, "correct"
@@ -163,11 +162,11 @@ def _describe_expected(params: Mapping[str, Any]) -> str:
 def _find_file_differences(file: File, params: Mapping[str, Any]) -> list[str]:
     differences: list[str] = []
     if "type" in params and file.type != params["type"]:
-        differences.append(f"is a {file.type}")
+        differences.append(f"is a {file.type}, not a {params['type']}")
     if "owner" in params and file.owner != params["owner"]:
-        differences.append(f"is owned by {file.owner}")
+        differences.append(f"is owned by {contrast(file.owner, params['owner'])}")
     if "mode" in params and file.mode != str(params["mode"]).lstrip("0"):
-        differences.append(f"has mode {file.mode}")
+        differences.append(f"has mode {contrast(file.mode, params['mode'])}")
     empty = file.entries == 0 if file.type == "directory" else not file.text
     if "empty" in params and empty != params["empty"]:
         differences.append("is empty" if empty else "is not empty")
@@ -281,8 +280,8 @@ def describe_value_differences(data: Any, values: Mapping[str, Any], *, more: bo
         if isinstance(value, list) and isinstance(expected, list):
             differences.append(f"{key} {_describe_lists(value, expected, more)}")
         else:
-            differences.append(f"{key} is {format_value(value)}")
-    return ", ".join(differences)
+            differences.append(f"{key} is {contrast(format_value(value), format_value(expected))}")
+    return "; ".join(differences)
 
 
 def _is_text_list(value: Any) -> bool:
@@ -347,7 +346,7 @@ async def process(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
         if not owners:
             return not running, f"{label} is not running on {node.name}"
         if running and user and user not in owners:
-            return False, f"{label} is running as {', '.join(sorted(owners))} on {node.name}"
+            return False, f"{label} is running as {', '.join(sorted(owners))} on {node.name}, not as {user}"
         return bool(running), f"{label} is running on {node.name}"
 
     if not running:

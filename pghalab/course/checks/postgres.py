@@ -13,7 +13,7 @@ import uuid
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from pghalab.course.checks.base import COUNT, FLAG, ON, TEXT, TEXTS, CheckContext, CheckType, Param
+from pghalab.course.checks.base import COUNT, FLAG, ON, TEXT, TEXTS, CheckContext, CheckType, Param, contrast
 from pghalab.course.checks.hba_rules import admits_outsiders, expand_rules, to_cidr
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.events import CheckResult
@@ -30,6 +30,13 @@ _WRITE_MARKER = """create schema if not exists pghalab;
 create table if not exists pghalab.marker (only_row boolean primary key default true check (only_row), value text);
 insert into pghalab.marker (value) values ('{value}')
 on conflict (only_row) do update set value = excluded.value returning value"""
+_REPLICA_STATES = {
+    "startup": "starting",
+    "catchup": "catching up",
+    "backup": "taking a backup",
+    None: "in an unknown state",
+}
+"""The words for the values of `pg_stat_replication.state` that do not fit into a sentence."""
 _ARRIVAL_TIMEOUT_SECONDS = 3.0
 """The timeout for a test row to reach the replicas. The next poll of the check retries."""
 
@@ -50,7 +57,7 @@ async def setting(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     async def check_node(node: Node) -> tuple[bool, str]:
         rows = await ctx.probe.query(node, f"show {name}")
         actual = str(rows[0][0]) if rows else ""
-        return actual == value, f"{name} is {actual or 'empty'}"
+        return actual == value, f"{name} is {contrast(actual or 'empty', value or 'empty')}"
 
     return await ctx.per_node(params.get("on", "data"), f"setting {name}", value or "empty", check_node)
 
@@ -122,7 +129,10 @@ async def login(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckR
     wrong = params.get("password") == "wrong"
     password = _make_wrong_password(ctx.probe.lab) if wrong else None
     was_accepted, refusal = await ctx.probe.login(via, to, user, database, password)
-    finding = "accepted" if was_accepted else f"refused: {refusal}"
+    attempt = f"the login of {user} from {via.name}"
+    if wrong:
+        attempt += " with a wrong password"
+    finding = f"{to.name} accepted {attempt}" if was_accepted else f"{to.name} refused {attempt}: {refusal}"
     if accepted:
         expected = "accepted"
     elif message:
@@ -148,7 +158,8 @@ async def replication(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[
     leader = await ctx.probe.leader()
     rows = await ctx.probe.query(leader, "select application_name, state from pg_stat_replication")
     streaming = [str(row[0]) for row in rows if row[1] == "streaming"]
-    finding = ", ".join(f"{row[0]} {row[1] or 'in an unknown state'}" for row in rows) or "no replica is connected"
+    states = [f"{row[0]} is {_REPLICA_STATES.get(row[1], row[1])}" for row in rows]
+    finding = join_words(states) if states else "no replica is connected"
     return [
         CheckResult(
             "pg_stat_replication",
@@ -226,8 +237,11 @@ async def role(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
         if attributes is None:
             return False, f"the role {name} is missing"
         granted = dict(zip(_ATTRIBUTES, map(bool, attributes[1:]), strict=True))
-        ok = all(granted[key] == params[key] for key in granted if key in params)
-        return ok, f"{name} has " + ", ".join(key if value else f"no {key}" for key, value in granted.items())
+        wrong = [key for key in granted if key in params and granted[key] != params[key]]
+        if wrong:
+            differences = [f"{'has' if granted[key] else 'lacks'} the attribute {key.upper()}" for key in wrong]
+            return False, f"the role {name} {join_words(differences)}"
+        return True, f"{name} has " + ", ".join(key if value else f"no {key}" for key, value in granted.items())
 
     expected = ", ".join(["exists", *(key if params[key] else f"no {key}" for key in _ATTRIBUTES if key in params)])
     return await ctx.per_node(params.get("on", "data"), f"role {name}", expected, check_node)
@@ -250,7 +264,10 @@ async def relation(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
         if not exists or expected_rows is None:
             return exists, f"{name} {'exists' if exists else 'is missing'} in {database}"
         number = (await ctx.probe.query(node, f"select count(*) from {name}", database))[0][0]
-        return number == expected_rows, f"{name} has {format_count(number, 'row')}"
+        finding = f"{name} has {format_count(number, 'row')}"
+        if number != expected_rows:
+            return False, f"{finding}, not {expected_rows}"
+        return True, finding
 
     text = f"{name} exists" if expected_rows is None else format_count(expected_rows, "row")
     return await ctx.per_node(params.get("on", "data"), f"{name} in {database}", text, check_node)
@@ -306,15 +323,10 @@ async def wal_kept(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
     _, size = await find_unused_slot(ctx.probe, leader)
     expected = f"at least {min_size} MB" if max_size is None else f"at most {max_size} MB"
     ok = min_size <= size and (max_size is None or size <= max_size)
-    return [
-        CheckResult(
-            "WAL that no client reads",
-            ok,
-            f"an unused slot keeps {size} MB of WAL" if size else "no unused slot keeps WAL",
-            expected,
-            leader.name,
-        )
-    ]
+    finding = f"an unused slot keeps {size} MB of WAL" if size else "no unused slot keeps WAL"
+    if size and not ok:
+        finding += f", but should keep {expected}"
+    return [CheckResult("WAL that no client reads", ok, finding, expected, leader.name)]
 
 
 CHECKS = {

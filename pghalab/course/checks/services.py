@@ -65,7 +65,7 @@ async def service(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
             return False, await _describe_stop(ctx.probe, node, name, logs)
         oldest = max(processes, key=lambda process: process.age)
         if user and user not in {process.user for process in processes}:
-            return False, f"{label} is running as {oldest.user} on {node.name}"
+            return False, f"{label} is running as {oldest.user} on {node.name}, not as {user}"
         if oldest.age < _STARTING[name]:
             starting.add(node.name)
         if name == "etcd":

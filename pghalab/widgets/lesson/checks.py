@@ -12,10 +12,9 @@ from dataclasses import dataclass, replace
 from textual.content import Content
 
 from pghalab.course.events import CheckResult
-from pghalab.course.goals import Goal, list_failures_without_goal, list_goals
+from pghalab.course.goals import Goal, format_finding, list_failures_without_goal, list_goals
 from pghalab.course.models import Step
 from pghalab.course.progress.step_status import StepStatus
-from pghalab.course.running.failure_messages import MAX_EXPECTED_CHARACTERS
 from pghalab.text import shorten
 from pghalab.theme import BAD, OK, QUIET, WARN
 from pghalab.widgets.common import StableStatic
@@ -170,27 +169,34 @@ def _format_goal(goal: Goal, text: Callable[[str], str], *, running: bool, has_f
 
 
 def _list_reasons(failures: Sequence[CheckResult]) -> list[Content]:
-    reasons = [
-        Content("" if same[0].known else "Cannot be checked: ") + _describe_failure(same, brief=True)
-        for same in _group_alike(failures)
-    ]
+    reasons = [_describe_reason(same) for same in _group_alike(failures)]
     if len(reasons) <= MAX_REASONS:
         return reasons
     kept = reasons[: MAX_REASONS - 1]
     return [*kept, Content.styled(f"{len(reasons) - len(kept)} more findings", QUIET)]
 
 
-def _describe_failure(same: Sequence[CheckResult], *, brief: bool = False) -> Content:
-    """Return the finding that the results in `same` share, with their nodes and the expected value.
-
-    With `brief`, the expected value is left out if it or the finding is long. A custom message is never shortened.
-    """
+def _describe_reason(same: Sequence[CheckResult]) -> Content:
+    """Return the message below a goal for results that share their finding. A custom message is never shortened."""
     result = same[0]
     if result.is_reworded:
         return Content("\n").join([paragraph(result.actual), *_list_observations(same)])
+    if not result.known:
+        return plain(format_finding(f"This cannot be checked: {_name_nodes(same)}{shorten(result.actual)}"))
+    return _format_finding(same)
+
+
+def _format_finding(same: Sequence[CheckResult]) -> Content:
+    return plain(format_finding(shorten(same[0].actual), _list_unnamed_nodes(same)))
+
+
+def _describe_failure(same: Sequence[CheckResult]) -> Content:
+    """Return the entry in the list of checks for results that share their finding, with the expected value."""
+    result = same[0]
+    if result.is_reworded:
+        return _describe_reason(same)
     finding = Content.assemble((_name_nodes(same), "bold"), plain(shorten(result.actual)))
-    is_long = brief and max(len(result.actual), len(result.expected)) > MAX_EXPECTED_CHARACTERS
-    if not result.known or result.names_expectation or is_long:
+    if not result.known or result.names_expectation:
         return finding
     return Content.assemble(finding, ("; expected: ", QUIET), plain(shorten(result.expected)))
 
@@ -198,10 +204,7 @@ def _describe_failure(same: Sequence[CheckResult], *, brief: bool = False) -> Co
 def _list_observations(same: Sequence[CheckResult]) -> list[Content]:
     """Return what the checks have observed, once for all nodes on which it is the same."""
     groups = _group_alike([replace(result, actual=result.observed) for result in same if result.observed])
-    return [
-        Content.assemble((_name_nodes(group), "bold"), plain(shorten(group[0].actual)))
-        for group in groups[:MAX_OBSERVATIONS]
-    ]
+    return [_format_finding(group) for group in groups[:MAX_OBSERVATIONS]]
 
 
 def _list_custom_messages(status: StepStatus) -> list[Content]:
@@ -266,6 +269,11 @@ def _group_alike(results: Sequence[CheckResult]) -> list[list[CheckResult]]:
     return list(groups.values())
 
 
+def _list_unnamed_nodes(results: Sequence[CheckResult]) -> list[str]:
+    """Return the nodes of some results, unless the finding names them."""
+    return list(dict.fromkeys(result.node for result in results if result.node and result.node not in result.actual))
+
+
 def _name_nodes(results: Sequence[CheckResult]) -> str:
-    names = [result.node for result in results if result.node and result.node not in result.actual]
+    names = _list_unnamed_nodes(results)
     return f"{format_node_names(names)}: " if names else ""

@@ -257,7 +257,7 @@ clients-timeout: {mistake: 'timeout -v 2 psql -h {{silent_replica}}', names: has
 
 backup-archive:
   mistake: ['-p "archive', '-s "archive']
-  names: "found: /bin/true"
+  names: the result is /bin/true
   solution: patronictl edit-config --force -s archive_command=null --pg 'archive_command=pgbackrest archive-push --stanza pgha "%p"'
 backup-full: {mistake: [" --reset-repo1-host", ""], names: cannot both be configured as remote}
 backup-drop: {mistake: 'psql -h {{replica}} -c "drop table writes"', names: read-only transaction}

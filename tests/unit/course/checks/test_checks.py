@@ -32,7 +32,7 @@ def test_documentation_has_every_parameter():
 
 
 async def test_image(lab, sources):
-    assert failed(await run_check(lab, sources, "image")) == "not built"
+    assert failed(await run_check(lab, sources, "image")) == "the image is not built"
     lab.versions = {"etcd": "3.5"}
     assert failed(await run_check(lab, sources, "image")) == ""
 
@@ -51,7 +51,7 @@ async def test_containers(lab, sources):
 @pytest.mark.parametrize(
     ("container", "actual"),
     [
-        (Container("pgha2", "absent", "192.168.50.11", None), "no container"),
+        (Container("pgha2", "absent", "192.168.50.11", None), "pgha2 has no container"),
         (Container("pgha2", "foreign", "192.168.50.11", 2200), "the container pgha2 does not belong to this lab"),
         (Container("pgha2", "paused", "192.168.50.11", 2200), "pgha2 is paused"),
         (Container("pgha2", "running", "192.168.50.99", 2200), "pgha2 has the address 192.168.50.99"),
@@ -69,7 +69,7 @@ async def test_process(lab, sources):
     etcd = {"on": ["pgha1", "pgha2"], "name": "etcd", "user": "postgres"}
     lab.nodes["pgha1"].processes["etcd"] = "root"
     assert failed(await run_check(lab, sources, "process", etcd)) == (
-        "etcd is running as root on pgha1; etcd is not running on pgha2"
+        "etcd is running as root on pgha1, not as postgres; etcd is not running on pgha2"
     )
     assert failed(await run_check(lab, sources, "process", on=["pgha1"], name="etcd", running=False)) == (
         "etcd is running on pgha1"
@@ -121,8 +121,12 @@ async def test_resolves(lab, sources):
     ("answer", "params", "actual"),
     [
         ("regular file|postgres|644\n0\nname: pgha1\n", {"type": "file", "owner": "postgres", "mode": "644"}, ""),
-        ("regular file|root|600\n0\nx\n", {"owner": "postgres", "mode": "700"}, "/x is owned by root and has mode 600"),
-        ("regular file|root|600\n0\nx\n", {"type": "directory"}, "/x is a file"),
+        (
+            "regular file|root|600\n0\nx\n",
+            {"owner": "postgres", "mode": "700"},
+            "/x is owned by root, not postgres, and has mode 600, not 700",
+        ),
+        ("regular file|root|600\n0\nx\n", {"type": "directory"}, "/x is a file, not a directory"),
         ("regular file|root|600\n0\nx\n", {"contains": ["x", "y"]}, "/x does not contain `y`"),
         ("regular empty file|root|600\n0\n", {"type": "file", "empty": True}, ""),
         ("directory|postgres|700\n0\n", {"type": "directory", "empty": True, "mode": "0700"}, ""),
@@ -187,7 +191,7 @@ async def test_yaml(lab, sources):
     assert failed(await run_check(lab, sources, "yaml", on=["pgha1"], path="/x", values=good)) == ""
     bad = {"name": "pgha2", "bootstrap.dcs.wait": 1}
     assert failed(await run_check(lab, sources, "yaml", on=["pgha1"], path="/x", values=bad)) == (
-        "name is pgha1, bootstrap.dcs.wait is not set"
+        "name is pgha1, not pgha2; bootstrap.dcs.wait is not set"
     )
     other = failed(await run_check(lab, sources, "yaml", on=["pgha1"], path="/x", values={"methods": ["a", "c"]}))
     assert other == "methods lacks `c` and has the unexpected `b`"
@@ -195,9 +199,16 @@ async def test_yaml(lab, sources):
     (seen,) = await run_check(lab, sources, "yaml", on=["pgha1"], path="/x", values=either)
     assert (seen.ok, seen.expected) == (True, "name: pgha9 or pgha1, url: http://192.168.50.10:2380")
     neither = {"name": {"one_of": ["pgha8", "pgha9"]}}
-    assert failed(await run_check(lab, sources, "yaml", on=["pgha1"], path="/x", values=neither)) == "name is pgha1"
+    assert (
+        failed(await run_check(lab, sources, "yaml", on=["pgha1"], path="/x", values=neither))
+        == "name is pgha1, not pgha8 or pgha9"
+    )
     lab.nodes["pgha1"].answers["stat -L"] = "regular file|postgres|644\n0\nnodes: b=2,a=1\n"
-    for listed, actual in (("a=1,b=2", ""), ("a=1", "nodes is b=2,a=1"), ("a=1,b=2,c=3", "nodes is b=2,a=1")):
+    for listed, actual in (
+        ("a=1,b=2", ""),
+        ("a=1", "nodes is b=2,a=1, not a=1"),
+        ("a=1,b=2,c=3", "nodes is b=2,a=1, not a=1,b=2,c=3"),
+    ):
         assert (
             failed(await run_check(lab, sources, "yaml", on=["pgha1"], path="/x", values={"nodes": listed})) == actual
         )
@@ -209,7 +220,9 @@ async def test_etcd_names_a_stopped_member_once(lab, sources):
     cluster_of_three(lab, sources)
     del lab.nodes["pgha5"].processes["etcd"]
     finding = failed(await run_check(lab, sources, "etcd", members=6))
-    assert finding == "5 started members; etcd is not running on pgha5; 4 healthy members"
+    assert finding == (
+        "etcd has 5 started members, not 6; etcd is not running on pgha5; etcd has 4 healthy members, not 6"
+    )
 
 
 async def test_etcd(lab, sources):
@@ -218,25 +231,27 @@ async def test_etcd(lab, sources):
     cluster_of_three(lab, sources)
     assert failed(await run_check(lab, sources, "etcd", members=5, healthy=5)) == ""
     sources.sick = {"pgha4"}
-    assert failed(await run_check(lab, sources, "etcd", members=5)) == "4 healthy members; etcd on pgha4 cannot commit"
+    assert failed(await run_check(lab, sources, "etcd", members=5)) == (
+        "etcd has 4 healthy members, not 5; etcd on pgha4 cannot commit"
+    )
     assert failed(await run_check(lab, sources, "etcd", members=5, healthy=4)) == ""
     del lab.nodes["pgha5"].processes["etcd"]
     assert failed(await run_check(lab, sources, "etcd", members=5)) == (
-        "3 healthy members; etcd on pgha4 cannot commit; etcd is not running on pgha5"
+        "etcd has 3 healthy members, not 5; etcd on pgha4 cannot commit; etcd is not running on pgha5"
     )
     sources.sick = set()
     assert (
         failed(await run_check(lab, sources, "etcd", members=3, healthy=3))
-        == "5 started members; etcd is not running on pgha5"
+        == "etcd has 5 started members, not 3; etcd is not running on pgha5"
     )
 
 
 @pytest.mark.parametrize(
     ("leader", "second", "terms", "actual"),
     [
-        ("nobody", "", {}, f"no leader, term {TERM}"),
-        ("pgha2", "pgha4", {}, f"pgha2 and pgha4 are leaders, term {TERM}"),
-        ("pgha2", "", {"pgha3": TERM + 4}, f"pgha2 is the leader, terms {TERM}, {TERM + 4}"),
+        ("nobody", "", {}, f"etcd has no leader in term {TERM}"),
+        ("pgha2", "pgha4", {}, f"pgha2 and pgha4 are leaders in term {TERM}"),
+        ("pgha2", "", {"pgha3": TERM + 4}, f"pgha2 is the leader in terms {TERM}, {TERM + 4}"),
     ],
 )
 async def test_etcd_has_one_leader_and_one_term(lab, sources, leader, second, terms, actual):
@@ -254,12 +269,12 @@ async def test_member_of_another_cluster_is_not_counted(lab, sources):
     sources.also_leads = "pgha3"
     assert failed(await run_check(lab, sources, "etcd", healthy=4)) == ""
     assert failed(await run_check(lab, sources, "etcd", healthy=5)) == (
-        "4 healthy members; etcd on pgha2 belongs to another cluster"
+        "etcd has 4 healthy members, not 5; etcd on pgha2 belongs to another cluster"
     )
     sources.also_leads = ""
-    assert failed(await run_check(lab, sources, "etcd")) == f"no leader, term {TERM}"
+    assert failed(await run_check(lab, sources, "etcd")) == f"etcd has no leader in term {TERM}"
     sources.waiting = {"pgha5"}
-    words = "3 healthy members; etcd on pgha5 is waiting for a majority of the members"
+    words = "etcd has 3 healthy members, not 5; etcd on pgha5 is waiting for a majority of the members"
     assert words in failed(await run_check(lab, sources, "etcd", healthy=5))
 
 
@@ -267,7 +282,9 @@ async def test_dcs_key(lab, sources):
     assert failed(await run_check(lab, sources, "dcs_key", key="leader")) == "etcd is not running on any node"
     cluster_of_three(lab, sources)
     assert failed(await run_check(lab, sources, "dcs_key", key="leader", equals="pgha1")) == ""
-    assert failed(await run_check(lab, sources, "dcs_key", key="leader", equals="pgha2")) == "the key `leader` is pgha1"
+    assert failed(await run_check(lab, sources, "dcs_key", key="leader", equals="pgha2")) == (
+        "the key `leader` is pgha1, not pgha2"
+    )
     assert failed(await run_check(lab, sources, "dcs_key", key="failover")) == "etcd has no key `failover`"
     assert failed(await run_check(lab, sources, "dcs_key", key="failover", present=False)) == ""
 
@@ -349,7 +366,7 @@ async def test_config(lab, sources):
     cluster_of_three(lab, sources)
     good = {"ttl": 30, "postgresql.use_slots": True, "postgresql.pg_ident": None}
     assert failed(await run_check(lab, sources, "config", values=good)) == ""
-    assert failed(await run_check(lab, sources, "config", values={"ttl": 31})) == "ttl is 30"
+    assert failed(await run_check(lab, sources, "config", values={"ttl": 31})) == "ttl is 30, not 31"
     rules = ["local all all peer", "host all bubba all md5", "host all postgres all md5"]
     sources.dcs["config"] = json.dumps({"postgresql": {"pg_hba": rules}})
     for expected, said in (
@@ -471,7 +488,9 @@ async def test_etcd_key_is_read_from_every_running_member(lab, sources):
     sources.own["pgha1"] = {"/lesson/members": "three of five", "/other/members": "six"}
     assert failed(await run_check(lab, sources, "etcd_key", KEY)) == ""
     sources.own["pgha3"] = {"/lesson/members": "five of five"}
-    assert failed(await run_check(lab, sources, "etcd_key", KEY)) == "five of five and three of five"
+    assert failed(await run_check(lab, sources, "etcd_key", KEY)) == (
+        "the members disagree on the key /lesson/members: five of five and three of five"
+    )
     # It would let its clients wait.
     sources.waiting = {"pgha3"}
     assert failed(await run_check(lab, sources, "etcd_key", KEY)) == ""
@@ -554,11 +573,11 @@ async def test_etcd_space(lab, sources):
             "etcd_mvcc_db_total_size_in_bytes 9000000\netcd_server_quota_backend_bytes 20000000\n"
         )
     assert failed(await run_check(lab, sources, "etcd_space")) == ""
-    assert failed(await run_check(lab, sources, "etcd_space", full=True)) == "no alarm"
+    assert failed(await run_check(lab, sources, "etcd_space", full=True)) == "etcd has no alarm"
     lab.nodes["pgha4"].answers["/metrics"] = (
         "etcd_mvcc_db_total_size_in_bytes 17000000\netcd_server_quota_backend_bytes 20000000\n"
     )
-    assert failed(await run_check(lab, sources, "etcd_space")) == "etcd uses 17 MB of 20 MB", (
+    assert failed(await run_check(lab, sources, "etcd_space")) == "etcd uses 17 MB of 20 MB, which is more than half", (
         "the alarm is gone, but the database is still full"
     )
     sources.errors["pgha4"] = "memberID:1 alarm:NOSPACE"

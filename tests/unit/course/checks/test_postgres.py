@@ -18,7 +18,7 @@ async def test_setting(lab, sources):
     assert failed(await run_check(lab, sources, "setting", name="hot_standby", value=True)) == ""
     assert (
         failed(await run_check(lab, sources, "setting", name="hot_standby", value="off", on="leader"))
-        == "hot_standby is on"
+        == "hot_standby is on, not off"
     )
     assert "not a valid setting name" in failed(
         await run_check(lab, sources, "setting", name="x; drop table y", value=1)
@@ -75,12 +75,14 @@ async def test_login(lab, sources):
     refused = {**there, "accepted": False, "message": "no pg_hba.conf entry"}
     assert failed(await run_check(lab, sources, "login", refused)) == ""
     assert failed(await run_check(lab, sources, "login", {**refused, "message": "password"})).startswith(
-        "refused: FATAL"
+        "pgha2 refused the login of postgres from pgha1: FATAL"
     )
-    assert failed(await run_check(lab, sources, "login", there)).startswith("refused: FATAL")
+    assert failed(await run_check(lab, sources, "login", there)).startswith(
+        "pgha2 refused the login of postgres from pgha1: FATAL"
+    )
     sources.logins[("pgha1", "pgha2")] = (True, "")
     assert failed(await run_check(lab, sources, "login", there)) == ""
-    assert failed(await run_check(lab, sources, "login", refused)) == "accepted"
+    assert failed(await run_check(lab, sources, "login", refused)) == "pgha2 accepted the login of postgres from pgha1"
     assert "PostgreSQL is not running" in failed(await run_check(lab, sources, "login", {**there, "to": "pgha5"}))
 
 
@@ -91,7 +93,9 @@ async def test_wrong_password_is_accepted_only_by_trust(lab, sources):
     (seen,) = await run_check(lab, sources, "login", wrong)
     assert (seen.check, seen.ok) == ("pgha2 refuses postgres from pgha1 with a wrong password", True)
     sources.wrong_password = (True, "")
-    assert failed(await run_check(lab, sources, "login", wrong)) == "accepted"
+    assert failed(await run_check(lab, sources, "login", wrong)) == (
+        "pgha2 accepted the login of postgres from pgha1 with a wrong password"
+    )
 
 
 async def test_replication(lab, sources):
@@ -100,7 +104,9 @@ async def test_replication(lab, sources):
     sources.rows[("pgha1", "pg_stat_replication")] = []
     assert failed(await run_check(lab, sources, "replication", streaming=2)) == "no replica is connected"
     sources.rows[("pgha1", "pg_stat_replication")] = [("pgha2", "streaming"), ("pgha3", "catchup")]
-    assert failed(await run_check(lab, sources, "replication", streaming=2)) == "pgha2 streaming, pgha3 catchup"
+    assert failed(await run_check(lab, sources, "replication", streaming=2)) == (
+        "pgha2 is streaming and pgha3 is catching up"
+    )
     assert failed(await run_check(lab, sources, "replication", streaming=1)) == ""
 
 
@@ -142,7 +148,7 @@ async def test_database_and_role(lab, sources):
     sources.rows[("pgha1", "pg_roles")] = [("bubba", True, False, True)]
     assert failed(await run_check(lab, sources, "role", name="bubba", login=True, on="leader")) == ""
     assert failed(await run_check(lab, sources, "role", name="bubba", replication=True, on="leader")) == (
-        "bubba has login, no replication, superuser"
+        "the role bubba lacks the attribute REPLICATION"
     )
     assert failed(await run_check(lab, sources, "role", name="bubba", superuser=True, on="leader")) == ""
     (seen,) = await run_check(lab, sources, "role", name="bubba", login=False, superuser=False, on="leader")
@@ -168,7 +174,7 @@ async def test_rows_are_counted(lab, sources):
     sources.rows[("pgha1", "count(*) from orders")] = [(999,)]
     assert failed(await run_check(lab, sources, "relation", **table)) == ""
     assert failed(await run_check(lab, sources, "relation", rows=999, **table)) == ""
-    assert failed(await run_check(lab, sources, "relation", rows=1000, **table)) == "orders has 999 rows"
+    assert failed(await run_check(lab, sources, "relation", rows=1000, **table)) == "orders has 999 rows, not 1000"
     sources.rows[("pgha1", "relkind")] = []
     assert failed(await run_check(lab, sources, "relation", rows=999, **table)) == "orders is missing in postgres"
     table["name"] = "orders; drop table orders"
@@ -180,7 +186,9 @@ async def test_wal_of_unused_slots(lab, sources):
     assert failed(await run_check(lab, sources, "wal_kept", most=16)) == ""
     assert failed(await run_check(lab, sources, "wal_kept", least=48)) == "no unused slot keeps WAL"
     sources.rows[("pgha1", "not active")] = [("reports", 64), ("pgha3", 2)]
-    assert failed(await run_check(lab, sources, "wal_kept", most=16)) == "an unused slot keeps 64 MB of WAL"
+    assert failed(await run_check(lab, sources, "wal_kept", most=16)) == (
+        "an unused slot keeps 64 MB of WAL, but should keep at most 16 MB"
+    )
     assert failed(await run_check(lab, sources, "wal_kept", least=48)) == ""
 
 

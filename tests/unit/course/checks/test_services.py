@@ -18,7 +18,7 @@ async def test_answering_etcd_passes_at_any_age(lab, sources):
     lab.nodes["pgha1"].ages["etcd"] = 0
     assert await actual(lab, sources, "etcd") == (True, "etcd is running on pgha1 and answering")
     lab.nodes["pgha1"].processes["etcd"] = "root"
-    assert await actual(lab, sources, "etcd") == (False, "etcd is running as root on pgha1")
+    assert await actual(lab, sources, "etcd") == (False, "etcd is running as root on pgha1, not as postgres")
 
 
 @pytest.mark.parametrize(("age", "holds"), [(0, False), (2, False), (3, True), (90, True)])

@@ -60,7 +60,7 @@ async def test_invalid_yaml_shows_its_line_and_blames_no_value(explain_step, lab
 
 async def test_value_stands_beside_the_expected_one(explain_step, sources):
     sources.rows = {(name, "show max_connections"): [("100",)] for name in ("pgha1", "pgha2", "pgha3")}
-    assert "Observed on pgha2: max_connections is 100; expected: 150" in (await explain_step("week-replicas"))[0]
+    assert "Observed on pgha2: max_connections is 100, not 150" in (await explain_step("week-replicas"))[0]
 
 
 async def test_observation_that_repeats_the_sentence_is_left_out(explain_step):
@@ -70,7 +70,7 @@ async def test_observation_that_repeats_the_sentence_is_left_out(explain_step):
 @pytest.mark.parametrize(
     ("kind", "drill", "answer", "observed"),
     [
-        ("command", False, (0, "4MB", ""), "4MB; expected: 64MB"),
+        ("command", False, (0, "4MB", ""), "the result is 4MB, not 64MB"),
         ("command", False, (1, "", "ERROR: no table\nLINE 1: select failed from ours"), "ERROR: no table"),
         ("command", False, (2, "S+", "bash: line 1: syntax error: ours\njq: error: ours"), ""),
         ("command", False, (1, "", "error: bad password=Tr0ub4dor"), "error: bad password=(removed)"),
@@ -93,7 +93,7 @@ async def test_value_that_a_pattern_rejects_is_shown(explain_step, lab):
         return [text for text in await explain_step("backup-archive") if "Observed on pgha1" in text]
 
     (text,) = await list_observed("pgbackrest --stanza=pgha archive-push")
-    assert text.endswith("found: pgbackrest --stanza=pgha archive-push")
+    assert text.endswith("the result is pgbackrest --stanza=pgha archive-push")
     assert await list_observed("pgbackrest archive-push --stanza pgha %p") == []
 
 
