@@ -28,7 +28,7 @@ from pghalab.session.events import (
 )
 from pghalab.session.state import SessionState
 from pghalab.session.steps.fault_concealment import hide_causes, hide_story
-from pghalab.session.steps.lesson_writers import hide_other_writers
+from pghalab.session.steps.lesson_writers import hide_other_writers, mark_stopped_writers
 from pghalab.session.steps.story_visibility import is_story_secret
 
 
@@ -100,18 +100,24 @@ class ClusterWatcher:
         step = self._state.current_step
         if step:
             cluster = hide_other_writers(cluster, course, backend.runner.progress, course.step(step))
-        self._state.cluster = cluster
+        self._state.cluster = self._mark_stopped_writers(cluster)
         if not self._state.critical_problems():
             self._state.failure_step = None
         elif self._state.failure_step is None:
             self._state.failure_step = self._state.shown
+
+    def _mark_stopped_writers(self, cluster: ClusterState) -> ClusterState:
+        state = self._state
+        if not state.current_step:
+            return cluster
+        return mark_stopped_writers(cluster, state.course.lesson_of(state.current_step), state.statuses)
 
     @property
     def _is_story_secret(self) -> bool:
         return self._is_audience_asked or is_story_secret(self._state)
 
     def _update_concealment(self, event: SessionEvent) -> None:
-        """Hide or show the story at once.
+        """Hide or show the story at once, and show that a step has stopped a writer.
 
         The next poll can be seconds away, and there are no polls while a recorded session is replayed.
         """
@@ -120,7 +126,10 @@ class ClusterWatcher:
         elif not isinstance(event, (StepOpened, StatesChanged)):
             return
         state = self._state
-        if state.backend is None or self._observed is None or self._is_story_secret == state.cluster.hides_story:
+        if state.backend is None or self._observed is None:
+            return
+        has_same_writers = self._mark_stopped_writers(state.cluster).writes == state.cluster.writes
+        if has_same_writers and self._is_story_secret == state.cluster.hides_story:
             return
         self._store(state.backend, self._observed)
         state.bus.publish(ClusterUpdated(state.cluster, None))
