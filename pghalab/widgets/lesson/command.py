@@ -1,4 +1,4 @@
-"""Show a shell command with its prompt, wrapped between words and with a mark on each continuation row.
+"""Show a shell command with its prompt, wrapped between its options and with a mark on each continuation row.
 
 A placeholder such as `<old_leader>` stands for a value that is not known yet. A remark is a line of prose below the
 command.
@@ -26,6 +26,9 @@ from pghalab.theme import ACCENT, QUIET, WARN
 WRAP_MARK = "↪ "
 _WORD = re.compile(r"""(?:" "|' '|\S)+\s*|\s+""")
 """A word with the spaces after it. A quoted space is part of its word, because it is invisible at the end of a row."""
+_ARGUMENT = r"""(?:"[^"]*"|'[^']*'|\S)+\s*"""
+_PHRASE = re.compile(rf"(?:--?\w[\w-]*\s+(?![-|&;<>])|(?:\|\|?|&&|\d?>>?|<)\s+)?{_ARGUMENT}|\s+")
+"""An argument, which may be a quoted text, with the option or the shell operator before it."""
 _PART = re.compile(r"[^,/=&]+[,/=&]*\s*|[,/=&]+\s*")
 """A part of a list, a path or an address."""
 _UNKNOWN = re.compile(r"<([a-z_]+)>")
@@ -60,25 +63,24 @@ def wrap_command(line: str, width: int) -> list[str]:
     """Wrap a line into rows that concatenate to the line again. All rows but the first leave room for `WRAP_MARK`."""
     room = max(2, width - len(WRAP_MARK))
     rows = [""]
-    for word in _split_words(line, room):
+    for piece in _split_to_fit(line, room, (_PHRASE, _WORD, _PART)):
         limit = room if len(rows) > 1 else width
-        if rows[-1] and cell_len((rows[-1] + word).rstrip()) > limit:
+        if rows[-1] and cell_len((rows[-1] + piece).rstrip()) > limit:
             rows.append("")
-        rows[-1] += word
+        rows[-1] += piece
     return rows
 
 
-def _split_words(line: str, width: int) -> Iterator[str]:
-    """Yield the words with the spaces after them. Only a word that is longer than a row is split."""
-    for word in _WORD.findall(line):
-        if cell_len(word.rstrip()) <= width:
-            yield word
-            continue
-        for part in _PART.findall(word):
-            if cell_len(part.rstrip()) <= width:
-                yield part
-            else:
-                yield from chop_cells(part, width)
+def _split_to_fit(text: str, width: int, patterns: Sequence[re.Pattern[str]]) -> Iterator[str]:
+    """Yield the matches of the first pattern. One that is longer than a row is split with the next pattern."""
+    if not patterns:
+        yield from chop_cells(text, width)
+        return
+    for piece in patterns[0].findall(text):
+        if cell_len(piece.rstrip()) <= width:
+            yield piece
+        else:
+            yield from _split_to_fit(piece, width, patterns[1:])
 
 
 def _split(command: StepCommand, parts: Sequence[str] = ()) -> list[StepCommand]:

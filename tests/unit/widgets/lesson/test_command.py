@@ -19,4 +19,18 @@ def test_word_that_fits_in_a_row_is_not_split():
 
 
 def test_space_in_quotes_stays_visible():
-    assert wrap_command('cut -d " " -f 2', 9) == ["cut -d ", '" " -f ', "2"]
+    assert wrap_command('cut -d " " -f 2', 7) == ["cut -d ", '" " ', "-f 2"]
+
+
+@pytest.mark.parametrize(
+    ("width", "rows"),
+    [
+        (42, ["patronictl switchover --force ", "--candidate pgha2"]),
+        (36, ["psql -h pgha1 ", '-c "select count(*) from writes"']),
+        (35, ["grep diverged patroni.log | cat ", "| tail -n 1"]),
+        (35, ["nohup patroni patroni.yaml ", "> /var/log/patroni.log 2>&1 &"]),
+        (38, ['psql -c "select inet_server_addr(), ', 'pg_is_in_recovery()"']),
+    ],
+)
+def test_option_and_operator_stay_with_their_argument(width, rows):
+    assert wrap_command("".join(rows), width) == rows
