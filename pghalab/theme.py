@@ -1,6 +1,9 @@
 """Colours and symbols of the console.
 
 Besides the light and dark themes that this module defines, the command palette offers Textual's built-in ones.
+
+A terminal with 256 colours has many greys, but no dark or pale tints. Rich picks a grey only for a colour with less
+than 15% saturation, and turns a bluish grey into navy or teal. So backgrounds, lines and scrollbars are nearly neutral.
 """
 
 from __future__ import annotations
@@ -41,40 +44,59 @@ def line_content(cells: Line) -> Content:
     return Content.assemble(*map(cell_content, cells))
 
 
+_NEUTRAL_SHADES = {
+    "scrollbar": "#808080 60%",
+    "scrollbar-hover": "#808080",
+    "block-cursor-blurred-background": "#808080 30%",
+    "input-selection-background": "#808080 50%",
+    "screen-selection-background": "#808080 50%",
+}
+"""Replaces the shades that Textual would mix from the primary colour and the background."""
+
 DARK = Theme(
     name="pghalab-dark",
     dark=True,
     primary="#5aa2d8",
-    secondary="#7f9bb3",
+    secondary="#909aa4",
     accent="#e0b35a",
     warning="#e5a853",
     error="#e57373",
     success="#74c08a",
-    foreground="#dbe2e9",
-    background="#11161b",
-    surface="#171d24",
-    panel="#222b35",
+    foreground="#dfe2e5",
+    background="#131518",
+    surface="#1b1e22",
+    panel="#282c32",
+    variables=_NEUTRAL_SHADES,
 )
 LIGHT = Theme(
     name="pghalab-light",
     dark=False,
     primary="#1f6299",
-    secondary="#4f6b83",
+    secondary="#5d6771",
     accent="#8a5a00",
     warning="#9a5b00",
     error="#b3261e",
     success="#1e7a3c",
-    foreground="#1b232b",
-    background="#fbfcfd",
-    surface="#f2f5f8",
-    panel="#dfe6ec",
+    foreground="#202327",
+    background="#fcfcfc",
+    surface="#f4f4f4",
+    panel="#e2e4e6",
+    # Textual would darken these until 256 colours have only olive and teal for them.
+    variables={
+        **_NEUTRAL_SHADES,
+        "text-primary": "#005a8c",
+        "text-accent": "#825800",
+        "text-warning": "#9c4f00",
+        "text-error": "#9c0f0f",
+        "text-success": "#00620f",
+    },
 )
 PRESENTATION_THEMES = {
     "dark": Theme(
         name="pghalab-room-dark",
         dark=True,
         primary="#6cb8ff",
-        secondary="#b9d6ee",
+        secondary="#ced2d6",
         accent="#ffd166",
         warning="#ffb347",
         error="#ff7b7b",
@@ -83,12 +105,13 @@ PRESENTATION_THEMES = {
         background="#000000",
         surface="#0c0c0c",
         panel="#262626",
+        variables=_NEUTRAL_SHADES,
     ),
     "light": Theme(
         name="pghalab-room-light",
         dark=False,
-        primary="#003f7d",
-        secondary="#26445f",
+        primary="#00528a",
+        secondary="#3c434a",
         accent="#0b4fc4",
         warning="#8a4300",
         error="#9b0000",
@@ -99,6 +122,8 @@ PRESENTATION_THEMES = {
         panel="#e6e6e6",
         # Textual would darken these until the leader, a warning and a failure all look brown.
         variables={
+            **_NEUTRAL_SHADES,
+            "text-primary": "#00528a",
             "text-accent": "#0b4fc4",
             "text-warning": "#8a5c00",
             "text-error": "#c40000",

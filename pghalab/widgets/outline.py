@@ -23,7 +23,8 @@ class Choices(OptionList):
 
     # Textual's solid cursor leaves coloured text in the selected row unreadable.
     DEFAULT_CSS = """
-    Choices:focus > .option-list--option-highlighted { color: $foreground; background: $primary 25%; text-style: bold; }
+    Choices:focus > .option-list--option-highlighted { color: $foreground; background: $foreground 18%;
+        text-style: bold; }
     """
     BINDINGS: ClassVar[list[BindingType]] = bindings("list")
 

@@ -333,7 +333,8 @@ class BoardApp(CompanionApp):
     #lessons { height: auto; padding: 0 1; text-wrap: nowrap; }
     #problem { height: auto; max-height: 4; padding: 0 1; }
     #columns { height: 1; padding: 0 1; margin: 1 0 0 0; text-wrap: nowrap; }
-    #participants > .option-list--option-highlighted { background: $primary 30%; color: $foreground; text-style: none; }
+    #participants > .option-list--option-highlighted { background: $foreground 18%; color: $foreground;
+        text-style: none; }
     #participants { height: 1fr; padding: 0 1; background: transparent; text-wrap: nowrap; }
     #participant { height: auto; max-height: 7; padding: 0 1; border-top: solid $panel; }
     """

@@ -138,7 +138,7 @@ class ExplainedOutput(Widget):
 def _format_row(row: OutputRow) -> Content:
     if row.line < 0:
         return Content.styled(row.text, QUIET)
-    return Content.styled(row.text, "bold on $accent 25%") if row.is_marked else Content(row.text)
+    return Content.styled(row.text, "bold $text-accent on $foreground 12%") if row.is_marked else Content(row.text)
 
 
 class AudiencePage(VerticalScroll, can_focus=False):

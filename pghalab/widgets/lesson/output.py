@@ -85,7 +85,7 @@ class OutputView(ScrollView, ScrollKeys, RemeasureMixin, can_focus=True):
     OutputView { height: auto; max-height: 16; overflow: auto auto; scrollbar-size-vertical: 1;
         scrollbar-size-horizontal: 1; background: $boost; color: $foreground; padding: 0 1; }
     OutputView:focus { background-tint: $foreground 4%; }
-    OutputView > .output--marked { background: $accent 25%; text-style: bold; }
+    OutputView > .output--marked { background: $foreground 12%; color: $text-accent; text-style: bold; }
     """
     COMPONENT_CLASSES: ClassVar[set[str]] = {"output--marked"}
     ALLOW_SELECT = True
