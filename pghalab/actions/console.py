@@ -70,7 +70,7 @@ KEY_CONTEXTS: dict[str, KeyContext] = {
             Action("why", "W", "why", "Why?", in_footer=False, added=("W",)),
             Action("find", "slash", "find", "Find", in_footer=False, added=("slash",)),
             Action("look", "u,f7", "look", "Run the checks again", in_footer=False),
-            Action("checks", "C", "checks", "Show the checks behind the goals", in_footer=False, added=("C",)),
+            Action("checks", "C", "checks", "Show the checks and the run's details", in_footer=False, added=("C",)),
             Action("elsewhere", "t", "run_elsewhere", "Use the free subnet", in_footer=False),
             Action("pause", "P", "pause", "Pause the live panes", in_footer=False),
             Action("time", "m", "app.time", "Cluster history", in_footer=False),

@@ -53,7 +53,7 @@ async def test_solution_runs_after_a_question(exercise_console):
             await pilot.press(answer)
             await until(pilot, lambda: not isinstance(exercise_console.app.screen, Confirm))
             assert exercise_console.runner.ran == runs
-        await until(pilot, lambda: "✓ done · 0." in shown(exercise_console))
+        await until(pilot, lambda: "r: run again" in offered(exercise_console))
         assert SOLUTION in shown(exercise_console) and "✓ done with the solution" in shown(exercise_console)
         assert "Ours" not in shown(exercise_console), "nothing was typed"
 

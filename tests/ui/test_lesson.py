@@ -144,9 +144,11 @@ async def test_enter_walks_through_a_lesson(folder):
         await until(pilot, lambda: "○ not yet  etcd is running" in shown(console))
         assert "postgres@pgha1 $ nohup etcd" in shown(console)
         await pilot.press("enter")
-        await until(pilot, lambda: "✓ done · 0." in shown(console))
+        await until(pilot, lambda: "r: run again" in offered(console))
         assert "✓ ok  etcd is running  pgha1-3" in shown(console)
+        await pilot.press("C")
         assert f"l opens the log: {next(folder.rglob('*.log')).name}" in shown(console)
+        await pilot.press("C")
         assert screen.query_one(OutputView).text == "started"
         assert screen.query_one(".after").display and not screen.query_one(".correction").display
         await pilot.press("O")
@@ -556,7 +558,7 @@ async def test_enter_continues_after_a_click_on_run(folder):
     async with console.app.run_test(size=(120, 40)) as pilot:
         screen = await at_step(console, pilot, "second-start")
         await pilot.click("#run")
-        await until(pilot, lambda: "✓ done · 0." in shown(console))
+        await until(pilot, lambda: "r: run again" in offered(console))
         await pilot.press("enter")
         await until(pilot, lambda: screen.step.id == "second-edit")
         assert not any(node.shells for node in console.lab.nodes.values())

@@ -25,10 +25,10 @@ class DetailController(LessonController):
             self._screen.show_notice("This step has no expected output.")
 
     def toggle_checks(self) -> None:
-        """Switch between the list of all checks of the step and the list of its goals."""
+        """Switch between the step's goals, and all its checks with the details of its run."""
         self._screen.focus_manager.reveal_step()
         if self._screen.step_view.toggle_checks():
-            self._screen.show_notice("Steps now show their checks. Press {lesson.checks} to see the goals again.")
+            self._screen.show_notice("Steps now show their checks and details. Press {lesson.checks} to hide them.")
         self._screen.show_state()
 
     def toggle_why(self) -> None:

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 from textual.geometry import Size
 
+from pghalab.cluster.story.situation import is_failing
 from pghalab.course.diagrams import Diagram, find_diagrams
 from pghalab.course.goals import list_goals
 from pghalab.course.pane_mentions import find_mentioned_panes, join_page_text
@@ -74,6 +75,8 @@ class DisplayController(LessonController):
         self._is_typing: bool | None = None
         self._scroll_target: tuple[LivePane, int] | None = None
         """The pane to which the cluster's column was scrolled, and the rows that the column had."""
+        self._page_rows = 0
+        """The rows of the last page that was laid out. Without them, the shell would move twice for each new page."""
         self.size = Size(0, 0)
         """The size for which Textual lays out the screen.
 
@@ -233,9 +236,13 @@ class DisplayController(LessonController):
         screen = self._screen
         if panes.task and state.has_program and self._step.kind.exercise:
             state = replace(state, task_rows=self._count_task_rows())
-        free = count_free_rows(state)
         changes = screen.query_one(ClusterChanges)
         needs = self._measure_cluster(state, panes)
+        if panes.page:
+            self._page_rows = self._measure_page() or self._page_rows
+            page_rows = needs.title + self._page_rows + needs.story
+            state = replace(state, page_rows=page_rows, used_shell_rows=self._count_used_shell_rows(state))
+        free = count_free_rows(state)
         if panes.task:
             shell = USUAL_SHELL_ROWS - MIN_SHELL_ROWS if state.is_narrow else 0
             rows, used = self._show_compact_view(free, replace(needs, shell=shell), panes)
@@ -245,12 +252,34 @@ class DisplayController(LessonController):
         changes.set_rows(rows.changes, rows.story)
         if not state.is_narrow:
             self._scroll_to_mentioned(free)
-        screen.query_one(MapPane).set_class(rows.story > 0, "-without-story")
+        # A story that has given its rows to the page would push the members out of the cluster's column.
+        has_yielded = needs.story > 0 and self._is_story_over and state.area != "live"
+        screen.query_one(MapPane).set_class(rows.story > 0 or has_yielded, "-without-story")
         screen.query_one("#title").display = rows.title > 0
         if not panes.shell:
             screen.query_one("#areas").styles.height = "1fr"
         else:
             screen.query_one("#areas").styles.height = used if state.is_narrow else free
+
+    def _measure_page(self) -> int:
+        """Return the rows of the whole page; 0 if it is not laid out yet."""
+        parts = self._screen.step_view.displayed_children
+        return max((part.virtual_region.bottom for part in parts), default=0)
+
+    def _count_used_shell_rows(self, state: ScreenState) -> int:
+        """Return the rows in which the shell shows a running program, the step's output, or an attempt at the step."""
+        view = self._screen.step_view
+        shell = self._screen.query_one(ShellArea).shell
+        if shell is not None and not shell.is_idle:
+            return state.height
+        if view.has_typed and state.has_pending_command:
+            return max(MIN_SHELL_ROWS, view.count_shell_rows(state.width))
+        return view.count_shell_rows(state.width)
+
+    @property
+    def _is_story_over(self) -> bool:
+        """Whether the cluster has a working leader again, and the page is not the one that caused the failure."""
+        return not self._step.disrupts and not is_failing(self._screen.query_one(MapPane).cluster)
 
     def _count_task_rows(self) -> int:
         """Return the rows of an exercise's text and goals, and of the reason why one is not reached."""
@@ -260,9 +289,8 @@ class DisplayController(LessonController):
     def _allocate_page_rows(self, free: int, needs: Rows, panes: Panes) -> Rows:
         """Show the watched panes below the page, and return the number of rows that each other part gets."""
         diagram_rows = max((len(diagram.rows) for diagram in self._list_diagrams()), default=0)
-        parts = self._screen.step_view.displayed_children
         # A page that is not laid out yet may need every row.
-        page_rows = max((part.virtual_region.bottom for part in parts), default=0) or free
+        page_rows = self._measure_page() or free
         needs = replace(needs, values=page_rows)
         least = needs
         if self._list_mentioned():
@@ -274,6 +302,8 @@ class DisplayController(LessonController):
                 needs = replace(needs, values=kept_rows)
         free, needs = self._show_watched(free, needs, least, panes)
         usual_rows = min(MIN_PAGE_ROWS, page_rows, free * 2 // 3)
+        if needs.story and self._is_story_over:
+            usual_rows = min(page_rows, free - needs.title)
         return allocate_rows(free, replace(needs, values=max(usual_rows, diagram_rows)))
 
     def _list_watched(self) -> list[LivePane]:

@@ -18,7 +18,7 @@ FRAME_ROWS = 2
 MIN_SHELL_ROWS = 8
 USUAL_SHELL_ROWS = 12
 PROMPT_ROWS = 2
-"""The rows of a shell in which nothing is left to type, while the user reads the explanation."""
+"""The rows of a shell in which nothing is left to type, while the user reads the page."""
 EDITOR_ROWS = 24
 """The terminal height that editors and pagers are designed for."""
 MIN_COMPACT_VIEW_ROWS = 4
@@ -68,6 +68,10 @@ class ScreenState:
     alert_rows: int = 0
     cluster_rows: int = 0
     """The rows of the map and of the members of Patroni and etcd."""
+    page_rows: int = 0
+    """The rows of the whole page, with its title and the story."""
+    used_shell_rows: int = 0
+    """The rows of the shell that belong to the step. The shell keeps them when it loses the focus."""
     diagram_columns: int = 0
     """The width of the page's widest diagram."""
 
@@ -152,10 +156,14 @@ def count_free_rows(state: ScreenState) -> int:
         task_rows = min(state.task_rows, rows - MIN_EDITOR_ROWS)
         return min(usual, max(MIN_COMPACT_VIEW_ROWS, task_rows, rows - EDITOR_ROWS))
     is_explained = state.is_narrow and state.is_reading and not state.has_pending_command
-    rows -= SHELL_TITLE_ROWS + (PROMPT_ROWS if is_explained and not state.has_typed_output else MIN_SHELL_ROWS)
+    rows -= SHELL_TITLE_ROWS
+    free = rows - (PROMPT_ROWS if is_explained and not state.has_typed_output else MIN_SHELL_ROWS)
     if not state.is_narrow:
-        rows = min(rows, max(MIN_CLUSTER_ROWS, state.cluster_rows, state.height * 3 // 5))
-    return max(0, rows)
+        free = min(free, max(MIN_CLUSTER_ROWS, state.cluster_rows, state.height * 3 // 5))
+    # A shell with the focus keeps its size whatever the page needs, so that the prompt does not move.
+    if state.area != "shell":
+        free = max(free, min(state.page_rows, rows - PROMPT_ROWS - state.used_shell_rows))
+    return max(0, free)
 
 
 def count_spare_rows(free: int, needs: Rows) -> int:

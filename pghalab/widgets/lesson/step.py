@@ -95,7 +95,7 @@ class StepView(KeyScroll, can_focus=True):
         border-left: outer $success; padding: 0 1; display: none; }
     StepView > ConclusionView { margin: 1 0 0 0; }
     StepView > .notes { height: auto; width: 1fr; margin: 1 0 0 0; border-left: outer $accent; padding: 0 1; }
-    StepView.-typing > Collapsible.-collapsed { display: none; }
+    StepView.-typing > Collapsible.-collapsed, StepView.-brief > Collapsible.-collapsed { display: none; }
     StepView.-typing.-typed StepCard OutputView.-some,
     .-shell.-two StepView.-typed StepCard OutputView.-some,
     .-shell.-three StepView.-typed StepCard OutputView.-some { display: none; }
@@ -340,8 +340,16 @@ class StepView(KeyScroll, can_focus=True):
         # The reason for a failure is already shown below its goal. If a node cannot be checked, the run's reason adds
         # what to do.
         is_explained = self.step.has_goals and run is not None and all(result.known for result in run.results)
+        self.set_class(status.done and not self.checks_shown, "-brief")
         for card in self.query_children(StepCard):
-            card.show(run, may_run=may_run, busy=busy, status=status, hides_checks=hides_checks or is_explained)
+            card.show(
+                run,
+                may_run=may_run,
+                busy=busy,
+                status=status,
+                hides_checks=hides_checks or is_explained,
+                shows_details=self.checks_shown,
+            )
         self._show_checks()
         if self._follows_results:
             self.call_after_refresh(self._scroll_to_results)
@@ -360,7 +368,12 @@ class StepView(KeyScroll, can_focus=True):
         status = self._status or StepStatus()
         if step is None or not self.ready:
             return
-        running = run is not None and (run.active or run.awaits_effect)
+        shows_goals = step.has_goals and not self.checks_shown
+        if status.done:
+            # The goals stay reached. Only the list of checks follows a repeated run.
+            running = run is not None and run.active and not shows_goals
+        else:
+            running = run is not None and (run.active or run.awaits_effect)
         if run is not None and running:
             status = StepStatus(results=run.results)
         if self._is_checking and not status.done:
@@ -370,7 +383,6 @@ class StepView(KeyScroll, can_focus=True):
         is_explained = bool(self._error) or any(
             diagnosis.evidence for diagnosis in self.diagnoses if diagnosis.name != TYPO
         )
-        shows_goals = step.has_goals and not self.checks_shown
         for view in self.query_children(ChecksView):
             if shows_goals:
                 view.show_goals(
@@ -397,6 +409,13 @@ class StepView(KeyScroll, can_focus=True):
             if step.kind.is_setup and not step.has_goals:
                 view.display = view.display and run is not None and run.outcome == "failed"
         self._post_change()
+
+    def count_shell_rows(self, width: int) -> int:
+        """Return the rows of the step's command and output in a shell; 0 unless the page leaves that output out."""
+        if self._run is None or not self.has_class("-typed"):
+            return 0
+        lines = [*self._run.command.splitlines(), *self._run.buffer.lines]
+        return sum(max(1, math.ceil(len(line) / max(1, width))) for line in lines)
 
     def create_result(self, width: int) -> CompactResult:
         """Return the goals, the problems and the last hint for the compact step view, which is shown above a shell."""
@@ -599,7 +618,7 @@ class StepView(KeyScroll, can_focus=True):
         return self._notes_shown
 
     def toggle_checks(self) -> bool:
-        """Show the checks instead of the goals, or the goals again, in every step. Return whether checks are shown."""
+        """Show or hide the checks and the details of a finished run, in every step. Return whether they are shown."""
         self.checks_shown = not self.checks_shown
         self._show_checks()
         for view in self.query_children(ChecksView):
@@ -744,6 +763,12 @@ class StepView(KeyScroll, can_focus=True):
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
         """Update the hint about more text below."""
         super().watch_scroll_y(old_value, new_value)
+        # If the page gets more rows or its text shrinks, the view moves although the user has not scrolled.
+        self._scrolled_to = min(self._scrolled_to, self.max_scroll_y)
+        self._post_change()
+
+    def watch_virtual_size(self) -> None:
+        """Ask the screen for the rows that the page needs now."""
         self._post_change()
 
     def _post_change(self) -> None:

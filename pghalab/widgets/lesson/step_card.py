@@ -58,7 +58,10 @@ LIVE_LINES = 100
 
 
 class StepCard(Vertical):
-    """Shows a step's command with its buttons, its state and its output."""
+    """Shows a step's command with its buttons, its state and its output.
+
+    Once the step is done, the card is brief: beside the command and its output, it shows only what went wrong.
+    """
 
     DEFAULT_CSS = """
     StepCard { height: auto; width: 1fr; border-left: outer $primary; padding: 0 0 0 1; }
@@ -76,12 +79,16 @@ class StepCard(Vertical):
     StepCard .compared { height: auto; width: 1fr; display: none; }
     StepCard .log { height: auto; width: 1fr; text-style: dim; display: none; }
     StepCard .log.-some { display: block; }
-    StepCard.-typing .buttons, StepCard.-typing .log.-some { display: none; }
+    StepCard.-typing .buttons, StepCard.-typing .log.-some, StepCard.-brief .buttons { display: none; }
+    StepCard.-brief.-without-command .command { display: none; }
+    StepCard.-brief.-without-command OutputView { margin: 0; }
     """
 
     def __init__(self, card: StepCardSpec, words: OutputSearchTerms | None = None) -> None:
         """`words` select the parts of the output that the step refers to, which stay visible when it is folded."""
         super().__init__()
+        # In place of a command, such a card has a sentence that announces the run.
+        self.set_class(card.subject != "command", "-without-command")
         self.card = card
         self._words = words
         self._command = StepCommand()
@@ -91,6 +98,7 @@ class StepCard(Vertical):
         self._concealed = False
         self._hides_checks = False
         self._is_typing = False
+        self._is_brief = False
 
     def compose(self) -> ComposeResult:
         """Create the command, the buttons and the output."""
@@ -167,15 +175,25 @@ class StepCard(Vertical):
         self.query_one("#run", Button).label = label(self, "Solution" if concealed else "▶ Run", "lesson.run")
 
     def show(
-        self, run: LiveRun | None, *, may_run: bool, busy: bool, status: StepStatus, hides_checks: bool = False
+        self,
+        run: LiveRun | None,
+        *,
+        may_run: bool,
+        busy: bool,
+        status: StepStatus,
+        hides_checks: bool = False,
+        shows_details: bool = False,
     ) -> None:
         """Show the last run beside the step's current status.
 
-        `busy`: any step is running. `hides_checks`: do not quote a failed check.
+        `busy`: any step is running. `hides_checks`: do not quote a failed check. `shows_details`: the user has asked
+        for the buttons, the duration, the comparison and the log of a step that is done.
         """
         self._hides_checks = hides_checks
         running = run is not None and run.active
         self._status = status
+        self._is_brief = status.done and not running and not shows_details
+        self.set_class(self._is_brief, "-brief")
         asks = run is not None and run.waits_for_confirmation
         self.query_one("#run", Button).disabled = (busy and not asks) or not may_run
         buttons = self.query_one(".buttons")
@@ -190,15 +208,20 @@ class StepCard(Vertical):
         self.set_class(ended and status.done, "-done")
         failed = run is not None and run.outcome in ("failed", "refused") and not status.done
         self.set_class(failed, "-failed")
-        line = self.query_one(".status", StableStatic)
-        # For a command that was typed in a shell, the step's title and checks show the state. This line only adds its
-        # error.
-        line.display = run is not None and (not run.typed or bool(run.status) or not (hides_checks or status.done))
+        self.query_one(".status").display = run is not None and self._needs_status(run)
         self.query_one(TaskProgressBar).show(run.progress if run is not None and run.active else None)
         if run is None:
             return
         self._show_result(run)
         self._show_output(run)
+
+    def _needs_status(self, run: LiveRun) -> bool:
+        """Return whether the status line adds anything to the step's title and goals."""
+        if run.status:
+            return True
+        if run.typed:
+            return not self._is_brief and (self._status.done or not self._hides_checks)
+        return not self._is_brief or run.outcome != "done"
 
     def show_typing(self, is_typing: bool) -> None:
         """Hide the buttons while a shell has the focus, and add the key that leaves the shell to the hints."""
@@ -212,7 +235,7 @@ class StepCard(Vertical):
         status = self._describe_run(run)
         self.query_one(".status", StableStatic).set_text(add_leave_key(self, status) if self._is_typing else status)
         compared = self.query_one(".compared", StableStatic)
-        compared.display = run.comparison is not None
+        compared.display = run.comparison is not None and not (self._is_brief and run.comparison.fits)
         if run.comparison is not None:
             wide = "{shell.leave}, then {lesson.wide}" if self._is_typing else "{lesson.wide}"
             compared.set_text(_describe_comparison(run.comparison, format_keys(self, wide)))
@@ -255,15 +278,18 @@ class StepCard(Vertical):
                 *lines[-LIVE_LINES:],
             ]
         view.show(lines, whole=run.active)
-        log = self.query_one(".log", StableStatic)
-        log.set_class(run.log is not None and bool(lines), "-some")
         self._show_log_keys(run)
         if not view.size.width:
             # The width of a new view is known only after the layout.
             self.call_after_refresh(self._show_log_keys, run)
 
+    def on_resize(self) -> None:
+        """Update the keys below the output, because the width decides whether it is cut off."""
+        if self._run is not None:
+            self.call_after_refresh(self._show_log_keys, self._run)
+
     def _show_log_keys(self, run: LiveRun) -> None:
-        """Name the keys that show the rest of the output."""
+        """Name the keys that show the rest of the output. A brief card does that only if some of it is cut off."""
         too_wide = any(view.too_wide for view in self.query_children(OutputView))
         sideways = "{lesson.left} {lesson.right} sideways · " if too_wide else ""
         # During the run, the number would change with each update. While the line is out of view, each change makes
@@ -272,9 +298,12 @@ class StepCard(Vertical):
         lost = f"{dropped} lines in the middle not kept · " if dropped else ""
         name = run.log.name if run.log is not None else ""
         keys = link_keys(self, f"{lost}{sideways}{{lesson.wide}} shows all · {{lesson.log}} opens the log")
+        has_log = run.log is not None and run.buffer.total > 0
+        is_cut = too_wide or dropped > 0
         # The view may show another step by now, which has other parts.
         for log in self.query_children(".log").results(StableStatic):
-            log.set_text(keys + Content(f": {name}"))
+            log.set_class(has_log and (is_cut or not self._is_brief), "-some")
+            log.set_text(keys if self._is_brief else keys + Content(f": {name}"))
 
 
 def _describe_comparison(comparison: OutputComparison, wide: str) -> Content:
@@ -292,13 +321,13 @@ def _describe_comparison(comparison: OutputComparison, wide: str) -> Content:
 
 def describe_run(run: LiveRun, status: StepStatus, *, hides_checks: bool = False) -> Content:
     """Return the status of a step, with details of its last run. Only `status` decides whether it is shown as done."""
-    if run.active or run.awaits_effect:
+    if run.active or (run.awaits_effect and not status.done):
         return Content.styled(f"◐ {run.activity}", WARN)
     sign, style = state_symbol(status.state)
     words = describe_status(status)
     if run.outcome == "already" and status.done:
         return Content.styled(f"{sign} {words}; nothing was run", style)
-    if status.done and run.outcome == "done":
+    if status.done and run.outcome in (None, "done"):
         return Content.styled(f"{sign} {words} · {run.facts}", style)
     if not status.done and run.outcome == "stopped":
         line = Content.styled(f"■ stopped · {run.facts}", WARN)

@@ -249,10 +249,8 @@ def _title(screen, title):
 
 
 def _has_run(screen):
-    """Return whether the step's run has passed. A long output pushes the line with its duration off the screen."""
-    if re.search(r"✓ done · [\d.]+ s", screen):
-        return True
-    return "opens the log" in screen and "r: run again" in read_keys(screen)
+    """Return whether the step is done, and its command has ended."""
+    return "Enter: continue" in read_keys(screen)
 
 
 def _leads(screen):
