@@ -27,8 +27,11 @@ WRAP_MARK = "↪ "
 _WORD = re.compile(r"""(?:" "|' '|\S)+\s*|\s+""")
 """A word with the spaces after it. A quoted space is part of its word, because it is invisible at the end of a row."""
 _ARGUMENT = r"""(?:"[^"]*"|'[^']*'|\S)+\s*"""
-_PHRASE = re.compile(rf"(?:--?\w[\w-]*\s+(?![-|&;<>])|(?:\|\|?|&&|\d?>>?|<)\s+)?{_ARGUMENT}|\s+")
-"""An argument, which may be a quoted text, with the option or the shell operator before it."""
+_PHRASE = re.compile(rf"(?:--?\w[\w-]*\s+(?![-|&;<>])|(?:\|\|?|&&)\s+)?{_ARGUMENT}|\s+")
+"""An argument, which may be a quoted text, with the option, the pipe or the `&&` before it.
+
+A redirection is not moved to the next row with its file, because `>` would look like a prompt there.
+"""
 _PART = re.compile(r"[^,/=&]+[,/=&]*\s*|[,/=&]+\s*")
 """A part of a list, a path or an address."""
 _UNKNOWN = re.compile(r"<([a-z_]+)>")

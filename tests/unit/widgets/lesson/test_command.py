@@ -28,7 +28,7 @@ def test_space_in_quotes_stays_visible():
         (42, ["patronictl switchover --force ", "--candidate pgha2"]),
         (36, ["psql -h pgha1 ", '-c "select count(*) from writes"']),
         (35, ["grep diverged patroni.log | cat ", "| tail -n 1"]),
-        (35, ["nohup patroni patroni.yaml ", "> /var/log/patroni.log 2>&1 &"]),
+        (35, ["nohup patroni patroni.yaml > ", "/var/log/patroni.log 2>&1 &"]),
         (38, ['psql -c "select inet_server_addr(), ', 'pg_is_in_recovery()"']),
     ],
 )
