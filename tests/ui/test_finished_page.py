@@ -2,6 +2,7 @@
 
 import pytest
 
+from pghalab.cluster.models import Reading, WriterStatus
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.lab.types import CommandResult, Output
 from pghalab.widgets.story import StoryView
@@ -45,6 +46,19 @@ checks:
 ```
 
 That is why.
+
+## Close the shop
+
+```yaml step
+id: one-close
+kind: command
+node: pgha4
+command: writer stop
+checks:
+  - job: {on: [pgha4], command: writer run --name writer, running: false}
+    goal: The shop is closed
+  - output: {contains: [started]}
+```
 """
 DETAILS = ("▶ Run", "✓ done · ", "output as expected", "opens the log", "What a healthy lab prints")
 SIZE = (120, 40)
@@ -163,3 +177,15 @@ async def test_story_gives_its_rows_to_the_page_once_it_is_over(make_console):
         await until(pilot, lambda: screen.step_view.size.height > rows and not is_story_shown())
         await pilot.press("0")
         await until(pilot, is_story_shown)
+
+
+async def test_shop_is_not_down_once_a_step_has_closed_it(make_console):
+    console = make_console()
+    async with console.app.run_test(size=SIZE) as pilot:
+        await at_step(console, pilot, "one-close")
+        console.feed(*list_updates(play_failure("crash")[-1]))
+        console.feed(("writes", Reading((WriterStatus("writer", True, 1000.0, 20, silent=70.0),), None, 0.0)))
+        await until(pilot, lambda: "down 70 s" in painted(console))
+        await pilot.press("r")
+        await until(pilot, lambda: "✓ The shop is closed" in painted(console) and "down" not in painted(console))
+        assert "not using it" not in painted(console)
