@@ -19,8 +19,6 @@ from pghalab.course.progress.concealment import GetRecord, get_concealment, get_
 
 Disclosure = Literal["nothing", "errors", "values"]
 """How much of an observation may be shown. `values` includes the errors."""
-MAX_EXPECTED_CHARACTERS: Final = 70
-"""The expected value is omitted if it or the actual value is longer than this. The list of checks still shows it."""
 _SCRIPT_CHECKS: Final = ("command", "job", "output")
 """Checks whose actual and expected values describe the lesson's scripts and patterns, not the cluster."""
 _WORD: Final = re.compile(r"\w+")
@@ -65,15 +63,10 @@ class FailureMessages:
 
 
 def _describe_values(spec: CheckSpec, result: CheckResult, otherwise: str) -> str:
-    """Return the actual value beside the expected one; empty if `otherwise` already has it."""
+    """Return the finding of a check; empty if `otherwise` already has it."""
     if spec.name in _SCRIPT_CHECKS:
         return result.observed
-    if not _adds_words(result.actual, otherwise):
-        return ""
-    if result.names_expectation or max(len(result.actual), len(result.expected)) > MAX_EXPECTED_CHARACTERS:
-        return result.actual
-    subject = result.actual.partition(" ")[0]
-    return f"{result.actual}; expected: {result.expected.removeprefix(f'{subject}: ')}"
+    return result.actual if _adds_words(result.actual, otherwise) else ""
 
 
 def _adds_words(finding: str, sentence: str) -> bool:

@@ -60,7 +60,7 @@ async def test_invalid_yaml_shows_its_line_and_blames_no_value(explain_step, lab
 
 async def test_value_stands_beside_the_expected_one(explain_step, sources):
     sources.rows = {(name, "show max_connections"): [("100",)] for name in ("pgha1", "pgha2", "pgha3")}
-    assert "Observed on pgha2: max_connections is 100, not 150" in (await explain_step("week-replicas"))[0]
+    assert (await explain_step("week-replicas"))[0].endswith("Observed on pgha2: max_connections is 100, not 150")
 
 
 async def test_observation_that_repeats_the_sentence_is_left_out(explain_step):
