@@ -44,26 +44,25 @@ class Conclusion:
 
 
 def build_conclusion(
-    course: Course,
-    lesson: Lesson,
-    predictions: Iterable[EstimateOutcome],
-    failures: Iterable[MeasuredFailure],
-    is_own: Callable[[str], bool],
+    course: Course, lesson: Lesson, predictions: Iterable[EstimateOutcome], failures: Iterable[MeasuredFailure]
 ) -> Conclusion | None:
     """Return the conclusion of a lesson; None if it would be empty.
 
-    `predictions` are the numbers that the lesson asked the learner to guess, each with the measured value. `is_own`
-    returns whether the learner has done the step with a given id on a real lab; only the results of such steps are
-    listed.
+    `predictions` are the numbers that the lesson asked the learner to guess, each with the measured value. They and
+    `failures` must have only the learner's own measurements.
     """
     figures = []
     listed: set[tuple[str, str]] = set()
     for measured in failures:
         step = course.step(course.get_full_id(measured.failure.measured_by))
-        if measured.lesson is not lesson or not measured.is_measured or not is_own(step.id):
+        if measured.lesson is not lesson or not measured.is_measured:
             continue
         values = []
-        for value, unit, word in ((measured.outage, "seconds", "outage"), (measured.lost, "rows", "lost")):
+        for value, unit, word in (
+            (measured.outage, "seconds", "outage"),
+            (measured.rescued, "rows", "rescued"),
+            (measured.lost, "rows", "lost"),
+        ):
             if value is not None:
                 text = format_value(value, unit)
                 values.append(f"{text} {word}")
@@ -71,7 +70,7 @@ def build_conclusion(
         figures.append(LearnerFigure(f"{measured.failure.name}:", ", ".join(values)))
     for prediction in predictions:
         question = prediction.question
-        if prediction.measured is None or not is_own(question.measured_by):
+        if prediction.measured is None:
             continue
         text = format_value(prediction.measured, question.unit)
         if (question.measured_by, text) not in listed:

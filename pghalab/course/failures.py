@@ -24,6 +24,8 @@ LIMITS: Final = (
 # Recordings, and the journals and progress of earlier releases, have only these lines of `writer report`.
 _OUTAGE: Final = re.compile(r"longest gap +(\d{1,9}\.\d) s")
 _LOST: Final = re.compile(r"lost rows +(\d{1,9})\b")
+# A lesson's own script prints this line, so it is not among the figures that `writer report` saves.
+_RESCUED: Final = re.compile(r"rescued rows +(\d{1,9})\b")
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,6 +38,8 @@ class MeasuredFailure:
     """Seconds in which no insert was confirmed to the client."""
     lost: float | None
     """The number of rows that were confirmed to the client, but are gone."""
+    rescued: float | None = None
+    """The number of confirmed rows that would be gone, if the learner had not copied them back."""
 
     @property
     def is_measured(self) -> bool:
@@ -46,15 +50,20 @@ class MeasuredFailure:
         """Return the failure's row in the table, with one cell for each of `HEADINGS`."""
         figures = ((self.outage, "seconds"), (self.lost, "rows"))
         texts = ("not measured" if value is None else format_value(value, unit) for value, unit in figures)
-        return (self.failure.name, str(self.lesson.number), *texts, self.failure.setting)
+        name = self.failure.name
+        if self.rescued is not None:
+            name += f" ({format_value(self.rescued, 'rows')} rescued)"
+        return (name, str(self.lesson.number), *texts, self.failure.setting)
 
 
-def list_failures(course: Course, get_result: Callable[[str], tuple[Figures, str]]) -> list[MeasuredFailure]:
+def list_failures(course: Course, get_result: Callable[[str], tuple[Figures, str | None]]) -> list[MeasuredFailure]:
     """Return a course's failures with their measurements. `get_result` returns a step's saved figures and output."""
     failures = []
     for failure, step in find_measuring_steps(course).items():
-        figures = read_figures(*get_result(step.id))
-        failures.append(MeasuredFailure(failure, course.lesson_of(step.id), figures.outage, figures.lost))
+        saved, output = get_result(step.id)
+        figures = read_figures(saved, output or "")
+        rescued = _take_last(_RESCUED.findall(output or ""))
+        failures.append(MeasuredFailure(failure, course.lesson_of(step.id), figures.outage, figures.lost, rescued))
     return failures
 
 

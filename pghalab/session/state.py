@@ -31,6 +31,7 @@ from pghalab.course.progress.concealment import Concealment, get_concealment, ge
 from pghalab.course.progress.course_progress import exclude_prepared_steps, next_step
 from pghalab.course.progress.exercises import describe_effort, find_effort
 from pghalab.course.progress.lesson_progress import find_cause
+from pghalab.course.progress.own_measurements import get_own_measurement
 from pghalab.course.progress.progress import Record
 from pghalab.course.progress.step_status import StepStatuses
 from pghalab.course.steps import CommandTarget
@@ -382,22 +383,26 @@ class SessionState:
         if self.backend is None:
             return []
         runner = self.backend.runner
-        return list_predictions(lesson, runner.progress, runner.get_output)
+        return list_predictions(
+            lesson, runner.progress, lambda step: runner.progress.record(step).own_output or runner.get_output(step)
+        )
+
+    def own_predictions(self, lesson: Lesson) -> list[EstimateOutcome]:
+        """Return the user's estimates in a lesson, with only the values that the user has measured."""
+        if self.backend is None:
+            return []
+        return list_predictions(lesson, self.backend.runner.progress, lambda step: self._get_own_result(step)[1])
+
+    def _get_own_result(self, step_id: str) -> tuple[Figures, str | None]:
+        """Return the figures and the output of the user's own run of a step. A replay has no such run."""
+        if self.backend is None or self.recorded:
+            return Figures(), None
+        return get_own_measurement(self.backend.runner.progress, step_id)
 
     @property
     def failures(self) -> list[MeasuredFailure]:
-        """The failures that the course causes, with their measured outage and lost rows; none until the lab is open."""
-        if self.backend is None:
-            return []
-        runner = self.backend.runner
-
-        def get_result(step: str) -> tuple[Figures, str]:
-            if not self.is_done(step):
-                return Figures(), ""
-            record = runner.progress.record(step)
-            return Figures(record.outage, record.lost), runner.get_output(step) or ""
-
-        return list_failures(self.course, get_result)
+        """The failures that the course causes, with the figures that the user has measured."""
+        return list_failures(self.course, self._get_own_result)
 
     def find_earlier_guess(self, step: Step) -> EstimateOutcome | None:
         """Return the user's earlier estimate of the number that a question asks about; None if it has to be asked."""

@@ -19,6 +19,7 @@ from pghalab.course.checks.output import is_printed
 from pghalab.course.events import SUCCESSFUL, explain
 from pghalab.course.journal.reader import JournalEntry, StepVerdict
 from pghalab.course.models import Course, Step
+from pghalab.course.progress.own_measurements import list_experiments
 from pghalab.course.run import Run, split_command
 from pghalab.course.templating import PLACEHOLDER, LabNames, find_placeholders
 
@@ -51,6 +52,26 @@ def choose_attempts(attempts: Iterable[StepAttempt]) -> dict[str, StepAttempt]:
         return attempt.done, bool(attempt.runs or attempt.typed) and not attempt.prepares, attempt.prepares
 
     return {attempt.step: attempt for attempt in sorted(attempts, key=rank)}
+
+
+def choose_own_runs(course: Course, attempts: Iterable[StepAttempt]) -> dict[str, tuple[Run, ...]]:
+    """Return the runs with which the user last completed each step, by step id. `attempts` are oldest first.
+
+    A measuring step does not count if pghalab caused or ended the failure that it has measured.
+    """
+    experiments = list_experiments(course)
+    unattended: set[str] = set()
+    runs = {}
+    for attempt in attempts:
+        if not attempt.done or not (attempt.runs or attempt.typed):
+            continue
+        if attempt.prepares:
+            unattended.add(attempt.step)
+            continue
+        unattended.discard(attempt.step)
+        if attempt.runs and unattended.isdisjoint(experiments.get(attempt.step, ())):
+            runs[attempt.step] = attempt.runs
+    return runs
 
 
 def is_lesson_command(step: Step, names: LabNames, text: str) -> bool:

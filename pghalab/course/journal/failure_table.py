@@ -6,16 +6,16 @@ from collections.abc import Iterator
 
 from pghalab.course.failures import HEADINGS, LIMITS, MeasuredFailure, list_failures
 from pghalab.course.figures import Figures
-from pghalab.course.journal.attempts import choose_attempts
+from pghalab.course.journal.attempts import choose_own_runs
 from pghalab.course.journal.export import JournalExport
 
 
 def measure_failures(export: JournalExport) -> list[MeasuredFailure]:
-    """Return the failures that the course injects, each with the measurements of its last successful attempt."""
-    done = {step: attempt.runs for step, attempt in choose_attempts(export.attempts).items() if attempt.done}
+    """Return the failures that the course injects, each with the measurements of the user's own last attempt."""
+    own_runs = choose_own_runs(export.course, export.attempts)
 
     def get_result(step: str) -> tuple[Figures, str]:
-        runs = done.get(step, ())
+        runs = own_runs.get(step, ())
         return next((run.figures for run in reversed(runs) if run.figures), Figures()), export.join_outputs(runs)
 
     return list_failures(export.course, get_result)

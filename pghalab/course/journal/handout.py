@@ -14,7 +14,7 @@ from pghalab.course.captured_values import add_placeholder_descriptions, collect
 from pghalab.course.conclusion import build_conclusion
 from pghalab.course.estimates import EstimateOutcome, find_measurement, format_value
 from pghalab.course.failures import HEADINGS, LIMITS
-from pghalab.course.journal.attempts import StepAttempt, choose_attempts, is_lesson_command
+from pghalab.course.journal.attempts import StepAttempt, choose_attempts, choose_own_runs, is_lesson_command
 from pghalab.course.journal.export import JournalExport, format_time, shorten_output
 from pghalab.course.journal.failure_table import measure_failures
 from pghalab.course.journal.reader import GivenAnswer, GivenEstimate
@@ -93,6 +93,7 @@ class _Handout:
                     self._answers.setdefault(step.id, []).append(entry.choice)
                 case GivenEstimate():
                     self._estimates[step.id] = entry.value
+        self._own_runs = choose_own_runs(export.course, export.attempts)
         self._failures = measure_failures(export)
         self._captured = collect_values(export.course, self._find_values)
         self._values = add_placeholder_descriptions(export.course, self._captured)
@@ -155,7 +156,7 @@ class _Handout:
 
     def _render_conclusion(self, lesson: Lesson) -> Iterator[str]:
         predictions = self._list_predictions(lesson)
-        conclusion = build_conclusion(self._export.course, lesson, predictions, self._failures, self._was_done_by_user)
+        conclusion = build_conclusion(self._export.course, lesson, predictions, self._failures)
         if conclusion is None:
             return
         yield f"<aside>\n<h4>{conclusion.title}</h4>\n"
@@ -166,10 +167,6 @@ class _Handout:
         if conclusion.manual:
             yield f"<p><small>In the manual</small><br>{to_html(['a', conclusion.manual, conclusion.manual])}</p>\n"
         yield "</aside>\n"
-
-    def _was_done_by_user(self, step: str) -> bool:
-        attempt = self._attempts.get(step)
-        return attempt is not None and attempt.done and not attempt.prepares
 
     def _describe(self) -> str:
         """Return a sentence with the lab's name, the dates of the journal, and the versions of the lab's programs."""
@@ -309,9 +306,13 @@ class _Handout:
         return [self._predict(step.id, step.kind) for step in lesson.steps if isinstance(step.kind, EstimateStep)]
 
     def _predict(self, step: str, question: EstimateStep) -> EstimateOutcome:
-        """Return the user's estimate for a step, together with the value that the lab measured."""
-        measured = find_measurement(self._export.course.lesson_of(step), question, self._get_output)
+        """Return the user's estimate for a step, together with the value that the user measured."""
+        measured = find_measurement(self._export.course.lesson_of(step), question, self._get_own_output)
         return EstimateOutcome(step, question, self._estimates.get(step), measured)
+
+    def _get_own_output(self, step: str) -> str | None:
+        runs = self._own_runs.get(step)
+        return None if runs is None else self._export.join_outputs(runs)
 
     def _get_output(self, step: str) -> str | None:
         attempt = self._attempts.get(step)

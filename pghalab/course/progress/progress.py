@@ -43,6 +43,8 @@ class Record:
     """pghalab ran the step to prepare the lab, so it is not the user's work. Earlier releases did not save this."""
     was_own: bool = False
     """The user had done the step before it was reopened, so it stays their work if a preparation repeats it."""
+    ran_unattended: bool = False
+    """pghalab ran the step last, or caused the failure that the step has measured, even if the step is the user's."""
     is_due_again: bool = False
     """This is a lesson's cleanup step, and must run again, because an earlier step has changed the lab since."""
     read: bool = False
@@ -83,6 +85,10 @@ class Record:
     """The seconds of the outage that the step has measured. Earlier releases saved only the output."""
     lost: int | None = None
     """The lost rows that the step has counted."""
+    own_output: str | None = None
+    """The output of the user's own last measurement, which a later run by pghalab does not replace."""
+    own_outage: float | None = None
+    own_lost: int | None = None
 
     @property
     def is_users_work(self) -> bool:
@@ -317,7 +323,7 @@ class Progress:
         self.resets += 1
         for record in map(self.record, steps):
             record.was_own = record.is_users_work
-            record.done = record.prepared = record.is_due_again = False
+            record.done = record.prepared = record.ran_unattended = record.is_due_again = False
             record.at = 0.0
             record.exit_status = None
             record.output = None
@@ -405,6 +411,9 @@ def _parse_record(item: Any) -> Record:
         raise ValueError("`commands` has the wrong type")
     if not all(isinstance(command, str) for command in record.by_heart):
         raise ValueError("`by_heart` has the wrong type")
+    # Earlier releases did not save who had repeated a reopened step.
+    if "ran_unattended" not in item:
+        record.ran_unattended = record.done and record.was_own
     # Earlier releases: a later step has replaced the result.
     record.done = record.done or bool(item.get("replaced_by"))
     return record

@@ -18,6 +18,7 @@ from pghalab.course.progress.lesson_progress import (
     list_required_commands,
     restore_progress,
 )
+from pghalab.course.progress.own_measurements import keep_own_measurement, list_experiments
 from pghalab.course.progress.progress import CapturedValues, Progress
 from pghalab.course.progress.step_status import StepStatus, StepStatuses
 from pghalab.course.run import Run
@@ -39,6 +40,11 @@ class ProgressTracker:
         for step in course.steps:
             progress.migrate_aliases(step)
         keep_finished_lessons(progress, course)
+        self._experiments = list_experiments(course)
+        # Earlier releases kept only the result of the last run, which a repair would replace.
+        for step_id, experiment in self._experiments.items():
+            if progress.record(step_id).done and progress.record(step_id).own_output is None:
+                keep_own_measurement(progress, experiment)
         self.update_statuses()
 
     def update_statuses(self) -> None:
@@ -127,6 +133,9 @@ class ProgressTracker:
             figures = run.figures or Figures()
             record.outage = figures.outage
             record.lost = figures.lost
+            record.ran_unattended = run.step in self.preparing
+            if run.step in self._experiments:
+                keep_own_measurement(self.progress, self._experiments[run.step])
             exercise = find_exercise(self.course, self.course.step(run.step))
             if exercise is not None and not self.progress.record(exercise.id).done:
                 # The time of the exercise starts now, also if the step was done before.

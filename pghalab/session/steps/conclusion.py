@@ -1,7 +1,7 @@
 """Build the conclusion that ends a lesson, such as its rule to remember, and decide when the learner sees it.
 
 The conclusion has the lesson's main point in one sentence (the rule), the learner's measured results, and a link to the
-manual. A replay shows a recording of the course in place of a real lab.
+manual.
 """
 
 from __future__ import annotations
@@ -13,14 +13,8 @@ from pghalab.session.state import SessionState
 
 
 def read_conclusion(state: SessionState, lesson: Lesson) -> Conclusion | None:
-    """Return a lesson's conclusion with this lab's names filled in.
-
-    In a replay no step counts as done, because the recorded outages and lost rows are not the learner's.
-    """
-    states = {} if state.recorded else state.steps
-    conclusion = build_conclusion(
-        state.course, lesson, state.predictions(lesson), state.failures, lambda step: states.get(step) == "done"
-    )
+    """Return a lesson's conclusion with this lab's names filled in."""
+    conclusion = build_conclusion(state.course, lesson, state.own_predictions(lesson), state.failures)
     return None if conclusion is None else conclusion.map_text(state.text)
 
 

@@ -10,12 +10,12 @@ from pghalab.course.progress.progress import Record
 from tests.support.course.shipped import shipped_course
 
 
-def conclude(estimate_id, measured, figures_by_step, is_own=lambda _: True, **changes):
+def conclude(estimate_id, measured, figures_by_step, **changes):
     course = shipped_course()
     lesson = course.lesson_of(estimate_id)
     prediction = EstimateOutcome(estimate_id, course.step(estimate_id).kind, measured=measured)
     failures = list_failures(course, lambda step: (figures_by_step.get(step, Figures()), ""))
-    return build_conclusion(course, replace(lesson, **changes) if changes else lesson, [prediction], failures, is_own)
+    return build_conclusion(course, replace(lesson, **changes) if changes else lesson, [prediction], failures)
 
 
 def test_each_built_in_lesson_has_a_rule_and_a_link():
@@ -38,7 +38,13 @@ def test_estimate_without_a_failure_has_its_question():
 
 def test_figures_that_the_learner_has_not_measured_are_left_out():
     assert conclude("lost-estimate", None, {}).figures == ()
-    assert conclude("lost-estimate", 5, {"lost-count": Figures(27.2, 703)}, lambda _: False).figures == ()
+
+
+def test_split_brain_shows_the_rescued_orders():
+    course = shipped_course()
+    failures = list_failures(course, lambda step: (Figures(), course.step(step).expect))
+    (figure,) = build_conclusion(course, course.lesson_of("two-count"), [], failures).figures
+    assert figure.value == "427 rows rescued, 0 rows lost"
 
 
 def test_lesson_without_rule_link_and_figure_has_no_conclusion():

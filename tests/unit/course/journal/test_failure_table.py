@@ -57,6 +57,15 @@ def test_preparation_does_not_replace_own_figures(journal):
     assert read_table(journal)["The leader is cut off, then crashes"][1] == "25.4 s"
 
 
+def test_failure_that_pghalab_has_caused_is_not_measured(journal):
+    ran(journal, "failover-measure", "writer report", REPORT, prepares=True)
+    ran(journal, "lost-crash", "crash", prepares=True)
+    ran(journal, "lost-count", "writer report", REPORT)
+    table = read_table(journal)
+    assert table["The leader crashes"][1] == table["The leader is cut off, then crashes"][1] == "not measured"
+    assert "25.4 s</" not in "".join(to_handout(select(journal)))
+
+
 def test_handout_has_the_measured_failures_in_front(journal):
     ran(journal, "failover-measure", "writer report", REPORT)
     front = "".join(to_handout(select(journal))).partition('<ul class="contents">')[0]
