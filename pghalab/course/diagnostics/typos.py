@@ -10,6 +10,7 @@ from typing import Final
 
 from pghalab.course.command_lines import split_commands
 from pghalab.course.diagnostics.base import Diagnosis
+from pghalab.course.diagnostics.quoting import list_enclosing_quotes
 from pghalab.course.spelling import find_near_spelling
 from pghalab.text import clean, truncate
 
@@ -18,6 +19,8 @@ MAX_COMMAND_CHARACTERS: Final = 5000
 MAX_SHOWN_CHARACTERS: Final = 52
 """A longer line would wrap in the lesson's pane, and the marks would no longer be below their word."""
 _WORD: Final = re.compile(r"[\w-]+")
+_FLAGS: Final = re.compile(r"-[A-Za-z]+")
+_YAML_KEYWORDS: Final = ("true", "false", "on", "off", "null")
 _PREFIXES: Final = ("sudo", "nohup")
 _SIMILAR_PROGRAMS: Final = frozenset({"kill", "pkill", "grep", "pgrep", "egrep", "cp", "scp", "sh", "ssh", "ss", "su"})
 """Real programs with similar names, which must not be reported as misspellings of each other."""
@@ -56,6 +59,7 @@ def find_typo(typed: str, expected: str) -> Typo | None:
     parts = [_WORD.findall(part) for part in (*split_commands(expected), expected)]
     model = max(parts, key=lambda part: len({*part} & {*words}))
     missing = Counter(model) - Counter(words)
+    before = ""
     for line in clean(typed).expandtabs().splitlines():
         for match in _WORD.finditer(line):
             word = match[0]
@@ -63,9 +67,11 @@ def find_typo(typed: str, expected: str) -> Typo | None:
             if word in lesson_words or word in _SIMILAR_PROGRAMS or is_removal:
                 continue
             near = find_near_spelling(word, missing)
-            if near and not _is_other_case(word, near, model):
+            is_sql = "psql" in model and _is_quoted_or_input(before + line[: match.start() + 1])
+            if near and not _means_the_same(word, near, is_sql=is_sql):
                 corrected = [near if other == word else other for other in words]
                 return Typo(line, match.start(), word, near) if _resembles(corrected, model) else None
+        before += f"{line}\n"
     return None
 
 
@@ -87,15 +93,16 @@ def find_uncorrected_typo(commands: Sequence[str], expected: str) -> tuple[int, 
     return None
 
 
-def _is_other_case(word: str, near: str, model: Sequence[str]) -> bool:
-    """Return whether two words differ only in a letter case that SQL or YAML ignores."""
-    is_ignored = ("psql" in model and near != "psql" and near.isidentifier()) or near in (
-        "true",
-        "false",
-        "on",
-        "off",
-        "null",
-    )
+def _is_quoted_or_input(start: str) -> bool:
+    """Return whether the start of a command ends in quotes, or in the lines of a here-document."""
+    return bool(list_enclosing_quotes(start)[-1]) or "\n" in start.partition("<<")[2]
+
+
+def _means_the_same(word: str, near: str, *, is_sql: bool) -> bool:
+    """Return whether two words differ only in the order of flags, or in a letter case that SQL or YAML ignores."""
+    if _FLAGS.fullmatch(word) and _FLAGS.fullmatch(near):
+        return set(word) == set(near)
+    is_ignored = (is_sql and near.isidentifier()) or near in _YAML_KEYWORDS
     return is_ignored and word.lower() == near.lower()
 
 

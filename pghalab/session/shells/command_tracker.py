@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pghalab.course.diagnostics import Diagnosis
+from pghalab.course.diagnostics.quoting import find_wrong_quotes
 from pghalab.course.diagnostics.typed_commands import find_in_output, get_node_role
 from pghalab.course.diagnostics.typos import find_uncorrected_typo
 from pghalab.course.events import ChecksEvaluated, CommandEnded, CommandStarted
@@ -435,7 +436,10 @@ class CommandTracker:
         redact = state.backend.runner.journal.secrets.redact
         target = commands[-1].step_target or state.get_target(step)
         expected = redact(step.kind.to_shell_command(target.command))
-        found = find_uncorrected_typo([redact(command.command) for command in commands], expected)
+        typed = [redact(command.command) for command in commands]
+        if (wrong_quotes := find_wrong_quotes(typed, expected, commands[-1].node)) is not None:
+            return (wrong_quotes,)
+        found = find_uncorrected_typo(typed, expected)
         if found is None:
             return ()
         index, typo = found

@@ -15,9 +15,10 @@ _KEEPS_ENVIRONMENT = re.compile(r"sudo (?:.* )?-E\b")
 def needs_root_environment(step: Step) -> bool:
     """Return whether a step needs the variable NODELIST, which only root's login shell has.
 
-    Such a step has `nodelist-lost` in `diagnoses`, its list of the common mistakes to check for if it fails.
+    Such a step uses the variable in its command. If a script reads it, the step has `nodelist-lost` in `diagnoses`, its
+    list of the common mistakes to check for if it fails.
     """
-    return "nodelist-lost" in step.diagnoses
+    return "$NODELIST" in step.kind.target.command or "nodelist-lost" in step.diagnoses
 
 
 def has_variables(state: SessionState, shell: Shell, step: Step) -> bool:

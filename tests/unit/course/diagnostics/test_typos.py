@@ -37,6 +37,7 @@ def test_long_line_is_cut_around_the_word():
         ("patronictl edit-config --pg shared_buffers=160MB", "160MB", "160mb"),
         ("cat > file <<END\n  option httpchk\nEND", "httpchk", "httpckh"),
         ("sudo systemctl start patroni", "sudo", "sduo"),
+        ("psql -U postgres -c 'select 1'", "postgres", "Postgres"),
     ],
 )
 def test_misspelt_word_is_found(command, right, wrong):
@@ -55,6 +56,8 @@ def test_misspelt_word_is_found(command, right, wrong):
         ("kill -9 123", "pkill -9 patroni"),
         ("sudo systemctl restart patroni", "sudo systemctl start patroni"),
         ('psql -c "SELECT 1"', 'psql -c "select 1"'),
+        ("psql <<END\nSELECT 1;\nEND", "psql <<END\nselect 1;\nEND"),
+        ("psql -tAc 'select 1'", "psql -Atc 'select 1'"),
         ("", SETTING),
         ("ls", ""),
     ],
