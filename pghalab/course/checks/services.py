@@ -66,6 +66,11 @@ async def service(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
         oldest = max(processes, key=lambda process: process.age)
         if user and user not in {process.user for process in processes}:
             return False, f"{label} is running as {oldest.user} on {node.name}, not as {user}"
+        if await _is_ssh_command(ctx.probe, node, oldest):
+            return False, (
+                f"{label} on {node.name} is attached to your `ssh`, so it would stop with it. "
+                f"Stop it with `ssh {node.name} pkill -x {name}`, and start it again with `>` and `&` inside the quotes"
+            )
         if oldest.age < _STARTING[name]:
             starting.add(node.name)
         if name == "etcd":
@@ -77,6 +82,12 @@ async def service(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     expected = f"running as {user} for several seconds" if user else "running for several seconds"
     results = await ctx.per_node(params.get("on"), f"{label} is running", expected, check_node)
     return [replace(result, begins=not result.ok and result.node in starting) for result in results]
+
+
+async def _is_ssh_command(probe: ClusterProbe, node: Node, process: Process) -> bool:
+    """Return whether a process is the command of an SSH session, instead of running in the background."""
+    parent = await probe.read(node, f"cat /proc/$(ps -o ppid= -p {process.pid} | tr -d ' ')/comm 2> /dev/null || true")
+    return parent.startswith("sshd")
 
 
 def _check_age(name: str, node: Node, process: Process, detail: str, seconds: int = 0) -> tuple[bool, str]:

@@ -21,6 +21,13 @@ async def test_answering_etcd_passes_at_any_age(lab, sources):
     assert await actual(lab, sources, "etcd") == (False, "etcd is running as root on pgha1, not as postgres")
 
 
+async def test_service_that_is_the_command_of_an_ssh_session_fails(lab, sources):
+    cluster_of_three(lab, sources)
+    lab.nodes["pgha1"].answers["ps -o ppid="] = "sshd-session\n"
+    ok, words = await actual(lab, sources, "etcd")
+    assert not ok and words.startswith("etcd on pgha1 is attached to your `ssh`")
+
+
 @pytest.mark.parametrize(("age", "holds"), [(0, False), (2, False), (3, True), (90, True)])
 async def test_silent_etcd_passes_after_some_seconds(lab, sources, age, holds):
     cluster_of_three(lab, sources)
