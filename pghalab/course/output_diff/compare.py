@@ -242,9 +242,8 @@ class _Comparer:
     # Comparison
 
     def _compare_pair(self, expected: OutputLine, printed: OutputLine) -> DiffRow:
-        row = DiffRow(
-            expected.text, printed.text, "same", table=expected.table, about=expected.name or expected.section
-        )
+        # A note explains what was printed, and the expected line may be about another node.
+        row = DiffRow(expected.text, printed.text, "same", table=expected.table, about=printed.name or printed.section)
         expected_text = normalize_spacing(expected.text)
         printed_text = normalize_spacing(printed.text)
         if expected_text == printed_text:

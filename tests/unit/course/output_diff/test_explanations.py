@@ -14,7 +14,7 @@ from pghalab.course.running.run_options import RunOptions
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandResult, Output
 from pghalab.widgets.lesson.output import LEGEND, MIN_SIDE_BY_SIDE_COLUMNS, format_comparison
-from tests.support.course.expected_outputs import STATUS, node
+from tests.support.course.expected_outputs import STATUS, STEPS, node
 from tests.support.course.expected_outputs import node as health
 from tests.support.fake_lab.course import write_course
 from tests.support.session.lifecycle import opened
@@ -251,3 +251,11 @@ def test_page_has_every_line(width):
     for line in STATUS.split("\n")[1:]:
         assert line.strip("+-") in found
     assert found.endswith("… 600 more lines were not compared …")
+
+
+def test_note_names_the_member_of_the_printed_row():
+    step = STEPS["two-list"]
+    printed = step.expect.replace("pgha2", "pgha1").replace("pgha3", "pgha2").replace("streaming", "stopped  ")
+    notes = [row.note for row in compare_step(step, printed, LabNames()).rows]
+    assert "PostgreSQL on pgha1 is not running" in notes
+    assert not any("pgha2" in note for note in notes)
