@@ -8,7 +8,6 @@ A rewind that would drop a committed transaction needs the user's consent.
 
 from __future__ import annotations
 
-import logging
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing
@@ -30,8 +29,6 @@ from pghalab.lab.speed import Deadline
 from pghalab.lab.types import LabError, Node, ReportText
 from pghalab.suggested_commands import complete_commands
 from pghalab.text import join_words
-
-_log = logging.getLogger(__name__)
 
 MAX_START_SECONDS: Final = 45.0
 """The timeout for a newly started Patroni to finish crash recovery and try to follow the leader."""
@@ -115,8 +112,14 @@ async def rejoin_servers(
         with report_wait(report, f"Waiting for the rewind of {names}"):
             await _wait_for_rewinds(evaluator, lockout)
     finally:
-        await _reload_rules(leader)
-    report(f"Rewound {names}, now streaming from {leader.name}. The pg_hba rules are as before.")
+        problem = await _reload_rules(leader)
+        if problem:
+            report(
+                f"The temporary pg_hba rule may still be in force, because {leader.name} did not reload: {problem}. "
+                f"To drop the rule, run this as postgres there: {_RELOAD}"
+            )
+    rules = "" if problem else " The pg_hba rules are as before."
+    report(f"Rewound {names}, now streaming from {leader.name}.{rules}")
     return True
 
 
@@ -133,7 +136,8 @@ async def _require_no_commits(evaluator: StepEvaluator, lockout: RewindLockout) 
                 loss = f"{server.name} has {commits} committed {'transaction' if commits == 1 else 'transactions'}"
             raise LabError(
                 f"{loss} that {lockout.leader.name} never got, which a rewind would drop. Nothing was changed.",
-                fix="To keep a copy, run `pghalab snapshot`. To rewind it, press `B` in the console.",
+                # Only a named snapshot is never pruned.
+                fix="To keep a copy, run `pghalab snapshot before-rewind`. To rewind it, press `B` in the console.",
             )
 
 
@@ -185,12 +189,15 @@ def _describe_failure(problem: str) -> LabError:
     return LabError(problem, fix=complete_commands(fix))
 
 
-async def _reload_rules(leader: Node) -> None:
-    """Reload pg_hba.conf on the leader, which drops the temporary rule. If it is down, its next start does that."""
+async def _reload_rules(leader: Node) -> str:
+    """Reload pg_hba.conf on the leader, which drops the temporary rule. Return why that failed; empty if it worked."""
     try:
-        await leader.run(_RELOAD, user="postgres", timeout=_MAX_COMMAND_SECONDS)
+        result = await leader.run(_RELOAD, user="postgres", timeout=_MAX_COMMAND_SECONDS)
     except LabError as error:
-        _log.warning("the rules of %s were not reloaded: %s", leader.name, error)
+        return error.what.rstrip(".")
+    if not result.exit_status:
+        return ""
+    return result.stderr.strip().partition("\n")[0] or f"psql ended with status {result.exit_status}"
 
 
 async def _wait_until(

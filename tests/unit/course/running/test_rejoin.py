@@ -70,6 +70,7 @@ async def test_rewind_that_may_drop_commits_needs_consent(runner, lab, sources, 
     ready, _, lines = await prepare(runner, "pg-hba")
     assert (ready, list_changes(lab)) == (False, [])
     assert f"pgha1 {loss}" in lines[-1] and "press `B`" in lines[-1]
+    assert "`pghalab snapshot before-rewind`" in lines[-1], "a snapshot without a name can be pruned"
     assert any("--timeline=1 --start=0/5000060;" in command for command in lab.nodes["pgha1"].ran)
     await rewind_old_leader(runner, print)
     assert list_changes(lab) == ["rule", "reload"]
@@ -109,6 +110,18 @@ async def test_rule_that_cannot_be_loaded_is_reported(runner, lab):
     lab.nodes["pgha3"].answers[RULE] = CommandOutput(2, "", "psql: error: no such socket\n", 0.0)
     ready, _, lines = await prepare(runner, "pg-hba")
     assert not ready and "pgha3 could not load the rule for the rewind of pgha1: psql: error" in lines[-1]
+
+
+async def test_failed_reload_is_reported(runner, lab, sources):
+    def rewind_and_refuse_reloads():
+        rewind(lab, sources)
+        lab.nodes["pgha3"].answers[RULE] = ""
+        lab.nodes["pgha3"].answers[RELOAD] = CommandOutput(2, "", "psql: error: no such socket\n", 0.0)
+
+    on_rule(lab, rewind_and_refuse_reloads)
+    _, _, lines = await prepare(runner, "pg-hba")
+    assert "rule may still be in force" in lines[-2] and "no such socket" in lines[-2]
+    assert "as before" not in lines[-1]
 
 
 async def test_stopped_preparation_withdraws_the_rule(runner, lab):
