@@ -13,15 +13,18 @@ from collections.abc import Awaitable, Callable, Collection, Coroutine, Mapping
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final
+from urllib.parse import urlsplit
 
 from pghalab.cluster import etcd, events, postgres
 from pghalab.cluster.collectors import Collectors
 from pghalab.cluster.connectivity import RESULT_TTL_SECONDS
 from pghalab.cluster.etcd import CONFIRM_AFTER_SECONDS, PrefixWatch
 from pghalab.cluster.health import assess_cluster, judge_health
-from pghalab.cluster.models import ClusterEvent, ClusterState, Publish
+from pghalab.cluster.intervals import ETCD_EVERY, IDLE_FACTOR, PATRONI_EVERY, POSTGRES_EVERY
+from pghalab.cluster.models import ClusterEvent, ClusterState, EtcdView, Publish
 from pghalab.cluster.patroni import PREFIX
 from pghalab.cluster.polling import FIRST_RETRY_SECONDS, NodePoller, ServiceName
+from pghalab.cluster.postgres import LOOPBACK_HOSTS
 from pghalab.cluster.state_builder import StateBuilder
 from pghalab.cluster.state_publisher import StatePublisher
 from pghalab.cluster.story.log_lines import LogLine
@@ -34,15 +37,10 @@ from pghalab.redact import Secrets
 
 log = logging.getLogger(__name__)
 
-POSTGRES_EVERY: Final = 3.0
-PATRONI_EVERY: Final = 3.0
-ETCD_EVERY: Final = 3.0
 DATA_EVERY: Final = 30.0
 CONFIG_EVERY: Final = 60.0
 CONTAINERS_EVERY: Final = 15.0
 """Seconds between two polls of each source. The lab reports changes of its containers itself."""
-IDLE_FACTOR: Final = 2.5
-"""While nothing happens, the nodes are polled at longer intervals. The panes mark a reading as stale after 10 s."""
 CONTAINERS_RETRY_SECONDS: Final = 3.0
 """Seconds between two polls of the containers while that fails."""
 RESTART_AFTER_SECONDS: Final = 5.0
@@ -435,10 +433,25 @@ class Monitor:
         if self._collectors.etcd.awaits_first_answers():
             return
         reading = self._builder.build_etcd()
+        if reading.value is not None and self._is_stray_etcd_gone(reading.value):
+            self._publisher.publish_reading("etcd", replace(reading, value=None))
+            self._cluster_replaced.set()
+            return
         if reading.value is not None and reading.error is None:
             reachable = self._collectors.services.known_nodes("etcd", self._collectors.list_stopped_nodes())
             self._changes.update("etcd", events.etcd_facts(reading.value, reachable))
         self._publisher.publish_reading("etcd", reading)
+
+    def _is_stray_etcd_gone(self, view: EtcdView) -> bool:
+        """Return whether the known etcd has stopped, and was never the lab's: no other node or Patroni has used it.
+
+        Without a configuration, etcd forms such a cluster on a loopback address. Its end is not an outage.
+        """
+        patroni = self._publisher.state.patroni.value
+        is_used = patroni is not None and patroni.exists
+        hosts = {urlsplit(url).hostname for member in view.listed for url in member.peer_urls}
+        is_local = bool(hosts) and hosts.issubset(LOOPBACK_HOSTS)
+        return is_local and not is_used and not any(row.runs for row in view.endpoints)
 
     # Patroni and its keys in etcd
 

@@ -72,6 +72,15 @@ _connections: WeakKeyDictionary[Node, psycopg.AsyncConnection[tuple[Any, ...]]] 
 """The open connection to the server of each node, for `fetch_role`."""
 
 
+async def accepts_on_socket(node: Node) -> bool:
+    """Return whether a server accepts connections on the node's Unix socket; False if the node cannot be asked."""
+    try:
+        result = await node.run("LC_ALL=C pg_isready", user="postgres", timeout=TIMEOUT_SECONDS)
+    except LabError:
+        return False
+    return "accepting connections" in result.stdout
+
+
 async def fetch_role(
     lab: Lab, node: str, *, timeout: float = ROLE_TIMEOUT_SECONDS, listener: Listener = DEFAULT_LISTENER
 ) -> ServerRole:

@@ -9,13 +9,11 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any
 
+from pghalab.cluster.intervals import REFRESH_AGE_SECONDS
 from pghalab.cluster.models import MAX_KEPT_EVENTS, ClusterEvent, ClusterState, Publish, Reading, Source
 from pghalab.cluster.state_builder import StateBuilder
-
-REFRESH_AGE_SECONDS: Final = 5.0
-"""Seconds after which an unchanged reading is published again, to show its age."""
 
 
 class StatePublisher:

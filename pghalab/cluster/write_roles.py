@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from pghalab.cluster import postgres
-from pghalab.cluster.http import NoAnswer, NodeUnreachable
+from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
 from pghalab.cluster.polling import ServiceTracker
 from pghalab.cluster.replication import ReplicationTracker
 from pghalab.cluster.server_role import ServerRole
@@ -124,6 +124,10 @@ class WriteRoleTracker:
             self._delay_login(name, error)
             return True
         except LabError as error:
+            if isinstance(error, ServiceNotRunning) and await self._serves_only_its_node(name):
+                self._services.mark_answered("postgres", name)
+                self.forget(name)
+                return True
             self._record_failure(name, error, asked)
             return self._services.is_data_node(name) and not isinstance(error, (NoAnswer, NodeUnreachable))
         self._pauses.pop(name, None)
@@ -134,6 +138,13 @@ class WriteRoleTracker:
         self._forget_refusals(name)
         self.answers.record(name, role.writes, asked, time.monotonic())
         return True
+
+    async def _serves_only_its_node(self, name: str) -> bool:
+        """Return whether a server outside the cluster, such as a restored copy, is working without a TCP port."""
+        state = self._services.state
+        if state("patroni", name) != "none" or state("postgres", name) not in ("starting", "running"):
+            return False
+        return await postgres.accepts_on_socket(self._lab.nodes[name])
 
     async def answers_locally(self, name: str) -> bool:
         """Return whether a server answers a new connection from its own node in time."""

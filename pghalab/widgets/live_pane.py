@@ -19,6 +19,7 @@ from textual.widgets import Static
 
 from pghalab import theme
 from pghalab.actions import ACTIONS
+from pghalab.cluster.intervals import MAX_READING_AGE_SECONDS
 from pghalab.cluster.map.drawing import draw_map
 from pghalab.cluster.models import NOT_READ, ClusterState, Reading
 from pghalab.cluster.render.etcd import build_etcd_table
@@ -35,7 +36,9 @@ from pghalab.widgets.pane_title import draw_title
 from pghalab.widgets.story import StoryView
 from pghalab.widgets.table import Table
 
-STALE_AFTER_SECONDS = 10.0
+POLL_SECONDS = 3.0
+"""The time allowed for a poll itself, as long as the timeout of a request to etcd."""
+STALE_AFTER_SECONDS = MAX_READING_AGE_SECONDS + POLL_SECONDS
 """Seconds after which a pane shows the age of its data."""
 
 

@@ -2,12 +2,14 @@ from __future__ import annotations
 
 import time
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 from textual.app import App, ComposeResult
 from textual.widgets import Static
 
 from pghalab import theme
+from pghalab.cluster import monitor, state_publisher
 from pghalab.cluster.models import (
     ClusterEvent,
     ClusterState,
@@ -90,11 +92,28 @@ async def test_pane_shows_its_age_only_when_it_is_stale():
         events.show(cluster)
         title = events.query_one(".pane-title", Static)
         assert text(nodes).splitlines()[0].endswith("━━") and str(title.content).endswith("──")
-        clock.now += 10.5
+        clock.now += 20.5
         nodes.tick()
-        assert nodes.state == "stale" and "! STALE 10 s" in text(nodes)
+        assert nodes.state == "stale" and "! STALE 20 s" in text(nodes)
         events.pause(True)
-        assert "‖ PAUSED 10 s" in str(title.content)
+        assert "‖ PAUSED 20 s" in str(title.content)
+
+
+def test_idle_monitor_never_lets_a_pane_become_stale(monkeypatch):
+    clock = Clock()
+    monkeypatch.setattr(state_publisher, "time", SimpleNamespace(monotonic=clock))
+    pane = NodesPane(clock=clock)
+    publisher = state_publisher.StatePublisher(ClusterState(), lambda cluster, _: pane.show(cluster), lambda: None)
+    publisher.reset(None)
+    publisher.publish_first_readings()
+    _, reading = views.nodes()
+    publisher.publish_reading("nodes", Reading(reading.value, None, clock.now))
+    idle_interval = monitor.IDLE_FACTOR * max(monitor.ETCD_EVERY, monitor.PATRONI_EVERY, monitor.POSTGRES_EVERY)
+    # The last poll at the normal interval comes just too early to be published.
+    for seconds in (state_publisher.REFRESH_AGE_SECONDS - 0.01, idle_interval, idle_interval):
+        clock.now += seconds
+        assert pane.state == "data"
+        publisher.publish_reading("nodes", Reading(reading.value, None, clock.now))
 
 
 async def test_confirmed_data_is_live_again():
@@ -103,9 +122,9 @@ async def test_confirmed_data_is_live_again():
     async with PaneApp(pane).run_test():
         _, reading = views.nodes()
         pane.show(ClusterState(Reading(reading.value, None, clock.now)))
-        clock.now += 10.5
+        clock.now += 20.5
         pane.tick()
-        assert "! STALE 10 s" in text(pane)
+        assert "! STALE 20 s" in text(pane)
         pane.show(ClusterState(Reading(reading.value, None, clock.now)))
         assert "STALE" not in text(pane) and "● running" in text(pane)
 

@@ -244,6 +244,8 @@ def _describe_database(row: NodeHealth, member: PatroniMember | None, cluster: C
         return Cell("starting", "warn", "half")
     if state == "stopping":
         return Cell("stopping", "warn", "half")
+    if row.postgres == "running" and row.patroni == "none":
+        return Cell("running")
     # Its Patroni runs, and is about to start it.
     return Cell("stopped", "warn", "off") if row.postgres == "stopped" else Cell("?", "quiet")
 

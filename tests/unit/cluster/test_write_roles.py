@@ -153,3 +153,18 @@ async def test_refusal_of_pghalab_alone_is_no_outage(monkeypatch):
     asked.roles.update_from_patroni("pgha1", True, "7", asked.now)
     await asked.roles.poll("pgha1")
     assert (asked.roles.answers.writes("pgha1"), asked.roles.describe_refusal("pgha1")) == (True, "")
+
+
+async def test_server_without_a_port_is_running_while_its_socket_answers(monkeypatch):
+    asked = _Asked(monkeypatch)
+    asked.answer = ServiceNotRunning("PostgreSQL is not running")
+    asked.services.mark_failed("patroni", "pgha4", ServiceNotRunning("Patroni is not running"))
+    answers = asked.lab.nodes["pgha4"].answers
+    asked.services.report_process("postgres", "pgha4", runs=True)
+    for reply, state in (("rejecting", "starting"), ("accepting", "running")):
+        answers["pg_isready"] = f"/var/run/postgresql:5432 - {reply} connections\n"
+        await asked.roles.poll("pgha4")
+        assert asked.services.state("postgres", "pgha4") == state
+    answers["pg_isready"] = "/var/run/postgresql:5432 - no response\n"
+    await asked.roles.poll("pgha4")
+    assert asked.services.state("postgres", "pgha4") == "stopped"

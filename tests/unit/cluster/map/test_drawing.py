@@ -146,3 +146,8 @@ def test_headline_does_not_call_the_nodes_fine_while_one_lacks_patroni(name):
 @pytest.mark.parametrize("name", ["no-majority", "copying", "healthy"])
 def test_headline_does_not_miss_patroni_where_it_has_never_run(name):
     assert "● 5 of 5 nodes up ·" in to_text([build_headline("", load_state(name))])
+
+
+def test_working_server_outside_the_cluster_is_running():
+    cluster = change_nodes(load_state("healthy"), pgha4={"postgres": "running"})
+    assert "running" in draw(cluster, PROJECTOR)
