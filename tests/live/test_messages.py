@@ -60,6 +60,9 @@ async def test_messages_are_real_and_their_answers_work(runner):
     causes = (
         fail_first_start,
         misconfigure_programs,
+        deny_directories_and_ports,
+        refuse_switchover,
+        stop_server_in_maintenance_mode,
         choose_ttl,
         break_archive,
         restart_in_maintenance_mode,
@@ -122,6 +125,48 @@ async def misconfigure_programs(reader):
     await reader.run("pgha4", f"{copy} | sed 's/^etcd3:/etcd:/' > /tmp/v2.yaml; patroni /tmp/v2.yaml &> /tmp/v2.out &")
     await reader.wait("pgha4", "grep 'waiting on etcd' /tmp/v2.out && pkill -9 -x patroni")
     await reader.keep("pgha1", "psql -h pgha5")
+
+
+async def deny_directories_and_ports(reader):
+    await reader.keep("pgha4", "/usr/pgsql-17/bin/initdb /etc/data")
+    await reader.keep("pgha4", "pg_basebackup -h pgha1 -U replicator -D /etc/data")
+    await reader.keep("pgha1", "pg_receivewal -h pgha1 -U replicator -D /tmp -S missing --no-loop")
+    ports = "--listen-client-urls http://localhost:12379 --advertise-client-urls http://localhost:12379"
+    etcd = f"timeout 60 etcd {ports} --listen-peer-urls http://localhost:12380"
+    await reader.keep("pgha4", f"{etcd} --data-dir /etc/data")
+    members = "--initial-cluster default=http://localhost:2380,pgha1=http://pgha1:2380"
+    await reader.keep("pgha4", f"{etcd} --data-dir /tmp/joining {members} --initial-cluster-state existing")
+    await reader.keep("pgha4", "timeout 60 etcd --config-file /pgha/config/etcd.yaml")
+    own_cluster = f"/^log:/,/^$/d; s/^scope: .*/scope: second/; s,{DATA},/tmp/second,"
+    await reader.keep("pgha1", f"sed '{own_cluster}' {PATRONI_FILE} > /tmp/p.yaml; timeout 60 patroni /tmp/p.yaml")
+    await reader.keep("pgha1", "initdb /tmp/second > /dev/null; timeout 60 postgres -D /tmp/second -k /tmp")
+    await reader.run("pgha1", "rm -rf /tmp/second")
+
+
+async def refuse_switchover(reader):
+    await reader.run("pgha1", "patronictl edit-config --force -s synchronous_mode=true")
+    await reader.wait("pgha1", "patronictl list | grep 'Sync Standby'")
+    replica = await reader.run("pgha1", "patronictl list -f tsv | awk '$4 == \"Replica\" {print $2}'")
+    await reader.keep("pgha1", f"patronictl switchover --candidate {replica} --force")
+    for name in ("pgha2", "pgha3"):
+        await reader.run(name, "sudo systemctl stop patroni")
+    switchover = """curl -s localhost:8008/switchover -d '{"leader": "pgha1"}'"""
+    await reader.wait("pgha1", f"{switchover} | grep 'can not find sync_standby'")
+    await reader.keep("pgha1", switchover)
+    await reader.run("pgha1", "patronictl edit-config --force -s synchronous_mode=null")
+
+
+async def stop_server_in_maintenance_mode(reader):
+    """The replicas are still stopped, so pgha1 becomes the leader again."""
+    await reader.run("pgha1", "patronictl pause")
+    await reader.wait("pgha1", "curl -s localhost:8008/patroni | jq -e .pause")
+    await reader.run("pgha1", f"pg_ctl stop -D {DATA}")
+    await reader.wait("pgha1", f"grep 'PAUSE: removed leader lock' {LOG}")
+    await reader.run("pgha1", "patronictl resume")
+    await reader.wait("pgha1", "curl -sf localhost:8008/primary")
+    for name in ("pgha2", "pgha3"):
+        await reader.run(name, "sudo systemctl start patroni")
+    await reader.wait("pgha1", STREAMING)
 
 
 async def choose_ttl(reader):

@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 
 from pghalab.course.answers.commands import GAP
 from pghalab.course.models import SEVERITIES, Answer
+from pghalab.course.search.first_start import drop_transient_lines
 from pghalab.course.search.tracebacks import reduce_tracebacks
 
 MAX_WRAPPED_LINES: Final = 4
@@ -52,6 +53,7 @@ class Recognition:
 def recognize(answers: Sequence[Answer], text: str) -> Recognition:
     """Return the known and the unknown lines of a text."""
     log, errors = reduce_tracebacks(text)
+    log = drop_transient_lines(log)
     lines = {line.strip(): to_words(line) for line in log if _WORD.search(line)}
     all_words = to_words("\n".join(log))
     faults: dict[str, KnownMessage] = {}

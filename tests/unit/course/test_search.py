@@ -1,5 +1,6 @@
 """The search for the answer to a question, and for its steps."""
 
+import re
 from contextlib import closing
 from dataclasses import replace
 
@@ -10,7 +11,7 @@ from pghalab.course.search import MAX_TEXT_CHARACTERS, CourseSearch
 from pghalab.course.search.steps import list_questions
 from pghalab.course.step_lookup import find_practice_lesson
 from tests.support.course.messages import RECORDING, find_lines, list_messages, read_outputs
-from tests.support.course.shipped import shipped_course
+from tests.support.course.shipped import shipped_course, shipped_recording
 from tests.support.paths import DATA, RECORDINGS
 
 NORMAL = "INFO: no action. I am (db2), a secondary, and following a leader (db1)"
@@ -302,3 +303,30 @@ def test_lesson_is_found_by_number_and_title(index, lesson):
 def test_only_a_clear_beginning_names_a_lesson(index, query, lesson):
     named = index.search(query).lesson
     assert (named and named.id) == lesson
+
+
+FAULTY_LOGS = {"failover-rewind", "two-log", "inherited-reason", "why-logs", "why-old-log", "hang-tree"}
+"""The steps that print a log of a failure."""
+
+
+def list_healthy_logs():
+    logs = {"new replica": (RECORDINGS / "start-logs/ok/patroni.log").read_text(encoding="utf-8")}
+    for step in shipped_course().steps:
+        if re.search(r"\d (?:INFO|LOG): ", step.expect) and step.id not in FAULTY_LOGS:
+            logs[step.id] = step.expect
+            logs[f"{step.id}, recorded"] = shipped_recording().steps[step.id].output
+    return logs
+
+
+def test_each_healthy_log_of_the_course_is_normal(index):
+    logs = list_healthy_logs()
+    assert "leader-log" in logs
+    for name, log in logs.items():
+        results = index.search(log)
+        assert (results.is_exact, results.answers[0].id, results.notes) == (True, "normal-log", ()), name
+
+
+def test_missing_leader_is_normal_only_in_a_first_start_that_succeeds(index):
+    log = shipped_course().step("leader-log").expect
+    for text in (log.partition("INFO: initialized")[0], f"{log}\nINFO: Lock owner: None; I am db1"):
+        assert index.search(text).answers[0].id == "why-failover"
