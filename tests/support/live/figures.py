@@ -60,6 +60,8 @@ def find_wrong_figures(step_id, output):
         problems.append(f"{step_id} must report no lost rows:\n{output}")
     if step_id in LOSES_ROWS and not any(losses):
         problems.append(f"{step_id} must report lost rows:\n{output}")
+    if step_id == "two-count" and not re.search(r"rescued rows +[1-9]", output):
+        problems.append(f"{step_id} must report rescued rows:\n{output}")
     gaps = [float(seconds) for seconds in re.findall(r"longest gap +([\d.]+) s", output)]
     if step_id in WAITS_FOR_THE_LEASE and max(gaps, default=0) < MIN_LEASE_SECONDS:
         problems.append(f"{step_id} must report a gap of at least {MIN_LEASE_SECONDS} s:\n{output}")
