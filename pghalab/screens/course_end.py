@@ -221,7 +221,7 @@ class CourseEndScreen(ConsoleScreen):
         self._show_lessons(state.course, course_summary)
         if state.backend is not None:
             self._show_exercises_and_answers(state.course, state.backend.runner.progress)
-        predictions = [prediction for lesson in state.course.lessons for prediction in state.own_predictions(lesson)]
+        predictions = [prediction for lesson in state.course.lessons for prediction in state.predictions(lesson)]
         given = [prediction for prediction in predictions if prediction.estimate is not None]
         self.query(".predicted").set(display=bool(given))
         self.query_one("#predicted", Static).update(format_predictions(given, state.text))

@@ -394,10 +394,13 @@ class SessionState:
         return list_predictions(lesson, self.backend.runner.progress, lambda step: self._get_own_result(step)[1])
 
     def _get_own_result(self, step_id: str) -> tuple[Figures, str | None]:
-        """Return the figures and the output of the user's own run of a step. A replay has no such run."""
-        if self.backend is None or self.recorded:
+        """Return the figures and the output of the user's own run of a step; in a replay, of the recorded run."""
+        if self.backend is None:
             return Figures(), None
-        return get_own_measurement(self.backend.runner.progress, step_id)
+        runner = self.backend.runner
+        if self.recorded:
+            return Figures(), runner.get_output(step_id)
+        return get_own_measurement(runner.progress, step_id)
 
     @property
     def failures(self) -> list[MeasuredFailure]:

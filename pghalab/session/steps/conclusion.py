@@ -1,7 +1,7 @@
 """Build the conclusion that ends a lesson, such as its rule to remember, and decide when the learner sees it.
 
 The conclusion has the lesson's main point in one sentence (the rule), the learner's measured results, and a link to the
-manual.
+manual. A replay shows a recording of the course in place of a real lab.
 """
 
 from __future__ import annotations
@@ -13,8 +13,14 @@ from pghalab.session.state import SessionState
 
 
 def read_conclusion(state: SessionState, lesson: Lesson) -> Conclusion | None:
-    """Return a lesson's conclusion with this lab's names filled in."""
-    conclusion = build_conclusion(state.course, lesson, state.own_predictions(lesson), state.failures)
+    """Return a lesson's conclusion with this lab's names filled in.
+
+    A replay has no figures, because the recorded outages and lost rows are not the learner's.
+    """
+    if state.recorded:
+        conclusion = build_conclusion(state.course, lesson, (), ())
+    else:
+        conclusion = build_conclusion(state.course, lesson, state.own_predictions(lesson), state.failures)
     return None if conclusion is None else conclusion.map_text(state.text)
 
 
