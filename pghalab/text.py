@@ -25,6 +25,7 @@ _INVISIBLE = re.compile(
 _SURROGATE = re.compile("[\ud800-\udfff]")
 _MAX_INCOMPLETE_CHARACTERS = 4096
 """Longest incomplete sequence that is buffered, in characters."""
+_OPENING_WORDS = frozenset({"a", "an", "the", "no", "only", "there", "this"})
 _MAX_LINE_CHARACTERS = 2000
 """Longest line that is shown, in characters."""
 
@@ -115,6 +116,11 @@ def _char_to_ascii(char: str) -> str:
     if char.isascii():
         return char
     return GLYPHS.get(char) or unicodedata.normalize("NFKD", char).encode("ascii", "ignore").decode() or "?"
+
+
+def start_sentence(text: str) -> str:
+    """Capitalize an ordinary first word. Any other may be a name, such as `etcd`, whose case matters."""
+    return text[0].upper() + text[1:] if text.partition(" ")[0] in _OPENING_WORDS else text
 
 
 def format_ordinal(number: int) -> str:

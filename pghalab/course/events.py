@@ -19,7 +19,9 @@ Outcome = Literal["done", "already", "past", "failed", "stopped", "refused"]
 have superseded it."""
 SUCCESSFUL: tuple[Outcome, ...] = ("done", "already", "past")
 """The outcomes after which the next step can follow."""
-Code = Literal["", "busy", "guard", "unseen", "order", "checks", "command", "lab", "fault", "stopped", "declined"]
+Code = Literal[
+    "", "busy", "guard", "unseen", "order", "checks", "command", "lab", "fault", "stopped", "declined", "stalled"
+]
 """A machine-readable code for why a step is not done; `StepEnded.reason` explains it to users.
 
 - `busy`: another step is running.
@@ -27,6 +29,7 @@ Code = Literal["", "busy", "guard", "unseen", "order", "checks", "command", "lab
 - `order`: another node must start first; `StepEnded.first` is the step that starts it.
 - `checks`: a check failed; `command`: the command failed.
 - `lab`: a node or the cluster did not answer.
+- `stalled`: a preparation has ended the step, because the cluster no longer changed.
 - `fault`: an internal error.
 - `stopped`: the user stopped the step; `declined`: the user did not confirm a change.
 """

@@ -12,10 +12,7 @@ from dataclasses import dataclass
 from pghalab.course.events import CheckResult
 from pghalab.course.models import Step
 from pghalab.course.progress.step_status import StepStatus
-from pghalab.text import join_words
-
-_OPENING_WORDS = frozenset({"a", "an", "the", "no", "only", "there", "this"})
-"""The first words of a finding that get a capital. Any other may be a name, such as `etcd`, whose case matters."""
+from pghalab.text import join_words, start_sentence
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,10 +56,7 @@ def format_finding(finding: str, nodes: Sequence[str] = ()) -> str:
 
     The expected state is left out: the goal describes it, and the finding of a wrong value includes the right one.
     """
-    if nodes:
-        finding = f"On {join_words(nodes)}, {finding}"
-    elif finding.partition(" ")[0] in _OPENING_WORDS:
-        finding = finding[0].upper() + finding[1:]
+    finding = f"On {join_words(nodes)}, {finding}" if nodes else start_sentence(finding)
     return finding if finding.endswith((".", "?", "!", "…")) else f"{finding}."
 
 

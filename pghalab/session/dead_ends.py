@@ -41,8 +41,7 @@ class DeadEndWatcher:
     def note_failed_repair(self, lesson: Lesson, error: LabError, *, can_start_over: bool) -> None:
         """Remember a failed repair until the problem is gone, a step is done, or another task starts."""
         self._had_problem = has_cluster_problem(self._state)
-        was_slow = self._state.backend is not None and self._state.backend.lab.speed.was_slow
-        self._state.failed_repair = FailedRepair(lesson, error.what, can_start_over, may_retry=was_slow)
+        self._state.failed_repair = FailedRepair(lesson, error.what, can_start_over)
 
     def _on_event(self, event: SessionEvent) -> None:
         state = self._state

@@ -21,10 +21,12 @@ from pghalab.course.progress.lesson_progress import find_building_lessons, list_
 from pghalab.course.running.preparation import needs_lab
 from pghalab.course.steps import ActionStep
 from pghalab.session.state import SessionState
+from pghalab.text import start_sentence
 
 SETTLE_SECONDS = 5.0
 """For this long after a step that builds the cluster, the monitor can still report the earlier state."""
 _STOPPED = ("exited", "created", "paused")
+_WITH_LEADER = ("leader", "replicas", "cluster")
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,7 +95,7 @@ def describe_open_problem(state: SessionState) -> str:
     problems = [alert.text for alert in find_alerts(state.cluster) if alert.severity != "notice"]
     # An alert could name the fault that the learner has to find.
     if problems and not state.in_exercise:
-        return problems[0].rstrip(".")
+        return start_sentence(problems[0].rstrip("."))
     is_open = bool(state.shown) and state.course.step(state.shown).kind.acts and state.is_due(state.shown)
     return "This step is not done" if is_open else ""
 
@@ -106,7 +108,7 @@ def find_working_lesson(state: SessionState) -> Lesson:
 
 
 def _is_building(state: SessionState) -> bool:
-    """Return whether the nodes are running, and the open lesson has yet to start a part of the cluster on them.
+    """Return whether the nodes are running, and the open lesson has yet to start etcd or the first leader.
 
     A missing quorum or leader is normal then. If a start fails, its step names the cause.
     """
@@ -115,7 +117,7 @@ def _is_building(state: SessionState) -> bool:
     lesson = state.course.lesson_of(state.shown)
     if lesson.own_cluster:
         starts = [step for step in lesson.steps if step.kind.exercise]
-    elif lesson in find_building_lessons(state.course):
+    elif lesson in find_building_lessons(state.course) and lesson.begins_with not in _WITH_LEADER:
         required = (step for step in lesson.steps if not step.optional)
         starts = [step for step in required if any(spec.name == "service" for spec in step.checks)]
     else:

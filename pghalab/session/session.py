@@ -436,7 +436,9 @@ class Session:
             if await start_services(backend.runner, report):
                 return
             if problem := describe_open_problem(self.state):
-                raise LabError(f"{problem}, but nothing has stopped.")
+                # A quote could name the fault that the learner has to find.
+                quotes = () if self.state.in_exercise else await backend.runner.quote_stuck_programs()
+                raise LabError("\n".join([f"{problem}, and pghalab has found nothing to start.", *quotes]))
             report("Nothing has stopped. The doctor looks for other problems.\n")
 
         return self._run_repair("Start the services", find_working_lesson(self.state), start)

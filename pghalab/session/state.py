@@ -55,7 +55,7 @@ class FailedRepair:
     """The reason in its first line. Further lines quote the programs, or have a fix."""
     can_start_over: bool
     may_retry: bool = False
-    """Another attempt could succeed, because the machine was slow, or the user has typed a command since."""
+    """Another attempt could succeed, because the user has typed a command since."""
 
 
 class SessionState:

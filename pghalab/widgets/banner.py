@@ -15,6 +15,7 @@ from textual.dom import DOMNode
 from pghalab.course.events import cut_expectation
 from pghalab.session.repair import Repair, find_early_build, find_repair
 from pghalab.session.state import SessionState
+from pghalab.text import start_sentence
 from pghalab.theme import ACCENT, BAD, WARN
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.key_links import link_keys
@@ -47,10 +48,7 @@ def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bo
     }
     key = link_keys(node, keys[repair.by])
     # The first problem is enough, without what was expected.
-    text = cut_expectation(repair.problem).split("; ")[0].rstrip(".")
-    # Names of nodes and programs keep their case.
-    if text.startswith("the "):
-        text = f"T{text[1:]}"
+    text = start_sentence(cut_expectation(repair.problem).split("; ")[0].rstrip("."))
     # A lesson that cannot begin yet is no fault of the lab, and a missing replica is no outage.
     if repair.by in ("prepare", "rejoin"):
         return (plain(f"! {text}. ") + key).stylize(f"bold {WARN}")

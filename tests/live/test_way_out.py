@@ -18,8 +18,8 @@ async def test_deleted_leader_leads_back_to_the_lesson(make_settings, engine, mo
     save_settings(lab.settings)
     lab.pghalab("goto", "replicas")
     follower = await wreck_and_follow(lab, Wreck("replicas-pgha2-empty", "pgha1", f"rm -rf {PGDATA}/"), 6)
-    questions = [text for text in follower.seen if "Start over?" in text]
-    assert len(questions) == 1 and "restores the lab as it was" in questions[0]
+    assert any("Start over? pghalab restores the lab as it was" in text for text in follower.seen)
+    assert follower.repaired_after is not None
 
 
 def test_goto_prints_the_command_that_builds_a_new_cluster(cluster, engine):

@@ -61,7 +61,7 @@ async def reach_second_step(console, pilot):
 async def fail_repair(console, pilot):
     await pilot.press("B")
     await until(pilot, lambda: START_OVER in alerts(console))
-    assert "The repair has failed. This step is not done, but nothing has stopped." in alerts(console)
+    assert "The repair has failed. This step is not done, and pghalab has found nothing to start." in alerts(console)
 
 
 async def ask(console, pilot):

@@ -20,6 +20,7 @@ from itertools import chain
 from pathlib import Path
 
 from pghalab.course.checks.sources import ProbeSources
+from pghalab.course.checks.stuck_programs import quote_stuck_programs
 from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.events import (
@@ -215,6 +216,11 @@ class Runner:
         A fault that the user has to find in an unsolved exercise is left out, unless `reveals` is set.
         """
         return await self.diagnostician.diagnose_lab(reveals=reveals)
+
+    async def quote_stuck_programs(self) -> tuple[str, ...]:
+        """Return a sentence for each program that has exited with an error, or keeps logging the same line."""
+        async with aclosing(self.evaluator.new_probe()) as probe:
+            return await quote_stuck_programs(probe)
 
     def fill_target(self, step: Step, members: Mapping[str, str]) -> CommandTarget:
         """Return the step's command and the node on which it runs, with placeholders such as the leader filled in.

@@ -237,9 +237,9 @@ class StepExecution:
                 return
 
     def _end_stalled(self, stall: Stall) -> StepEnded:
-        if failed := list_failures(self.run.results, self._evaluator.links()):
-            return self.end("failed", stall.describe(cut_expectation(explain(failed[0]))), code="checks")
-        return self.end("failed", stall.describe("the step has not finished"), code="command")
+        failed = list_failures(self.run.results, self._evaluator.links())
+        problem = cut_expectation(explain(failed[0])) if failed else "the step has not finished"
+        return self.end("failed", stall.describe(problem), code="stalled")
 
     # May it run?
 
