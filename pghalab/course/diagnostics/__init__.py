@@ -4,7 +4,8 @@ Start with `base.py`, which defines a mistake and its detector. `diagnose` check
 lists, and `lab_diagnosis.py` checks a whole lab. A fix is printed only if the evidence shows the cause; otherwise, a
 diagnosis says where to look next. Most mistakes need no detector: `service_errors.py` quotes the program's error, and
 `config_drift.py` shows the line that differs from the last known-good file. Add an entry to `MISTAKES` only for a
-mistake that needs specific advice. `contradictions.py` withdraws a mistake whose effects the cluster contradicts.
+mistake that needs specific advice. `contradictions.py` withdraws a mistake whose effects the cluster contradicts,
+and `least_harm.py` chooses between fixes.
 """
 
 from __future__ import annotations
@@ -33,6 +34,7 @@ from pghalab.course.diagnostics import (
 from pghalab.course.diagnostics.base import Detection, Diagnosis, MistakeType, detect_mistake
 from pghalab.course.diagnostics.causes import find_effects, find_possible_causes, select_causes
 from pghalab.course.diagnostics.config_drift import ConfigDrift, add_evidence
+from pghalab.course.diagnostics.least_harm import select_least_harmful
 from pghalab.course.diagnostics.nodes import OUTDATED
 from pghalab.course.models import Step
 from pghalab.course.templating import LabNames
@@ -86,7 +88,7 @@ async def diagnose(
         if any(effect in detections for effect in find_effects(detection, [*detections, *others]))
     ]
     describe = partial(Detection.describe, nodes=nodes, names=names, step=True)
-    return add_evidence(select_causes(detections), detections, drifts, describe)
+    return add_evidence(select_least_harmful(select_causes(detections)), detections, drifts, describe)
 
 
 def find_step_nodes(step: Step, probe: ClusterProbe, names: LabNames) -> list[Node]:

@@ -11,7 +11,7 @@ import json
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from enum import Enum
+from enum import Enum, IntEnum
 from functools import partial
 from typing import Any, Final, NoReturn, TypeVar
 
@@ -70,6 +70,14 @@ async def query_nodes(nodes: Sequence[Node], question: Callable[[Node], Awaitabl
     return dict(zip(nodes, answers, strict=True))
 
 
+class Harm(IntEnum):
+    """What a fix takes away from the cluster, from the least to the most. `least_harm.py` uses this order."""
+
+    NONE = 0
+    REMOVES_MEMBER = 1
+    TURNS_OFF_PROTECTION = 2
+
+
 @dataclass(frozen=True, slots=True)
 class Diagnosis:
     """A mistake that was detected."""
@@ -88,6 +96,7 @@ class Diagnosis:
     """Lines to show as they are: the program's own error, or the lines in which its file differs."""
     has_drift: bool = False
     """Whether the evidence shows lines in which a configuration file differs from its last known-good copy."""
+    harm: Harm = Harm.NONE
 
     @property
     def advice(self) -> str:
@@ -132,6 +141,8 @@ class Symptom:
     sections: tuple[Key, ...] | None = None
     severity: Severity | None = None
     """If not None, `sections` and `severity` override the fields of the same name in `MistakeType`."""
+    etcd_node: str = ""
+    """The node whose etcd member the symptom is about, if it was observed in the member list."""
 
 
 Detector = Callable[[DiagnosisContext], Awaitable[Sequence[Symptom]]]
@@ -177,6 +188,7 @@ class MistakeType:
     """
     assumes_tutorial: bool = False
     """Whether it is a mistake only by the tutorial's plan. It is not detected while the learner builds alone."""
+    harm: Harm = Harm.NONE
 
 
 MISSING_ETCD_MEMBER = (
@@ -361,6 +373,7 @@ class Detection:
             symptom.nodes,
             mistake.severity,
             (self.name, *self.explains),
+            harm=mistake.harm,
         )
 
 

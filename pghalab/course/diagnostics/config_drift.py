@@ -14,6 +14,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import PurePosixPath
 
+from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
 from pghalab.course.checks.node_files import UNDECODED
 from pghalab.course.checks.probe import LABELS, ClusterProbe
 from pghalab.course.config_files.comparison import ConfigDifference, compare
@@ -28,6 +29,7 @@ from pghalab.redact import MARK
 
 FILE_DIFFERS = "file-differs"
 """The name of the diagnosis for drift that is not related to any detected mistake."""
+_VALID_STATE = re.compile(r"""initial-cluster-state: +(['"]?)(?:new|existing)\1\s*(?:#.*)?""")
 DifferenceFilter = Callable[[ConfigFile, ConfigDifference], bool]
 """Returns whether a difference may be shown."""
 
@@ -46,6 +48,13 @@ class ConfigDrift:
     repair: str
     """The advice on what to do after correcting the file, such as restarting the program."""
     password: str
+    is_working: bool
+    """Whether the file's program is observed to work on that node."""
+
+    @property
+    def is_suspect(self) -> bool:
+        """Whether the file may explain why its program is not working, if no mistake does."""
+        return not self.is_working and any(difference.key[:1] != ("bootstrap",) for difference in self.differences)
 
     def may_cause(self, detection: Detection) -> bool:
         """Return whether a wrong line in this file can cause a mistake."""
@@ -67,15 +76,28 @@ async def find_config_drift(probe: ClusterProbe, shows: DifferenceFilter = show_
             return None
         all_differences = await asyncio.to_thread(compare, file.path, file.text, file.reference)
         differences = tuple(difference for difference in all_differences if shows(file, difference))
+        if any(map(_is_cluster_state, differences)) and await result_or_unknown(_has_joined(probe, file)) is True:
+            differences = tuple(difference for difference in differences if not _is_cluster_state(difference))
         if not differences:
             return None
         repair = await result_or_unknown(describe_repair(probe, file, differences))
         if repair is UNKNOWN:
             repair = f"{LABELS[file.program]} reads the file at its next start."
-        return ConfigDrift(file, differences, repair, probe.lab.password)
+        is_working = await service_errors.is_working(probe, file.node, file.program)
+        return ConfigDrift(file, differences, repair, probe.lab.password, is_working)
 
     drifts = await asyncio.gather(*map(find, await read_config_files(probe)))
     return [drift for drift in drifts if drift is not None]
+
+
+def _is_cluster_state(difference: ConfigDifference) -> bool:
+    """Return whether a difference is only that between the two valid values of `initial-cluster-state`."""
+    return difference.key == ("initial-cluster-state",) and any(map(_VALID_STATE.fullmatch, difference.actual))
+
+
+async def _has_joined(probe: ClusterProbe, file: ConfigFile) -> bool:
+    """Return whether etcd on the file's node has a WAL, or the cluster exists. `existing` is then no mistake."""
+    return await probe.file(file.node, f"{ETCD_MEMBER_DIR}/wal") is not None or (await probe.etcd_view()).has_quorum
 
 
 def add_evidence(
@@ -107,19 +129,23 @@ def add_evidence(
 
 
 def describe_other_drift(causes: Sequence[Detection], drifts: Sequence[ConfigDrift]) -> tuple[Diagnosis, ...]:
-    """Return a notice for each drifted file that can explain none of `causes`, and that `add_evidence` thus omits."""
+    """Return a notice for each drifted file that can explain none of `causes`, and that `add_evidence` thus omits.
+
+    A notice only shows the lines. It has a fix only if the file's program is not working, and no cause was found.
+    """
+    problems = [cause for cause in causes if cause.mistake.severity != "notice"]
     diagnoses = []
     for drift in drifts:
-        if not any(map(drift.may_cause, causes)):
-            node = drift.file.node.name
-            reference = "the last one that worked" if drift.file.saved else "the lesson's"
-            problem = f"{PurePosixPath(drift.file.path).name} on {node} differs from {reference}."
-            diagnosis = Diagnosis(FILE_DIFFERS, problem, "", (node,), "notice")
-            own = [cause for cause in causes if node in cause.nodes and cause.mistake.severity != "notice"]
-            problems = " ".join(f"{cause.mistake.problem} {cause.symptom.detail}" for cause in own or causes)
-            diagnosis = _add_drift(diagnosis, drift, "", _list_mentioned_keys(drift, problems))
-            # That node's problem has a fix of its own.
-            diagnoses.append(replace(diagnosis, fix="") if own else diagnosis)
+        if any(map(drift.may_cause, causes)):
+            continue
+        node = drift.file.node.name
+        reference = "the last one that worked" if drift.file.saved else "the lesson's"
+        problem = f"{PurePosixPath(drift.file.path).name} on {node} differs from {reference}."
+        diagnosis = Diagnosis(FILE_DIFFERS, problem, "", (node,), "notice")
+        own = [cause for cause in problems if node in cause.nodes]
+        texts = " ".join(f"{cause.mistake.problem} {cause.symptom.detail}" for cause in own or causes)
+        diagnosis = _add_drift(diagnosis, drift, "", _list_mentioned_keys(drift, texts))
+        diagnoses.append(diagnosis if drift.is_suspect and not problems else replace(diagnosis, fix=""))
     return tuple(diagnoses)
 
 

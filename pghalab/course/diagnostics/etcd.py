@@ -27,6 +27,7 @@ from pghalab.course.diagnostics.base import (
     START_AGAIN,
     UNKNOWN,
     DiagnosisContext,
+    Harm,
     MistakeType,
     Symptom,
     all_nodes,
@@ -102,12 +103,22 @@ def _parse_time(line: str) -> float | None:
 
 
 async def was_removed(probe: ClusterProbe, node: Node) -> Symptom | None:
-    """Detect that etcd has stopped because its member was removed, which it does not log as a fatal error."""
+    """Detect that etcd has stopped because its member was removed, whether or not it still has its data."""
     if await find_process_user(probe, node, "etcd"):
         return None
-    if "has been permanently removed" not in (await read_logs(probe, node, LOG)).rpartition(_RUNNING)[2]:
+    # etcd does not log this as a fatal error.
+    is_removed = "has been permanently removed" in (await read_logs(probe, node, LOG)).rpartition(_RUNNING)[2]
+    if not is_removed and not await _has_joined_unlisted(probe, node):
         return None
     return Symptom((), command=await describe_replacement(probe, node))
+
+
+async def _has_joined_unlisted(probe: ClusterProbe, node: Node) -> bool:
+    """Return whether etcd has tried to join a cluster whose member list has no entry for the node."""
+    if await exited_with("etcd", "error validating peerURLs")(probe, node) is None:
+        return False
+    view = await probe.etcd_view()
+    return bool(view.listed) and find_member(probe, view, node) is None
 
 
 async def lost_data(probe: ClusterProbe, node: Node) -> Symptom | None:
@@ -245,7 +256,7 @@ async def no_space(context: DiagnosisContext) -> Sequence[Symptom]:
 async def member_unstarted(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect members that were added but never started."""
     view = await context.probe.etcd_view()
-    return [Symptom((), _describe_member(member), _remove_command(member)) for member in view.unstarted]
+    return [_to_symptom(context, view, member) for member in view.unstarted]
 
 
 async def added_too_early(context: DiagnosisContext) -> Sequence[Symptom]:
@@ -256,7 +267,7 @@ async def added_too_early(context: DiagnosisContext) -> Sequence[Symptom]:
         return []
     running = [context.probe.lab.nodes[row.node] for row in view.endpoints if row.runs]
     refused = await asyncio.gather(*(has_logged(context.probe, node, "rejecting member add") for node in running))
-    return [Symptom((), _describe_member(member), _remove_command(member)) for member in silent] if any(refused) else []
+    return [_to_symptom(context, view, member) for member in silent] if any(refused) else []
 
 
 def _find_stopped(view: EtcdView) -> list[EtcdMember]:
@@ -267,12 +278,11 @@ def _find_stopped(view: EtcdView) -> list[EtcdMember]:
     return [member for member in view.listed if member.member_id not in running]
 
 
-def _describe_member(member: EtcdMember) -> str:
-    return f"{member.member_id} ({member.name or ', '.join(member.peer_urls)})"
-
-
-def _remove_command(member: EtcdMember) -> str:
-    return f"etcdctl member remove {member.member_id}"
+def _to_symptom(context: DiagnosisContext, view: EtcdView, member: EtcdMember) -> Symptom:
+    """Return the symptom about an entry of the member list, with the command that removes it."""
+    detail = f"{member.member_id} ({member.name or ', '.join(member.peer_urls)})"
+    node = next((node.name for node in context.all_nodes if find_member(context.probe, view, node) == member), "")
+    return Symptom((), detail, f"etcdctl member remove {member.member_id}", etcd_node=node)
 
 
 _MEMBERSHIP = (
@@ -417,10 +427,12 @@ MISTAKES: Mapping[str, MistakeType] = {
         "The etcd member {detail} was added but never started. It counts toward the majority.",
         "Start it, or remove it: {command}",
         explains=("etcd-added-too-early",),
+        harm=Harm.REMOVES_MEMBER,
     ),
     "etcd-added-too-early": MistakeType(
         added_too_early,
         "etcd refused a new member (unhealthy cluster), because {detail} is not running. Waiting does not help.",
         "Start that member if it still has its data. Remove it only if that is lost: {command}",
+        harm=Harm.REMOVES_MEMBER,
     ),
 }

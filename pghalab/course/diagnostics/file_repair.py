@@ -1,6 +1,7 @@
 """Advise what to do after correcting etcd.yaml or patroni.yaml: reload, restart, or replace wrongly created data.
 
-No advice here deletes a file. Data is moved aside, and Patroni's keys are deleted only if no other server has any data.
+No advice here deletes a file. Data is moved aside. Patroni's keys are deleted only if no other server has any data, and
+this one has no table or database of the user.
 """
 
 from __future__ import annotations
@@ -33,6 +34,9 @@ _RELOADABLE: Sequence[Key] = (
     ("postgresql", "pg_hba"),
 )
 """The settings for which a working Patroni needs no restart."""
+_COUNT_USER_DATA = """runuser -u postgres -- psql -XAtc "select (select count(*) from pg_stat_user_tables)
+  + (select count(*) from pg_database where not datistemplate and datname <> 'postgres')" """
+"""The socket needs no password, which may be the wrong line."""
 
 
 async def describe_repair(probe: ClusterProbe, file: ConfigFile, differences: Sequence[ConfigDifference]) -> str:
@@ -79,8 +83,12 @@ async def _repair_patroni(probe: ClusterProbe, file: ConfigFile, differences: Se
     move = MOVE_DATABASE
     has_data = await probe.file(file.node, f"{PGDATA}/PG_VERSION") is not None
     if await _has_created_cluster(probe, file, differences, situation, has_data=has_data):
-        reason = "The cluster was created with this file. To create an empty one and keep the old data,"
-        return _describe(file, reason, *list_new_cluster_commands(others, [move] if has_data else []))
+        if not await _has_user_data(probe, file):
+            reason = "The cluster was created with this file. To create an empty one and keep the old data,"
+            return _describe(file, reason, *list_new_cluster_commands(others, [move] if has_data else []))
+        if _affects_sections(differences, [("postgresql", "authentication")]):
+            reason = "The roles were created with this file, so correct them too, with `alter role` in psql. Then"
+            return _describe(file, reason, RELOAD_PATRONI if runs else start)
     only_bootstrap = all(difference.key[:1] == ("bootstrap",) for difference in differences)
     if only_bootstrap and await is_working(probe, file.node, "patroni"):
         return await _repair_created_cluster(probe, file, differences, situation)
@@ -127,10 +135,16 @@ async def _has_created_cluster(
     return _affects_sections(differences, [("postgresql", "data_dir")])
 
 
+async def _has_user_data(probe: ClusterProbe, file: ConfigFile) -> bool:
+    """Return whether the running server has a table or a database that a new cluster would lack."""
+    _, count = await probe.command(file.node, _COUNT_USER_DATA)
+    return count.strip() not in ("", "0")
+
+
 async def _repair_created_cluster(
     probe: ClusterProbe, file: ConfigFile, differences: Sequence[ConfigDifference], situation: StartContext
 ) -> str:
-    """Return the advice for a corrected `bootstrap` section if the cluster has replicas and cannot be recreated."""
+    """Return the advice for a corrected `bootstrap` section if the cluster has replicas or the user's data."""
     reason = "Patroni reads `bootstrap` only when it creates a cluster"
     keys = [difference.key for difference in differences if difference.expected]
     rules = [key[2].removeprefix("- ") for key in keys if key[:-1] == ("bootstrap", "pg_hba")]

@@ -36,6 +36,7 @@ from pghalab.course.diagnostics.config_drift import (
     show_all,
 )
 from pghalab.course.diagnostics.contradictions import withdraw_contradicted
+from pghalab.course.diagnostics.least_harm import keep_protections, select_least_harmful
 from pghalab.course.diagnostics.nodes import (
     CREATE_ROLES,
     ETCD_CONF,
@@ -104,7 +105,9 @@ class LabDiagnosis:
             return RANK[severity], place, replace(diagnosis, severity=severity)
 
         weighed = sorted(map(weigh, self.diagnoses), key=lambda entry: entry[:2])
-        return replace(self, diagnoses=tuple(diagnosis for *_, diagnosis in weighed))
+        diagnoses = [diagnosis for *_, diagnosis in weighed]
+        has_alert = any(alert.severity != "notice" for alert in alerts)
+        return replace(self, diagnoses=keep_protections(diagnoses, has_alert=has_alert))
 
     def to_json(self) -> dict[str, Any]:
         """Return the field `why` of `pghalab status --json`; its keys must not change."""
@@ -185,10 +188,10 @@ async def diagnose_lab(
     if late:
         limit = f"{deadline.seconds:.3g} s{' on this slow machine' if deadline.is_slow else ''}"
         unchecked.append(f"{len(late)} of {len(tasks)} checks did not finish within {limit}: {', '.join(late)}")
-    causes = sorted(select_causes(detections), key=lambda cause: RANK[cause.mistake.severity])
+    causes = sorted(select_least_harmful(select_causes(detections)), key=lambda cause: RANK[cause.mistake.severity])
     describe = partial(Detection.describe, nodes=step_nodes or nodes, names=names, step=bool(step_nodes))
     return LabDiagnosis(
-        add_evidence(causes, detections, drifts, describe),
+        keep_protections(add_evidence(causes, detections, drifts, describe)),
         tuple(unchecked),
         tuple(node.name for node in checked),
         tuple(map(describe, detections)),

@@ -13,6 +13,7 @@ from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import (
     UNKNOWN,
     DiagnosisContext,
+    Harm,
     MistakeType,
     Symptom,
     cluster_config,
@@ -28,6 +29,7 @@ from pghalab.lab.types import Node
 from pghalab.text import join_words
 
 _DIFFERS = "Differs from the state after lesson 12: {detail}."
+_KEEP = "Keep it if you meant it."
 _DEFAULT_CONNECTIONS = "100"
 
 
@@ -68,26 +70,28 @@ MISTAKES: Mapping[str, MistakeType] = {
     "synchronous-mode": MistakeType(
         partial(is_set, name="synchronous_mode"),
         _DIFFERS,
-        f"{EDIT_CONFIG} -s synchronous_mode=null --force",
+        f"{_KEEP} Otherwise, turn it off. {EDIT_CONFIG} -s synchronous_mode=null --force",
         severity="notice",
         scope=nodes_with_patroni,
         lessons=("lost-rows",),
         assumes_tutorial=True,
+        harm=Harm.TURNS_OFF_PROTECTION,
     ),
     "failsafe-mode": MistakeType(
         partial(is_set, name="failsafe_mode"),
         _DIFFERS,
-        f"{EDIT_CONFIG} -s failsafe_mode=null --force",
+        f"{_KEEP} Otherwise, turn it off. {EDIT_CONFIG} -s failsafe_mode=null --force",
         severity="notice",
         scope=nodes_with_patroni,
         lessons=("etcd-loss",),
         assumes_tutorial=True,
+        harm=Harm.TURNS_OFF_PROTECTION,
     ),
     "max-connections": MistakeType(
         max_connections_changed,
         _DIFFERS,
-        f"{AS_POSTGRES}, then restart the leader, and after it the replicas: {PATRONICTL} edit-config "
-        "--pg max_connections=null --force",
+        f"{_KEEP} Otherwise, reset it. {AS_POSTGRES}, then restart the leader, and after it the replicas: "
+        f"{PATRONICTL} edit-config --pg max_connections=null --force",
         severity="notice",
         scope=nodes_with_patroni,
         lessons=("maintenance",),
@@ -96,10 +100,11 @@ MISTAKES: Mapping[str, MistakeType] = {
     "tls": MistakeType(
         uses_tls,
         _DIFFERS,
-        "The last step of lesson 25 turns it off again.",
+        f"{_KEEP} Otherwise, the last step of lesson 25 turns it off again.",
         severity="notice",
         scope=nodes_with_patroni,
         lessons=("secure",),
         assumes_tutorial=True,
+        harm=Harm.TURNS_OFF_PROTECTION,
     ),
 }

@@ -18,19 +18,24 @@ from pghalab.cluster.postgres import LOOPBACK_HOSTS
 from pghalab.course.checks.addresses import parse_address, parse_addresses
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.config_files.reference import read_config_load
 from pghalab.course.diagnostics.base import (
     NO_PATRONI,
     NO_WAL,
+    UNKNOWN,
     DiagnosisContext,
     MistakeType,
     Symptom,
     config_unreadable,
     data_nodes,
     is_node_address,
+    nodes_with_patroni,
     on_nodes,
+    query_nodes,
     read_config,
 )
-from pghalab.course.diagnostics.fixes import PATRONICTL, RESTART_PATRONI, format_commands
+from pghalab.course.diagnostics.fixes import PATRONICTL, RELOAD_PATRONI, RESTART_PATRONI, format_commands
+from pghalab.course.diagnostics.leftover_settings import is_set
 from pghalab.image.node_programs.paths import PATRONI_YAML
 from pghalab.lab.types import Node
 from pghalab.text import join_words
@@ -88,7 +93,13 @@ async def lacks_watchdog(probe: ClusterProbe, node: Node) -> str | None:
 async def no_candidate(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect that the tags of all replicas forbid them to take over."""
     tags = await _read_replica_tags(context.probe)
-    return [Symptom(tuple(tags))] if tags and all(map(forbids_failover, tags.values())) else []
+    allowed = {name: own for name, own in tags.items() if not forbids_failover(own)}
+    if not allowed:
+        return [Symptom(tuple(tags), "nofailover")] if tags else []
+    # In synchronous mode, only a synchronous standby may take over.
+    if all(own.get("nosync") for own in allowed.values()) and await is_set(context, "synchronous_mode"):
+        return [Symptom(tuple(allowed), "nosync", explains=(AlertKind.NO_CANDIDATE,))]
+    return []
 
 
 async def replicas_in_ring(context: DiagnosisContext) -> Sequence[Symptom]:
@@ -120,6 +131,38 @@ async def _read_replica_tags(probe: ClusterProbe) -> dict[str, Mapping[str, Any]
             tags = (await read_config(probe, node, PATRONI_YAML)).get("tags")
             tags_by_node[node.name] = tags if isinstance(tags, Mapping) else {}
     return tags_by_node
+
+
+async def api_logins_differ(context: DiagnosisContext) -> Sequence[Symptom]:
+    """Detect servers whose REST API requires another login than other servers send; the detail names both sides."""
+    answers = await query_nodes(context.probe.data_nodes(), partial(_read_loaded_config, context.probe))
+    configs = {node.name: config for node, config in answers.items() if config is not UNKNOWN and config}
+    sent = {name: _get_login(config, "ctl") or _get_login(config, "restapi") for name, config in configs.items()}
+    required = {name: login for name, config in configs.items() if (login := _get_login(config, "restapi"))}
+    if all(login == other for login in required.values() for other in sent.values()):
+        return []
+    groups: dict[tuple[str, str], list[str]] = {}
+    for name in configs:
+        groups.setdefault((required.get(name, ""), sent[name]), []).append(name)
+    sides = [f"one on {join_words(names)}" for logins, names in groups.items() if any(logins)]
+    sides[1:] = [side.replace("one", "another", 1) for side in sides[1:]]
+    if names := groups.get(("", "")):
+        sides.append(f"none on {join_words(names)}")
+    return [Symptom(tuple(configs), "; ".join(sides))]
+
+
+async def _read_loaded_config(probe: ClusterProbe, node: Node) -> Mapping[str, Any]:
+    """Return the settings in patroni.yaml; empty unless a running Patroni has loaded them."""
+    load = await read_config_load(probe, node, "patroni")
+    return await read_config(probe, node, PATRONI_YAML) if load is not None and load.is_current else {}
+
+
+def _get_login(config: Mapping[str, Any], section: str) -> str:
+    """Return `user:password` from `restapi` or `ctl`; empty if the section has no login."""
+    account = get_value(config, section, "authentication")
+    if isinstance(account, Mapping):
+        return f"{account.get('username')}:{account.get('password')}"
+    return str(get_value(config, section, "auth") or "")
 
 
 MISTAKES: Mapping[str, MistakeType] = {
@@ -173,6 +216,19 @@ MISTAKES: Mapping[str, MistakeType] = {
         sections=(("watchdog",),),
         is_latent=True,
     ),
+    "rest-passwords": MistakeType(
+        api_logins_differ,
+        "The logins of the REST API differ ({detail}), so a switchover or a restart can fail with HTTP 401.",
+        format_commands(
+            "Give `authentication` the same username and password in each patroni.yaml, under `restapi` and any `ctl`. "
+            "Then",
+            "{nodes}",
+            RELOAD_PATRONI,
+        ),
+        severity="notice",
+        scope=nodes_with_patroni,
+        is_concealable=True,
+    ),
     "replica-ring": MistakeType(
         replicas_in_ring,
         "The tags replicatefrom form a ring without the leader: {detail}.",
@@ -181,8 +237,8 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "nofailover": MistakeType(
         no_candidate,
-        "No replica may take over, because patroni.yaml on {nodes} has the tag nofailover.",
-        f"Set `nofailover: false` there on one of them. Then run this as postgres: {PATRONICTL} reload {SCOPE}",
+        "No replica may take over, because patroni.yaml on {nodes} has the tag {detail}.",
+        f"Set `{{detail}}: false` there on one of them. Then run this as postgres: {PATRONICTL} reload {SCOPE}",
         severity="notice",
     ),
 }

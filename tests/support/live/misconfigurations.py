@@ -146,7 +146,12 @@ TROUBLES = {
         f"{edit_config('failsafe_mode=true')} && "
         + on("pgha2", edit_yaml("s/^restapi:/&\\n  authentication: {username: admin, password: rotated}/")),
         DEGRADED,
-        ("the REST API of pgha2 rejects it",),
+        ("the REST API of pgha2 rejects it", "one on pgha2; none on pgha1 and pgha3"),
+    ),
+    "no-synchronous-candidate": Trouble(
+        on(REPLICAS, edit_yaml("s/nosync: false/nosync: true/")) + f" && {edit_config('synchronous_mode=true')}",
+        DEGRADED,
+        ("has the tag nosync", "Set `nosync: false`"),
     ),
     "etcd-advertises-loopback": Trouble(
         on("pgha4", edit_etcd("/^advertise-client/s,//.*:,//127.0.0.1:,")), DEGRADED, ("pgha4", "advertised client URL")

@@ -107,7 +107,11 @@ class WrongLineTrial:
         else:
             assert advice.startswith(f"{path}, line {case.mistake.number}\n")
         await self.run(node, f"cat > {path}", self.correct(wrong, advice))
-        await self.follow(advice)
+        if re.search("Then press `B`|run this as postgres", advice):
+            await self.follow(advice)
+        else:
+            # A line that is not known to be the cause is shown without a fix.
+            await self.undo(case, right)
         if case.creates_cluster:
             # The advice may create the cluster again, and these steps wait for it.
             self.runner.tracker.reset(PATRONI_STEPS)

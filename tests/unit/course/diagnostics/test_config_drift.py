@@ -10,10 +10,12 @@ from pghalab.cluster.models import ClusterAlert, ClusterState, PatroniView
 from pghalab.course.checks.patroni_start_order import MemberData, StartContext
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.config_files.reference import PATRONI_VARS, SAVED_PATHS
+from pghalab.course.config_files.setup_scripts import render_etcd_yaml
 from pghalab.course.diagnostics import file_repair
+from pghalab.course.diagnostics.config_drift import find_config_drift
 from pghalab.course.diagnostics.lab_diagnosis import diagnose_lab, to_findings
 from pghalab.course.templating import LabNames
-from pghalab.image.node_programs.paths import PATRONI_YAML
+from pghalab.image.node_programs.paths import ETCD_YAML, PATRONI_YAML
 from tests.support.cluster import views
 from tests.support.fake_lab.files import edit_patroni_yaml, put_file, put_recorded_logs
 from tests.support.fake_lab.sources import cluster_of_three
@@ -109,11 +111,17 @@ async def test_passwords_stay_hidden(lab, sources, line):
 
 
 @pytest.mark.parametrize(
-    ("other", "is_newer", "starts_over"),
-    [("empty", True, True), ("empty", False, False), ("replica", True, False), ("unknown", True, False)],
+    ("other", "is_newer", "tables", "starts_over"),
+    [
+        ("empty", True, 0, True),
+        ("empty", True, 1, False),
+        ("empty", False, 0, False),
+        ("replica", True, 0, False),
+        ("unknown", True, 0, False),
+    ],
 )
-async def test_cluster_is_created_again_only_if_the_file_made_it_and_no_server_joined(
-    lab, sources, monkeypatch, other, is_newer, starts_over
+async def test_cluster_is_created_again_only_if_the_file_made_it_and_nothing_is_lost(
+    lab, sources, monkeypatch, other, is_newer, tables, starts_over
 ):
     async def read_start_context(probe):
         return StartContext((MemberData("pgha1", "primary"), MemberData("pgha2", "empty"), MemberData("pgha3", other)))
@@ -123,5 +131,36 @@ async def test_cluster_is_created_again_only_if_the_file_made_it_and_no_server_j
     node = lab.nodes["pgha1"]
     put_file(node, "/pgdata/17/data/PG_VERSION", "17")
     node.answers |= {"/proc/uptime": "100 2 1000 1000 900\n", "-newer": "/pgdata/17/data/PG_VERSION" * is_newer}
+    node.answers["pg_stat_user_tables"] = f"{tables}\n"
+    async with aclosing(ClusterProbe(lab, sources)) as probe:
+        (drift,) = await find_config_drift(probe)
+    assert ("etcdctl del" in drift.repair) is starts_over and "rm " not in drift.repair
+
+
+async def test_difference_of_a_working_program_has_no_claim_and_no_fix(lab, sources):
+    edit_patroni_yaml(lab, "pgha2", "INFO", "DEBUG")
     (drift,) = (await examine(lab, sources)).drifts
-    assert ("etcdctl del" in drift.fix) is starts_over and "rm " not in drift.fix
+    assert "DEBUG" in drift.advice and not drift.fix
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "has_cause", "has_fix"),
+    [("INFO", "DEBUG", False, True), ("INFO", "DEBUG", True, False), ("ttl: 30", "ttl: 40", False, False)],
+)
+async def test_difference_is_suspected_only_if_nothing_else_explains_a_failure(
+    lab, sources, old, new, has_cause, has_fix
+):
+    edit_patroni_yaml(lab, "pgha2", old, new)
+    sources.patronis["pgha2"] |= {"replication_state": ""}
+    if has_cause:
+        lab.nodes["pgha4"].processes["etcd"] = "root"
+    (drift,) = (await examine(lab, sources)).drifts
+    assert ("may be the cause" in drift.fix) is has_fix
+
+
+@pytest.mark.parametrize(("state", "differs"), [("existing", False), ("newer", True)])
+async def test_both_cluster_states_are_right_on_a_member(lab, sources, state, differs):
+    node = lab.nodes["pgha5"]
+    put_file(node, PATRONI_VARS, "")
+    put_file(node, ETCD_YAML, render_etcd_yaml(lab, node).replace("state: new", f"state: {state}"))
+    assert bool((await examine(lab, sources)).drifts) is differs
