@@ -387,7 +387,7 @@ MISTAKES: Mapping[str, MistakeType] = {
             "systemctl start patroni",
             user="root",
         ),
-        explains=("server-not-starting", *NO_PATRONI),
+        explains=("server-not-starting", "data-owner", *NO_PATRONI),
     ),
     "patroni-file-name": MistakeType(
         on_nodes(exited_with("patroni", "Config is empty"), data_nodes),

@@ -1,0 +1,120 @@
+"""Detect that the servers' data is gone, or that postgres cannot write a data directory."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Mapping, Sequence
+from typing import Protocol, runtime_checkable
+
+from pghalab.cluster.alert_kind import AlertKind
+from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
+from pghalab.course.checks.node_files import get_value
+from pghalab.course.checks.patroni_start_order import read_start_context
+from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.diagnostics.base import (
+    NO_PATRONI,
+    DiagnosisContext,
+    MistakeType,
+    Symptom,
+    data_nodes,
+    find_process_user,
+    nodes_with_patroni,
+    on_nodes,
+    read_config,
+)
+from pghalab.course.diagnostics.data_repair import describe_fresh_start
+from pghalab.course.diagnostics.fixes import format_commands
+from pghalab.course.diagnostics.server_state import find_data_operation
+from pghalab.course.diagnostics.service_errors import is_working
+from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
+from pghalab.lab.snapshots.store import SnapshotInfo
+from pghalab.lab.types import Node
+from pghalab.text import join_words
+
+DATA_PARENT = posixpath.dirname(PGDATA)
+_DATA_MODES = ("700", "750")
+"""PostgreSQL refuses to start in a data directory with another mode."""
+
+
+@runtime_checkable
+class _LabWithSnapshots(Protocol):
+    async def snapshots(self) -> Sequence[SnapshotInfo]:
+        """Return the lab's snapshots, oldest first; raises LabError."""
+
+
+async def cluster_data_lost(context: DiagnosisContext) -> Sequence[Symptom]:
+    """Detect that etcd has the keys of a finished cluster, while every server is confirmed to have no data of it."""
+    probe = context.probe
+    keys = await probe.dcs()
+    if not keys.get("initialize") or "config" not in keys or await probe.streaming():
+        return []
+    situation = await read_start_context(probe)
+    if any(member.data != "empty" for member in situation.members):
+        return []
+    for node in context.all_nodes:
+        if await _may_get_data(probe, node):
+            return []
+    started = await nodes_with_patroni(probe)
+    if not started:
+        return []
+    return [Symptom((), command=await _describe_recovery(probe, started[0]))]
+
+
+async def _may_get_data(probe: ClusterProbe, node: Node) -> bool:
+    """Return whether a node is restoring data, keeps it in another directory, or is an additional server."""
+    if await find_data_operation(probe, node) or not await _uses_pgdata(probe, node):
+        return True
+    return node not in probe.data_nodes() and await probe.file(node, PATRONI_MARKER_PATH) is not None
+
+
+async def _uses_pgdata(probe: ClusterProbe, node: Node) -> bool:
+    data_dir = get_value(await read_config(probe, node, PATRONI_YAML), "postgresql", "data_dir")
+    return data_dir is None or str(data_dir).rstrip("/") == PGDATA
+
+
+async def _describe_recovery(probe: ClusterProbe, node: Node) -> str:
+    """Return how to restore the newest snapshot that has a cluster; without one, how to create a new cluster."""
+    snapshots = await probe.lab.snapshots() if isinstance(probe.lab, _LabWithSnapshots) else ()
+    if names := [snapshot.name for snapshot in snapshots if snapshot.leader]:
+        return (
+            f"Go back to the snapshot {names[-1]}, which replaces the whole lab. "
+            f"Press `L` in the console, or run: pghalab restore {names[-1]}"
+        )
+    return f"No snapshot has the data. {await describe_fresh_start(probe, node, may_recreate=True)}"
+
+
+async def data_has_wrong_owner(probe: ClusterProbe, node: Node) -> Symptom | None:
+    """Detect that the data directory, or the one in which Patroni has to create it, belongs to another user."""
+    if await is_working(probe, node, "patroni") or not await _uses_pgdata(probe, node):
+        return None
+    folders = {path: folder for path in (DATA_PARENT, PGDATA) if (folder := await probe.file(node, path))}
+    # Only the innermost one must belong to postgres.
+    if not folders or list(folders.values())[-1].owner == "postgres":
+        return None
+    wrong = [f"{path} ({folder.owner})" for path, folder in folders.items() if folder.owner != "postgres"]
+    commands = [f"chown -R postgres:postgres {DATA_PARENT}"]
+    if PGDATA in folders and folders[PGDATA].mode not in _DATA_MODES:
+        commands.append(f"chmod 700 {PGDATA}")
+    if not await find_process_user(probe, node, "patroni"):
+        commands.append("systemctl start patroni")
+    return Symptom((), join_words(wrong), format_commands("To give it to postgres,", node.name, *commands, user="root"))
+
+
+MISTAKES: Mapping[str, MistakeType] = {
+    "cluster-data-lost": MistakeType(
+        cluster_data_lost,
+        f"etcd remembers a cluster, but no server has its data in {PGDATA}. So Patroni does not create a new one.",
+        "{command}",
+        severity="critical",
+        scope=nodes_with_patroni,
+        explains=("data-unprepared", "server-not-starting", "server-hangs", AlertKind.NO_REPLICA, *NO_PATRONI),
+        lessons=("all-servers-lost",),
+    ),
+    "data-owner": MistakeType(
+        on_nodes(data_has_wrong_owner, data_nodes),
+        "Wrong owner of the data directory on {nodes}, should be postgres: {detail}.",
+        "{command}",
+        scope=nodes_with_patroni,
+        explains=("server-not-starting", "patroni-given-up", *NO_PATRONI),
+    ),
+}
