@@ -7,6 +7,7 @@ from pathlib import Path
 from pghalab.course.diagnostics import (
     dynamic_config,
     etcd,
+    futile_edits,
     hba,
     leftover_settings,
     node_resources,
@@ -15,6 +16,7 @@ from pghalab.course.diagnostics import (
     patroni_yaml,
     postgres,
     rewind,
+    server_data,
     server_start,
     service_errors,
     unapplied_settings,
@@ -31,6 +33,7 @@ MODULES = {
     "etcd": etcd,
     "patroni.yaml": patroni_yaml,
     "Patroni": patroni,
+    "The servers' data": server_data,
     "After a failover": rewind,
     "The start of PostgreSQL": server_start,
     "PostgreSQL": postgres,
@@ -38,6 +41,7 @@ MODULES = {
     "Writes": writes,
     "Dynamic configuration": dynamic_config,
     "Settings that are not in force": unapplied_settings,
+    "Edits that Patroni ignores or overwrites": futile_edits,
     "Settings of unfinished lessons": leftover_settings,
 }
 VALUES = {"nodes": "pgha2", "detail": "…", "command": "…", "members": "pgha2", "meant": "pgha3"}

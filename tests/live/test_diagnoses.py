@@ -192,6 +192,7 @@ async def test_mistakes_in_a_cluster_are_diagnosed(lab, engine, alone):
     for mistake in (*FILES, *ETCD):
         await tester.check(mistake, alone=alone)
     await check_unstarted_member(tester)
+    await check_member_added_with_old_data(tester)
     await tester.wait_until_gone()
     for mistake in PATRONI:
         await tester.check(mistake, alone=alone)
@@ -358,6 +359,18 @@ async def check_unstarted_member(tester):
     await tester.wait_until_gone(*names)
 
 
+async def check_member_added_with_old_data(tester):
+    """A member is removed and added again, but keeps its data. That is one problem with one fix."""
+    (removed,) = (mistake for mistake in ETCD if mistake.name == "etcd-removed")
+    add = "etcdctl --endpoints={first}:2379 member add {third} --peer-urls=http://{address}:2380"
+    await tester.run(f"{removed.make}; until {add}; do sleep 0.3; done")
+    await tester.wait_for("etcd-unstarted")
+    diagnoses = (await diagnose_lab_once(tester.lab)).diagnoses
+    (diagnosis,) = (one for one in diagnoses if one.name.startswith("etcd-"))
+    assert "member remove" not in diagnosis.fix
+    await tester.repair(diagnosis, removed.undo)
+
+
 async def check_password(tester):
     """The superuser's password is changed on the leader, and set back."""
     first = await leader(tester)
@@ -413,6 +426,12 @@ async def check_rules(tester):
     await tester.wait_until_gone("hba-old")
     await tester.repair(diagnosis, in_editor("/99 md5/d") + FIX)
     await tester.wait_until_gone("hba-error", "hba-old")
+    await rules(local, here, own, copies, app.replace("host", "hostssl"))
+    diagnosis = await tester.wait_for("hba-no-ssl", "are active")
+    assert await tester.diagnose("hba-error") == []
+    await tester.wait_for("application-refused", "no pg_hba.conf entry")
+    await tester.repair(diagnosis, in_editor("s/hostssl/host/") + FIX)
+    await tester.wait_until_gone("hba-no-ssl", "application-refused")
 
 
 async def check_archiving(tester):

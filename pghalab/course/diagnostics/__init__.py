@@ -18,6 +18,7 @@ from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics import (
     dynamic_config,
     etcd,
+    futile_edits,
     hba,
     leftover_settings,
     node_resources,
@@ -58,6 +59,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     **writes.MISTAKES,
     **dynamic_config.MISTAKES,
     **unapplied_settings.MISTAKES,
+    **futile_edits.MISTAKES,
     **leftover_settings.MISTAKES,
 }
 

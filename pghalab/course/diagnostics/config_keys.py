@@ -58,6 +58,16 @@ def find_stray_keys(config: Mapping[str, Any], parameters: Collection[str]) -> l
     return list(_walk(config, (), parameters))
 
 
+def list_entries(section: Mapping[Any, Any], path: Key = ()) -> Iterator[tuple[Key, Any]]:
+    """Yield the key and the value of each setting at any depth. A list counts as one value."""
+    for name, value in section.items():
+        key = (*path, str(name))
+        if isinstance(value, Mapping) and len(key) < MAX_DEPTH:
+            yield from list_entries(value, key)
+        else:
+            yield key, value
+
+
 def _walk(section: Mapping[str, Any], path: Key, parameters: Collection[str]) -> Iterator[StrayKey]:
     for name, value in section.items():
         key = (*path, name)
@@ -66,7 +76,7 @@ def _walk(section: Mapping[str, Any], path: Key, parameters: Collection[str]) ->
             if is_mapping:
                 yield from _walk(value, key, parameters)
         elif value is not None and not _is_known(key, value, parameters):
-            home = _find_correct_key(key, parameters)
+            home = find_correct_key(key, parameters)
             if home is None and is_mapping:
                 yield from _walk(value, key, parameters)
             else:
@@ -83,7 +93,8 @@ def _is_known(key: Key, value: Any, parameters: Collection[str]) -> bool:
     return is_replica_method or name in KEYS_BY_SECTION.get(key[:-1], ())
 
 
-def _find_correct_key(key: Key, parameters: Collection[str]) -> Key | None:
+def find_correct_key(key: Key, parameters: Collection[str]) -> Key | None:
+    """Return the key under which a misplaced setting would have an effect; None if there is none."""
     name = key[-1].rpartition(".")[2]
     # These names mean something else in other sections, such as a misspelt `slots` or `standby_cluster`.
     if name in ("database", "port", "primary_slot_name"):

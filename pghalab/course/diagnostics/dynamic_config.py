@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from itertools import chain
 
+from pghalab.cluster.alert_kind import AlertKind
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.config_files.values import Key
@@ -23,9 +24,11 @@ from pghalab.course.diagnostics.base import (
 )
 from pghalab.course.diagnostics.config_keys import KEYS_BY_SECTION, PARAMETERS, StrayKey, find_stray_keys
 from pghalab.course.diagnostics.fixes import EDIT_CONFIG
+from pghalab.course.diagnostics.lost_settings import settings_lost
 from pghalab.course.spelling import find_near_spelling
 from pghalab.redact import Secrets
 
+SETTINGS_LOST = "settings-lost"
 _RULES: Key = ("postgresql", "pg_hba")
 _PLAIN_TEXT = re.compile(r"[\w/][\w ./%=,-]*")
 """patronictl parses a value as YAML, so any other text needs quotes."""
@@ -56,7 +59,7 @@ async def setting_misplaced(context: DiagnosisContext, *, of_postgres: bool) -> 
             detail = (
                 f"{stray.key[-1]} has no effect {_describe_section(stray.key)}. It belongs {_describe_section(home)}"
             )
-            symptoms.append(Symptom((), detail, _format_change(context.probe, changes)))
+            symptoms.append(Symptom((), detail, format_change(context.probe, changes)))
     return symptoms
 
 
@@ -80,7 +83,7 @@ async def key_unknown(context: DiagnosisContext) -> Sequence[Symptom]:
         if stray.home is None:
             similar = next(filter(None, (find_near_spelling(name, known) for name in reversed(stray.key))), "")
             question = f" Did you mean {similar}?" if similar else ""
-            command = _format_change(context.probe, {stray.key: None})
+            command = format_change(context.probe, {stray.key: None})
             symptoms.append(Symptom((), f"{'.'.join(stray.key)}.{question}", command))
     return symptoms
 
@@ -89,7 +92,7 @@ def _describe_section(key: Key) -> str:
     return f"under {'.'.join(key[:-1])}" if key[:-1] else "at the top level"
 
 
-def _format_change(probe: ClusterProbe, values: Mapping[Key, object]) -> str:
+def format_change(probe: ClusterProbe, values: Mapping[Key, object]) -> str:
     """Return the `patronictl edit-config` command that sets these keys. The value None removes a key.
 
     If `-s` and `-p` cannot express a key, or the command would show a secret, return the form that opens the editor.
@@ -108,6 +111,23 @@ def _format_change(probe: ClusterProbe, values: Mapping[Key, object]) -> str:
 
 
 MISTAKES: Mapping[str, MistakeType] = {
+    SETTINGS_LOST: MistakeType(
+        settings_lost,
+        "The dynamic configuration has lost {detail}.",
+        "In a patch, a key without indented lines below it deletes its whole section. Undo the edits since then, and "
+        "make yours again. {command}",
+        scope=nodes_with_patroni,
+        explains=(
+            "postgres-setting-misplaced",
+            "patroni-setting-misplaced",
+            "hba-top-level",
+            "setting-unknown",
+            "archiving-failed",
+            AlertKind.ARCHIVE_FAILING,
+        ),
+        is_latent=True,
+        assumes_tutorial=True,
+    ),
     "postgres-setting-misplaced": MistakeType(
         partial(setting_misplaced, of_postgres=True),
         "PostgreSQL's setting {detail}.",

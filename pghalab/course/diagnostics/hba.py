@@ -37,8 +37,11 @@ from pghalab.course.diagnostics.setting_sources import (
 )
 from pghalab.image.node_programs.paths import PATRONI_YAML
 from pghalab.lab.types import Node
+from pghalab.text import join_words
 
 _ERRORS = "select rule_number, line_number, error from pg_hba_file_rules where error is not null order by line_number"
+_CANNOT_MATCH = "record cannot match because"
+"""PostgreSQL reports this error for `hostssl` without `ssl`, but loads the file (src/backend/libpq/hba.c)."""
 _LOCAL_NAMES = ("localhost", "samehost", "samenet", "all")
 
 
@@ -76,11 +79,19 @@ def _includes_localhost(address: str) -> bool:
 
 async def rule_in_error(probe: ClusterProbe, node: Node) -> Symptom | None:
     """Detect a rule that the server cannot read."""
+    errors = [f"line {line}: {error}" for _, line, error in await probe.query(node, _ERRORS)]
+    fatal = [error for error in errors if _CANNOT_MATCH not in error]
+    return Symptom((), fatal[0], await describe_rule_change(probe, node)) if fatal else None
+
+
+async def rule_without_ssl(probe: ClusterProbe, node: Node) -> Symptom | None:
+    """Detect a `hostssl` rule in a valid pg_hba.conf of a server whose setting `ssl` is off."""
     rows = await probe.query(node, _ERRORS)
-    if not rows:
+    if not rows or not all(f"hostssl {_CANNOT_MATCH}" in error for *_, error in rows):
         return None
-    _, line, error = rows[0]
-    return Symptom((), f"line {line}: {error}", await describe_rule_change(probe, node))
+    lines = [str(line) for _, line, _ in rows]
+    detail = f"line {lines[0]}" if len(lines) == 1 else f"lines {join_words(lines)}"
+    return Symptom((), detail, await describe_rule_change(probe, node))
 
 
 async def rules_outdated(probe: ClusterProbe, node: Node) -> Symptom | None:
@@ -135,14 +146,28 @@ MISTAKES: Mapping[str, MistakeType] = {
         "PostgreSQL on {nodes} cannot read a pg_hba rule ({detail}). The previous rules stay active, but the "
         "next restart fails.",
         "Correct the rule. {command}",
-        explains=("application-refused", "replicator-rule", "reload-failed", "hba-old"),
+        explains=("application-refused", "replicator-rule", "reload-failed", "hba-old", "edit-overwritten"),
+        is_latent=True,
+    ),
+    "hba-no-ssl": MistakeType(
+        on_nodes(rule_without_ssl, data_nodes),
+        "The pg_hba rules on {nodes} are active, but `hostssl` matches no client until `ssl` is on ({detail}).",
+        "Turn on `ssl` first, as in lesson 25. Until then, these rules need `host`. {command}",
+        explains=(
+            "application-refused",
+            "replicator-rule",
+            "hba-no-clients",
+            AlertKind.CLIENTS_REFUSED,
+            AlertKind.APPLICATION_LOGIN,
+            AlertKind.FAILOVER_LOGIN,
+        ),
         is_latent=True,
     ),
     "hba-old": MistakeType(
         on_nodes(rules_outdated, data_nodes),
         "pg_hba.conf on {nodes} lacks {detail} rules of the dynamic configuration.",
         "{command}",
-        explains=("application-refused", "replicator-rule"),
+        explains=("application-refused", "replicator-rule", "edit-overwritten"),
         is_latent=True,
     ),
     "application-refused": MistakeType(

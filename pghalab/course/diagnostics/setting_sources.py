@@ -19,21 +19,19 @@ from pghalab.lab.types import Node
 
 HBA_FILE: Final = f"{PGDATA}/pg_hba.conf"
 AUTO_FILE: Final = f"{PGDATA}/postgresql.auto.conf"
-DYNAMIC_ONLY: Final = frozenset(
-    {
-        "max_connections",
-        "max_locks_per_transaction",
-        "max_prepared_transactions",
-        "max_replication_slots",
-        "max_wal_senders",
-        "max_worker_processes",
-        "track_commit_timestamp",
-        "wal_keep_size",
-        "wal_level",
-        "wal_log_hints",
-    }
-)
-"""Patroni takes these parameters only from the dynamic configuration, and ignores them in patroni.yaml."""
+DYNAMIC_ONLY: Final = {
+    "max_connections": "100",
+    "max_locks_per_transaction": "64",
+    "max_prepared_transactions": "0",
+    "max_replication_slots": "10",
+    "max_wal_senders": "10",
+    "max_worker_processes": "8",
+    "track_commit_timestamp": "off",
+    "wal_keep_size": "128MB",
+    "wal_level": "replica",
+    "wal_log_hints": "on",
+}
+"""The parameters that Patroni takes only from the dynamic configuration, not from patroni.yaml, with its defaults."""
 _AUTO_LINE: Final = re.compile(r"^\s*([\w.]+)\s*=\s*'?(.*?)'?\s*$", re.MULTILINE)
 
 
@@ -67,17 +65,17 @@ def get_parameters(config: Mapping[str, Any], section: str = "parameters") -> Ma
 def get_rules(config: Mapping[str, Any]) -> list[str]:
     """Return the pg_hba rules in Patroni's configuration. Without any, Patroni leaves pg_hba.conf alone."""
     rules = get_value(config, "postgresql", "pg_hba")
-    return _list_rules([str(line) for line in rules]) if isinstance(rules, list) else []
+    return list_rules([str(line) for line in rules]) if isinstance(rules, list) else []
 
 
-def _list_rules(lines: list[str]) -> list[str]:
+def list_rules(lines: list[str]) -> list[str]:
     return [normalise_rule(rule) for line in lines if (rule := line.partition("#")[0].strip())]
 
 
 async def read_file_rules(probe: ClusterProbe, node: Node) -> list[str] | None:
     """Return the rules in a server's pg_hba.conf; None without that file."""
     file = await probe.file(node, HBA_FILE)
-    return None if file is None else _list_rules(file.text.splitlines())
+    return None if file is None else list_rules(file.text.splitlines())
 
 
 async def read_applied_config(probe: ClusterProbe, node: Node) -> Mapping[str, Any]:

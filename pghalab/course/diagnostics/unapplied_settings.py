@@ -6,6 +6,7 @@ import asyncio
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from itertools import pairwise
 from pathlib import PurePosixPath
 from typing import Any, Final
@@ -66,7 +67,7 @@ _REJECTED: Final = re.compile(
     r"invalid value for parameter|unrecognized configuration parameter|syntax error in file"
     r"|outside the valid range for parameter|requires a Boolean value"
 )
-_MANAGED: Final = (
+MANAGED: Final = (
     "archive_cleanup_command", "cluster_name", "hot_standby", "listen_addresses", "port", "primary_conninfo",
     "primary_slot_name", "recovery_end_command", "recovery_min_apply_delay", "restore_command",
     "synchronous_standby_names",
@@ -119,7 +120,8 @@ async def _compare_member(probe: ClusterProbe, node: Node, config: Mapping[str, 
 
 
 def _reject(name: str, detail: str) -> Symptom:
-    return Symptom((), detail, f"Correct {name}. {EDIT_CONFIG}")
+    # Patroni may write another value in its place, which looks like an edit of postgresql.conf.
+    return Symptom((), detail, f"Correct {name}. {EDIT_CONFIG}", explains=("edit-overwritten",))
 
 
 def _find_wrong_types(config: Mapping[str, Any]) -> dict[str, str]:
@@ -154,7 +156,7 @@ async def _compare_parameters(probe: ClusterProbe, node: Node, parameters: Mappi
         if complaint := await _find_patroni_warning(probe, node, pattern):
             symptoms.append(_reject(name, f"{observed}. Patroni logged: {complaint}"))
         elif not is_pending and name not in pending:
-            symptoms.append(Symptom((), observed, await _describe_override(probe, node, name), severity="notice"))
+            symptoms.append(await _find_override(probe, node, name, observed))
     return symptoms
 
 
@@ -182,14 +184,19 @@ async def _find_patroni_warning(probe: ClusterProbe, node: Node, pattern: str) -
     )
 
 
-async def _describe_override(probe: ClusterProbe, node: Node, name: str) -> str:
-    if name in _MANAGED:
-        return "Patroni sets this itself, or takes it from postgresql.recovery_conf."
+async def _find_override(probe: ClusterProbe, node: Node, name: str, observed: str) -> Symptom:
+    notice = Symptom((), observed, severity="notice")
+    if name in MANAGED:
+        return replace(notice, command="Patroni sets this itself, or takes it from postgresql.recovery_conf.")
     setting = (await read_settings(probe, node)).get(name.lower())
     # Patroni does not pass a change on to a server that is starting.
     if setting is None or setting.origin is SettingSource.SHARED:
-        return f"postgresql.conf there lacks that value. `{RELOAD_PATRONI}` lets Patroni write the file again."
-    return f"It is also set in {setting.origin.value} there, which wins."
+        advice = (
+            f"postgresql.conf there lacks that value. `{RELOAD_PATRONI}` lets Patroni write the file again. "
+            "To keep another value, set it with `patronictl edit-config`."
+        )
+        return replace(notice, command=advice, explains=("edit-overwritten",))
+    return replace(notice, command=f"It is also set in {setting.origin.value} there, which wins.")
 
 
 async def server_reload_failed(probe: ClusterProbe, node: Node) -> Symptom | None:

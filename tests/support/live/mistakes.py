@@ -187,6 +187,8 @@ FIRST = (
             f"{START_OVER}; initdb -A trust -D /pgdata/17/data; {START_PATRONI}", FIX + LEADS),
     Mistake("patroni-given-up", "it gave up on {third}", f"{START_OVER}; {move(ROLES)[0]}; {START_PATRONI}",
             move(ROLES)[1] + FIX + LEADS, other=("patroni-led-last",)),
+    # The lab has no snapshot, so the fix creates a new cluster.
+    Mistake("cluster-data-lost", "no server has its data", "rm -r /pgdata/17/data", FIX + LEADS),
 )  # fmt: skip
 BUBBA = "psql -X -q -h {first} -U bubba -d postgres"
 """The only superuser that pg_hba.conf accepts from another node."""
@@ -220,6 +222,8 @@ PATRONI = (
             LATER),
     Mistake("patroni-other-system", "belongs to another cluster", f"$ {START_PATRONI}", FIX + STREAMS,
             cause="data-unprepared"),
+    Mistake("data-owner", "/pgdata/17/data (root)",
+            f"{END_PATRONI}; rm -r /pgdata/17/data; mkdir /pgdata/17/data; $ {START_PATRONI}", FIX + STREAMS),
     Mistake("replicator-password", "rejected the password of replicator",
             f"{END_PATRONI}; {edit(YAML, '/username: replicator/{n;s/password: .*/password: wrong/}')[0]};"
             f" $ {START_PATRONI}",
@@ -300,13 +304,25 @@ PATRONI = (
             in_editor("s/log_statement.*/log_statement: ddl/") + FIX + shows("log_statement", "ddl")),
     Mistake("setting-ignored", "Adjusting loop_wait from 25 to 10", f"$ {SET} -s loop_wait=25",
             in_editor("s/^loop_wait.*/loop_wait: 2/") + FIX),
+    Mistake("edit-ignored", "log_lock_waits under `bootstrap`",
+            edit(YAML, "/log_lock_waits/s/on/off/")[0] + "; systemctl reload patroni",
+            f"{FIX}{shows('log_lock_waits', 'off')}; {SET} -p log_lock_waits=on; {edit(YAML, '')[1]};"
+            f" {shows('log_lock_waits', 'on')}"),
+    Mistake("edit-overwritten", "temp_buffers in postgresql.conf",
+            "echo 'temp_buffers = 9MB' >> /pgdata/17/data/postgresql.conf", FIX + shows("temp_buffers", "9MB")),
+    Mistake("rest-passwords", "one on {third}; none on",
+            edit(YAML, "s/^restapi:/&\\n  authentication: {username: admin, password: other}/")[0]
+            + "; systemctl reload patroni",
+            edit(YAML, "")[1] + "; systemctl reload patroni"),
+    Mistake("settings-lost", "such as postgresql.use_pg_rewind", f"$ echo postgresql: | {SET} --apply -",
+            f"{FIX}$ {CTL} show-config | grep use_pg_rewind"),
     Mistake("hba-top-level", "no effect at the top level", f"$ {SET} -s pg_hba=x", in_editor("/^pg_hba/d") + FIX),
 )  # fmt: skip
 BY_HAND = {
     "nodelist-lost", "endpoints-old-shell", "node-stopped", "superuser-password", "replicator-rule",
     "hba-no-localhost", "hba-old", "hba-error", "etcd-waits", "patroni-no-majority", "nobody-writes",
     "patroni-led-last", "patroni-ended", "etcd-unstarted", "etcd-added-too-early", "archiving-failed", "nofailover",
-    "read-only-default",
+    "read-only-default", "hba-no-ssl",
 }  # fmt: skip
 """Mistakes in a cluster that have functions of their own."""
 FIRST_BY_HAND = {

@@ -83,6 +83,16 @@ async def test_misplaced_and_invalid_hba_rules(lab, sources):
     assert words.startswith("PostgreSQL on pgha2 cannot read a pg_hba rule (line 9: invalid IP mask)")
 
 
+async def test_hostssl_without_ssl_leaves_the_rules_active(lab, sources):
+    errors = [(4, 6, "hostssl record cannot match because SSL is disabled")]
+    sources.rows[("pgha2", "error is not null")] = errors
+    (words,) = await problems(lab, sources, "hba-error", "hba-no-ssl")
+    assert words.startswith("The pg_hba rules on pgha2 are active, but `hostssl` matches no client")
+    errors.append((6, 9, "invalid IP mask"))
+    (words,) = await problems(lab, sources, "hba-error", "hba-no-ssl")
+    assert "(line 9: invalid IP mask). The previous rules stay active" in words
+
+
 async def test_setting_of_postgres_among_those_of_patroni(lab, sources):
     sources.rows[("pgha1", "from pg_settings")] = [("archive_command",), ("work_mem",)]
     configured(sources, ttl=30, slots={}, postgresql={"parameters": {"work_mem": "8MB"}})
