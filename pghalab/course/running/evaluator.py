@@ -22,6 +22,7 @@ from pghalab.course.checks.sources import ProbeSources
 from pghalab.course.events import CheckResult
 from pghalab.course.models import CheckSpec, Course, Step
 from pghalab.course.progress.progress import Progress
+from pghalab.course.running.config_guard import add_lost_settings
 from pghalab.course.running.failure_messages import FailureMessages, decide_disclosure
 from pghalab.course.running.manual_completion import ManualCompletion, Results
 from pghalab.course.running.slow_machine import SLOW_ADVICE
@@ -161,8 +162,11 @@ class StepEvaluator:
             results = await asyncio.gather(
                 *(self._run_checks(step.checks, probe, self.progress.record(step.id).output) for step in steps)
             )
-        pairs = zip(steps, results, strict=True)
-        return [self.manual_completion.accept(step, self._label_results(step, groups)) for step, groups in pairs]
+            checked = []
+            for step, groups in zip(steps, results, strict=True):
+                accepted = self.manual_completion.accept(step, self._label_results(step, groups))
+                checked.append(await add_lost_settings(step, accepted, probe))
+        return checked
 
     async def wait_for_results(
         self, check: Callable[[], Awaitable[T]], results: Callable[[T], Iterable[CheckResult]]
