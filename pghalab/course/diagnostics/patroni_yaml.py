@@ -227,6 +227,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         ),
         severity="notice",
         scope=nodes_with_patroni,
+        lessons=("secure",),
         is_concealable=True,
     ),
     "replica-ring": MistakeType(
