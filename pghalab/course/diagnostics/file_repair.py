@@ -56,7 +56,7 @@ async def _repair_etcd(probe: ClusterProbe, file: ConfigFile, differences: Seque
     if await probe.file(file.node, ETCD_MEMBER_DIR) is None and (folder := await _find_etcd_data(probe, file)):
         move = f"mv {shlex.quote(folder)} {ETCD_MEMBER_DIR}"
         return _describe_while_stopped(file, "etcd has put its data in another folder. To move it,", move)
-    if _affects_sections(differences, _IN_ETCD_DATA) and await _is_newer_than_config(probe, file, ETCD_MEMBER_DIR):
+    if _affects_sections(differences, _IN_ETCD_DATA) and await is_newer_than_config(probe, file, ETCD_MEMBER_DIR):
         view = await probe.etcd_view()
         ids = {row.node: row.cluster_id for row in view.endpoints}
         own_id = ids.pop(file.node.name)
@@ -129,7 +129,7 @@ async def _has_created_cluster(
     if not (is_alone and situation.etcd_answers and "initialize" in await probe.dcs()):
         return False
     if has_data:
-        return _affects_sections(differences, _IN_DATABASE) and await _is_newer_than_config(
+        return _affects_sections(differences, _IN_DATABASE) and await is_newer_than_config(
             probe, file, f"{PGDATA}/PG_VERSION"
         )
     return _affects_sections(differences, [("postgresql", "data_dir")])
@@ -180,7 +180,7 @@ def _affects_sections(differences: Sequence[ConfigDifference], sections: Sequenc
     return any(difference.key[: len(section)] == section for difference in differences for section in sections)
 
 
-async def _is_newer_than_config(probe: ClusterProbe, file: ConfigFile, path: str) -> bool:
+async def is_newer_than_config(probe: ClusterProbe, file: ConfigFile, path: str) -> bool:
     """Return whether `path` on the node is newer than the configuration file."""
     _, output = await probe.command(file.node, f"find {path} -maxdepth 0 -newer {file.path}")
     return output.strip() == path

@@ -31,8 +31,10 @@ from pghalab.course.diagnostics.base import (
 )
 from pghalab.course.diagnostics.config_keys import KEYS_BY_SECTION, PARAMETERS, find_correct_key, list_entries
 from pghalab.course.diagnostics.dynamic_config import format_change
+from pghalab.course.diagnostics.file_repair import is_newer_than_config
 from pghalab.course.diagnostics.fixes import EDIT_CONFIG, RELOAD_PATRONI, format_commands
 from pghalab.course.diagnostics.hba import describe_rule_change
+from pghalab.course.diagnostics.nodes import PG_VERSION_FILE
 from pghalab.course.diagnostics.service_errors import is_working
 from pghalab.course.diagnostics.setting_sources import (
     AUTO_FILE,
@@ -159,9 +161,9 @@ async def _read_managed_rules(probe: ClusterProbe, node: Node, name: str) -> _Ru
 async def _find_bootstrap_edits(probe: ClusterProbe, node: Node) -> list[Symptom]:
     """Find the entries under `bootstrap` that the user has added or changed, and that are not in force."""
     section = (await read_config(probe, node, PATRONI_YAML)).get("bootstrap")
-    original = await _read_original_bootstrap(probe, node)
-    if not isinstance(section, Mapping) or original is None or section == original:
+    if not isinstance(section, Mapping):
         return []
+    original = await _read_original_bootstrap(probe, node, section)
     values = {}
     rules = []
     for key, value in list_entries(section):
@@ -172,7 +174,9 @@ async def _find_bootstrap_edits(probe: ClusterProbe, node: Node) -> list[Symptom
         else:
             values[_to_dynamic_key(key, await _read_settings(probe, node))] = value
     symptoms = _report_settings(probe, _IN_BOOTSTRAP, await _select_not_in_force(probe, node, values))
-    return [*symptoms, *await _report_missing_rules(probe, node, rules)]
+    if rules:
+        symptoms += await _report_missing_rules(probe, node, rules)
+    return symptoms
 
 
 async def _report_missing_rules(probe: ClusterProbe, node: Node, rules: Sequence[str]) -> list[Symptom]:
@@ -192,18 +196,25 @@ def _to_dynamic_key(key: Key, parameters: Collection[str]) -> Key:
     return find_correct_key(inner, parameters) or inner
 
 
-async def _read_original_bootstrap(probe: ClusterProbe, node: Node) -> object:
-    """Return the section as it was before the user's edit; None if that is unknown.
-
-    The script's version comes first, because a file with an ignored edit works, and so becomes the saved copy.
-    """
+async def _read_original_bootstrap(probe: ClusterProbe, node: Node, section: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the section as it was before the user's edit; `section` itself if there is no sign of an edit."""
     files = await read_config_files(probe)
     file = next(file for file in files if file.node is node and file.program == "patroni")
-    text = file.scripted or file.saved
+    scripted = await _parse_bootstrap(file.scripted)
+    # The script's version comes first, because a file with an ignored edit works, and so becomes the saved copy.
+    is_from_script = bool(scripted) and dict(list_entries(scripted)).keys() <= dict(list_entries(section)).keys()
+    original = scripted if is_from_script else await _parse_bootstrap(file.saved)
+    if not original or original == section or await is_newer_than_config(probe, file, PG_VERSION_FILE):
+        return section
+    return original
+
+
+async def _parse_bootstrap(text: str | None) -> Mapping[str, Any]:
     try:
-        return get_value(await asyncio.to_thread(parse_node_yaml, file.path, text), "bootstrap") if text else None
+        section = get_value(await asyncio.to_thread(parse_node_yaml, PATRONI_YAML, text or ""), "bootstrap")
     except YamlError:
-        return None
+        return {}
+    return section if isinstance(section, Mapping) else {}
 
 
 def _to_rules(value: object) -> list[str]:

@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
-from pghalab.course.config_files.reference import PATRONI_VARS, SAVED_PATHS
+from pghalab.course.config_files.reference import SAVED_PATHS
 from pghalab.course.config_files.setup_scripts import render_patroni_yaml
 from pghalab.course.diagnostics.setting_sources import HBA_FILE
 from tests.support.fake_lab.files import edit_patroni_yaml, put_file
@@ -81,8 +81,15 @@ async def test_edit_config_makes_no_file_look_edited(lab, notices, configure):
 
 
 async def test_file_in_another_style_is_no_edit(lab, notices):
+    text = edit_patroni_yaml(lab, "pgha2", "ttl: 30\n    loop_wait: 10", "ttl: 40")
+    assert await notices() == []
+    put_file(lab.nodes["pgha2"], SAVED_PATHS["patroni"], text.replace("ttl: 40", "ttl: 35"))
+    assert await notices(), "it has changed since it last worked"
+
+
+async def test_file_from_before_the_servers_data_is_no_edit(lab, notices):
     edit_patroni_yaml(lab, "pgha2", "ttl: 30", "ttl: 40")
-    lab.nodes["pgha2"].answers[f"p={PATRONI_VARS}\n"] = ""
+    lab.nodes["pgha2"].answers["-newer"] = "/pgdata/17/data/PG_VERSION"
     assert await notices() == []
 
 
