@@ -15,6 +15,7 @@ from pghalab.codec import STORED_NAME, TRANSIENT
 from pghalab.suggested_commands import complete_commands
 
 if TYPE_CHECKING:
+    from pghalab.lab.snapshots.store import SnapshotInfo
     from pghalab.lab.speed import SpeedMeter
 
 User = Literal["root", "postgres"]
@@ -378,6 +379,9 @@ class Lab(Protocol):
 
     async def data_created(self) -> str:
         """Return when the engine created the lab's oldest volume; empty if there is none. Raises LabError."""
+
+    async def snapshots(self) -> Sequence[SnapshotInfo]:
+        """Return the snapshots, oldest first; raises LabError."""
 
     async def image_versions(self) -> Mapping[str, str] | None:
         """Return the programs in the image, `{"postgresql": "17.11", "etcd": …}`, or None if it does not exist."""

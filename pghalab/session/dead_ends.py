@@ -41,7 +41,7 @@ class DeadEndWatcher:
     def note_failed_repair(self, lesson: Lesson, error: LabError, *, can_start_over: bool) -> None:
         """Remember a failed repair until the problem is gone, a step is done, or another task starts."""
         self._had_problem = has_cluster_problem(self._state)
-        self._state.failed_repair = FailedRepair(lesson, error.what, can_start_over)
+        self._state.failed_repair = FailedRepair(self._task_runner.lab_command, lesson, error.what, can_start_over)
 
     def _on_event(self, event: SessionEvent) -> None:
         state = self._state

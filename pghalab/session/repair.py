@@ -25,6 +25,7 @@ from pghalab.text import start_sentence
 
 SETTLE_SECONDS = 5.0
 """For this long after a step that builds the cluster, the monitor can still report the earlier state."""
+REWIND = "Rewind the old leader"
 _STOPPED = ("exited", "created", "paused")
 _WITH_LEADER = ("leader", "replicas", "cluster")
 
@@ -75,7 +76,11 @@ def find_ordinary_repair(state: SessionState) -> Repair | None:
 
 def find_dead_end(state: SessionState) -> Repair | None:
     """Return the way out after a failed repair, or from a step that has stalled."""
-    if (failed := state.failed_repair) is not None:
+    failed = state.failed_repair
+    # Other repairs refuse a rewind that drops commits. It still loses less than starting over.
+    if state.lockout and (failed is None or failed.title != REWIND):
+        return None
+    if failed is not None:
         if not failed.can_start_over:
             return Repair(failed.problem, "none")
         return Repair(failed.problem, "start over", failed.lesson, failed.may_retry)

@@ -46,7 +46,7 @@ from pghalab.session.lab_tasks import (
     rewind_old_leader,
     start_services,
 )
-from pghalab.session.repair import describe_open_problem, find_step_to_continue, find_working_lesson
+from pghalab.session.repair import REWIND, describe_open_problem, find_step_to_continue, find_working_lesson
 from pghalab.session.shells.command_tracker import CommandTracker
 from pghalab.session.shells.ipc_server import IpcServer
 from pghalab.session.shells.open_shells import Shells
@@ -446,9 +446,7 @@ class Session:
     def rewind_old_leader(self) -> bool:
         """Let an old leader rejoin, even if that drops commits; return False, with a notice, if it cannot start now."""
         lesson = find_working_lesson(self.state)
-        return self._run_repair(
-            "Rewind the old leader", lesson, lambda backend, report: rewind_old_leader(backend.runner, report)
-        )
+        return self._run_repair(REWIND, lesson, lambda backend, report: rewind_old_leader(backend.runner, report))
 
     # Queries of the screens
 

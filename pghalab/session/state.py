@@ -50,6 +50,8 @@ _EMPTY_COURSE = Course(lessons=(), problems=())
 class FailedRepair:
     """A preparation or a repair that has failed."""
 
+    title: str
+    """The title of the lab command."""
     lesson: Lesson
     problem: str
     """The reason in its first line. Further lines quote the programs, or have a fix."""

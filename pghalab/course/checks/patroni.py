@@ -29,6 +29,8 @@ from pghalab.course.events import CheckResult
 from pghalab.lab.types import LabError, Node
 from pghalab.text import format_count, join_words
 
+_ROLE_PHRASES = {"leader": "is the leader", "replica": "is a replica", "uninitialized": "has no data"}
+
 
 async def patroni(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
     """Check the role and state that each node's REST API reports; a streaming replica counts as running too.
@@ -58,7 +60,8 @@ async def patroni(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
 
 
 def _describe_member(name: str, status: Mapping[str, Any]) -> str:
-    return f"{name} is {get_role(status)}, {get_state(status)}"
+    role = get_role(status)
+    return f"{name} {_ROLE_PHRASES.get(role, f'has the role {role}')} ({get_state(status)})"
 
 
 async def _describe_copied_address(ctx: CheckContext, nodes: Sequence[Node]) -> str:

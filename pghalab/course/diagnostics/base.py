@@ -23,6 +23,7 @@ from pghalab.course.checks.node_files import parse_node_yaml
 from pghalab.course.checks.probe import ClusterProbe, Process
 from pghalab.course.checks.program_logs import LOGS, Program
 from pghalab.course.config_files.values import Key
+from pghalab.course.diagnostics.fixes import REPAIR_KEY
 from pghalab.course.templating import LabNames
 from pghalab.course.yaml_lines import YamlError
 from pghalab.image.node_programs.paths import ETCD_YAML, PGDATA, SWAP_STATE
@@ -217,7 +218,7 @@ NO_SERVER = ("patroni-led-last", *UNREACHABLE_SERVER)
 NO_PATRONI = ("patroni-ended", "patroni-exited", *NO_SERVER)
 """The mistakes and alerts that result if Patroni or its server does not run on a node."""
 START_AGAIN = (
-    "Press `B` in the console, or run `pghalab goto` with the number of your lesson. If a service stops again, the "
+    f"Press {REPAIR_KEY}, or run `pghalab goto` with the number of your lesson. If a service stops again, the "
     "end of its log in /var/log/etcd or /var/log/patroni shows why."
 )
 """The fix for a node or service that has stopped but still has its data."""

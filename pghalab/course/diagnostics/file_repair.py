@@ -18,7 +18,7 @@ from pghalab.course.config_files.comparison import ConfigDifference
 from pghalab.course.config_files.reference import ConfigFile, is_running_with
 from pghalab.course.config_files.values import Key
 from pghalab.course.diagnostics.base import cluster_config, find_process_user
-from pghalab.course.diagnostics.fixes import MOVE_DATABASE, MOVE_ETCD_DATA, RELOAD_PATRONI, format_commands
+from pghalab.course.diagnostics.fixes import MOVE_DATABASE, MOVE_ETCD_DATA, RELOAD_PATRONI, REPAIR_KEY, format_commands
 from pghalab.course.diagnostics.service_errors import is_working
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.suggested_commands import complete_commands
@@ -108,7 +108,7 @@ async def _repair_patroni(probe: ClusterProbe, file: ConfigFile, differences: Se
         return _describe_while_stopped(file, reason, f"etcdctl del {PREFIX}members/{name}")
     if not runs and decide_start_order(situation, name).verdict in ("first", "refuse"):
         return complete_commands(
-            "Then press `B` in the console, or run `pghalab goto` with the number of your lesson. "
+            f"Then press {REPAIR_KEY}, or run `pghalab goto` with the number of your lesson. "
             "Both start the last leader first."
         )
     if situation.leader == name and await probe.streaming():

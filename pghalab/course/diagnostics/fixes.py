@@ -9,6 +9,7 @@ from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
 from pghalab.lab.types import User
 
 PATRONICTL: Final = f"patronictl -c {PATRONI_YAML}"
+REPAIR_KEY: Final = "`B` in the console (`m` in a talk)"
 RESTART_PATRONI: Final = "sudo systemctl restart patroni"
 RELOAD_PATRONI: Final = "sudo systemctl reload patroni"
 AS_POSTGRES: Final = "Run this as postgres on a node with Patroni"

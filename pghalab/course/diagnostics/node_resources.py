@@ -27,6 +27,7 @@ from pghalab.course.diagnostics.base import (
     on_nodes,
     once_etcd_started,
 )
+from pghalab.course.diagnostics.fixes import REPAIR_KEY
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab import firewall
 from pghalab.lab.types import Node
@@ -129,7 +130,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     "packets-blocked": MistakeType(
         on_nodes(packets_blocked, all_nodes),
         "A firewall rule blocks packets on {nodes}: {detail}",
-        "Press `B` in the console, or run this as root on {nodes}: firewall-rules remove",
+        f"Press {REPAIR_KEY}, or run this as root on {{nodes}}: firewall-rules remove",
         scope=nodes_with_patroni,
         explains=(AlertKind.FIREWALL, AlertKind.CLIENTS_REFUSED, *MISSING_ETCD_MEMBER, *UNREACHABLE_SERVER),
         lessons=("lost-rows", "etcd-loss", "clients"),

@@ -25,6 +25,7 @@ from pghalab.course.diagnostics.base import (
     read_config,
     read_logs,
 )
+from pghalab.course.diagnostics.fixes import REPAIR_KEY
 from pghalab.course.diagnostics.hba import describe_rule_change
 from pghalab.course.diagnostics.server_state import PATRONI_LOG, find_data_operation
 from pghalab.course.diagnostics.service_errors import is_working
@@ -51,7 +52,7 @@ _READ_ATTEMPTS: Final = f"grep -aoE {shlex.quote(_EVENTS)} {PATRONI_LOG} | uniq 
 _SERVER: Final = re.compile(r'server at "([^"]*)"')
 _HAS_WORKED: Final = re.compile("started streaming WAL from primary|is ready to accept connections")
 _REJOIN: Final = (
-    "Lesson 12 adds that rule. Until then, press `B` in the console, which allows this one login. Patroni then drops "
+    f"Lesson 12 adds that rule. Until then, press {REPAIR_KEY}, which allows this one login. Patroni then drops "
     "the changes that only the old leader has. If it has no committed ones, `pghalab goto` does the same."
 )
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Mapping, Sequence
-from typing import Protocol, runtime_checkable
 
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
@@ -23,23 +22,16 @@ from pghalab.course.diagnostics.base import (
     read_config,
 )
 from pghalab.course.diagnostics.data_repair import describe_fresh_start
-from pghalab.course.diagnostics.fixes import format_commands
+from pghalab.course.diagnostics.fixes import REPAIR_KEY, format_commands
 from pghalab.course.diagnostics.server_state import find_data_operation
 from pghalab.course.diagnostics.service_errors import is_working
 from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
-from pghalab.lab.snapshots.store import SnapshotInfo
 from pghalab.lab.types import Node
 from pghalab.text import join_words
 
 DATA_PARENT = posixpath.dirname(PGDATA)
 _DATA_MODES = ("700", "750")
 """PostgreSQL refuses to start in a data directory with another mode."""
-
-
-@runtime_checkable
-class _LabWithSnapshots(Protocol):
-    async def snapshots(self) -> Sequence[SnapshotInfo]:
-        """Return the lab's snapshots, oldest first; raises LabError."""
 
 
 async def cluster_data_lost(context: DiagnosisContext) -> Sequence[Symptom]:
@@ -74,11 +66,11 @@ async def _uses_pgdata(probe: ClusterProbe, node: Node) -> bool:
 
 async def _describe_recovery(probe: ClusterProbe, node: Node) -> str:
     """Return how to restore the newest snapshot that has a cluster; without one, how to create a new cluster."""
-    snapshots = await probe.lab.snapshots() if isinstance(probe.lab, _LabWithSnapshots) else ()
+    snapshots = await probe.lab.snapshots()
     if names := [snapshot.name for snapshot in snapshots if snapshot.leader]:
         return (
-            f"Go back to the snapshot {names[-1]}, which replaces the whole lab. "
-            f"Press `L` in the console, or run: pghalab restore {names[-1]}"
+            f"Go back to a snapshot, which replaces the whole lab. Press {REPAIR_KEY} to start the lesson over, "
+            f"or run: pghalab restore {names[-1]}"
         )
     return f"No snapshot has the data. {await describe_fresh_start(probe, node, may_recreate=True)}"
 

@@ -9,6 +9,7 @@ from contextlib import aclosing, suppress
 
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import Diagnosis
+from pghalab.course.diagnostics.fixes import REPAIR_KEY
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab
 from pghalab.course.models import Step
 from pghalab.course.progress.lesson_progress import has_begun
@@ -43,7 +44,7 @@ async def _find_missing_preparation(runner: Runner, step_id: str) -> tuple[Diagn
         missing = await runner.find_missing(condition)
     if not missing:
         return await _find_left_out_step(runner, runner.course.step(step_id))
-    fix = complete_commands(f"Press `B` in the console, or run `pghalab goto {lesson.id}`, to prepare this lesson.")
+    fix = complete_commands(f"Press {REPAIR_KEY}, or run `pghalab goto {lesson.id}`, to prepare this lesson.")
     return (Diagnosis(UNPREPARED, f"The lesson cannot begin yet. {missing}.", fix, (), "warning"),)
 
 

@@ -18,6 +18,7 @@ from typing import Final
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import UNKNOWN, find_process_user, query_nodes, result_or_unknown
+from pghalab.course.diagnostics.fixes import REPAIR_KEY
 from pghalab.course.diagnostics.rewind import REWIND_FAILED, is_locked_out, lacks_rule, read_rewind_attempts
 from pghalab.course.diagnostics.service_errors import is_working
 from pghalab.course.diagnostics.setting_sources import HBA_FILE
@@ -137,7 +138,7 @@ async def _require_no_commits(evaluator: StepEvaluator, lockout: RewindLockout) 
             raise LabError(
                 f"{loss} that {lockout.leader.name} never got, which a rewind would drop. Nothing was changed.",
                 # Only a named snapshot is never pruned.
-                fix="To keep a copy, run `pghalab snapshot before-rewind`. To rewind it, press `B` in the console.",
+                fix=f"To keep a copy, run `pghalab snapshot before-rewind`. To rewind it, press {REPAIR_KEY}.",
             )
 
 

@@ -298,7 +298,8 @@ async def test_patroni(lab, sources):
     assert failed(await run_check(lab, sources, "patroni", on="replicas", role="replica", state="streaming")) == ""
     assert failed(await run_check(lab, sources, "patroni", on=["pgha2"], role="replica", state="running")) == ""
     assert (
-        failed(await run_check(lab, sources, "patroni", on=["pgha2"], role="leader")) == "pgha2 is replica, streaming"
+        failed(await run_check(lab, sources, "patroni", on=["pgha2"], role="leader"))
+        == "pgha2 is a replica (streaming)"
     )
 
 
@@ -320,7 +321,7 @@ async def test_cluster(lab, sources):
     del sources.patronis["pgha3"]["timeline"]
     assert failed(await run_check(lab, sources, "cluster", streaming=2)).endswith(", no timeline on pgha3")
     del sources.patronis["pgha3"]["replication_state"]
-    assert "pgha3 is replica, running" in failed(await run_check(lab, sources, "cluster", streaming=2))
+    assert "pgha3 is a replica (running)" in failed(await run_check(lab, sources, "cluster", streaming=2))
 
 
 async def test_internal_error_leaves_result_unknown(lab, sources, monkeypatch):
@@ -338,7 +339,7 @@ async def test_cluster_with_two_leaders_fails(lab, sources):
     sources.patronis["pgha3"] = {"state": "running", "role": "primary", "timeline": 1, "xlog": {"location": 1000}}
     seen = await run_check(lab, sources, "cluster", streaming=1, max_lag=0)
     assert [result.ok for result in seen] == [False, False]
-    members = "pgha1 is leader, running; pgha2 is replica, streaming; pgha3 is leader, running"
+    members = "pgha1 is the leader (running); pgha2 is a replica (streaming); pgha3 is the leader (running)"
     assert seen[0].actual == f"2 members are leaders; {members}"
     assert seen[1].actual == "the lag of pgha2 is unknown"
 
