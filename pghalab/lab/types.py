@@ -15,7 +15,6 @@ from pghalab.codec import STORED_NAME, TRANSIENT
 from pghalab.suggested_commands import complete_commands
 
 if TYPE_CHECKING:
-    from pghalab.lab.snapshots.store import SnapshotInfo
     from pghalab.lab.speed import SpeedMeter
 
 User = Literal["root", "postgres"]
@@ -336,6 +335,18 @@ LabAction = Literal["build", "up", "start"]
 """A lab command that a lesson step can run."""
 
 
+class SnapshotSummary(Protocol):
+    """The part of a snapshot's metadata that shows whether it has a cluster."""
+
+    @property
+    def name(self) -> str:
+        """The name by which it is restored."""
+
+    @property
+    def leader(self) -> str:
+        """The node that was the leader; empty if there was none."""
+
+
 class Lab(Protocol):
     """The lab as the course and the cluster monitor use it."""
 
@@ -380,7 +391,7 @@ class Lab(Protocol):
     async def data_created(self) -> str:
         """Return when the engine created the lab's oldest volume; empty if there is none. Raises LabError."""
 
-    async def snapshots(self) -> Sequence[SnapshotInfo]:
+    async def snapshots(self) -> Sequence[SnapshotSummary]:
         """Return the snapshots, oldest first; raises LabError."""
 
     async def image_versions(self) -> Mapping[str, str] | None:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pghalab.cluster.polling import ServiceName
     from pghalab.course.running.runner import Runner
     from pghalab.lab.snapshots.manager import OnStart
-    from pghalab.lab.snapshots.store import CoursePosition
+    from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 
 
 class SessionLab(Lab, Protocol):
@@ -65,6 +65,9 @@ class SessionLab(Lab, Protocol):
 
     async def restore(self, name: str | None = None, report: Report = ..., *, on_start: OnStart = ...) -> None:
         """Restore a snapshot, by default the newest; `on_start` is called before the first change."""
+
+    async def snapshots(self) -> Sequence[SnapshotInfo]:
+        """Return the snapshots, oldest first; raises LabError."""
 
 
 class ClusterStateSource(Protocol):

@@ -297,10 +297,8 @@ async def test_patroni(lab, sources):
     assert failed(await run_check(lab, sources, "patroni", on="leader", role="leader", state="running")) == ""
     assert failed(await run_check(lab, sources, "patroni", on="replicas", role="replica", state="streaming")) == ""
     assert failed(await run_check(lab, sources, "patroni", on=["pgha2"], role="replica", state="running")) == ""
-    assert (
-        failed(await run_check(lab, sources, "patroni", on=["pgha2"], role="leader"))
-        == "pgha2 is a replica (streaming)"
-    )
+    results = await run_check(lab, sources, "patroni", on=["pgha2"], role="leader")
+    assert failed(results) == "pgha2 is a replica (streaming)"
 
 
 async def test_cluster(lab, sources):

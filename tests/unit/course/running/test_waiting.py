@@ -104,7 +104,7 @@ async def test_missing_replicas_are_named_first(runner, lab):
     del lab.nodes["pgha3"].processes["patroni"]
     assert (await runner.find_missing("replicas")).startswith("pgha3 is not streaming; ")
     del lab.nodes["pgha2"].processes["patroni"]
-    assert (await runner.find_missing("replicas")).startswith("the replicas are missing; pgha1 is leader")
+    assert (await runner.find_missing("replicas")).startswith("the replicas are missing; pgha1 is the leader")
 
 
 async def test_silence_is_ended_without_a_terminal(monkeypatch):
