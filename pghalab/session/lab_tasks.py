@@ -102,8 +102,10 @@ async def prepare_lab(
     announce_repair: Callable[[str], object] | None = None,
     confirm_repeat: Confirm | None = None,
     keeps_failure: bool = False,
-) -> None:
-    """Prepare the lab for the lesson or step with the id `place`; raises LabError, or KeyError for an unknown id.
+) -> bool:
+    """Prepare the lab for the lesson or step with the id `place`, and return whether there was work to do.
+
+    Raises LabError, or KeyError for an unknown id.
 
     With `ends_lesson`, the user has agreed that the last step of the unfinished lesson runs first, even if that lesson
     is in another course. The other options are those of `Preparation`.
@@ -133,6 +135,7 @@ async def prepare_lab(
     if not await preparation.prepare():
         # Steps run at the same time, so the last line can be the title of one that succeeded.
         raise LabError("\n".join([lines.failure, *problems]).strip(), kind="reported")
+    return preparation.has_worked
 
 
 async def restart_lesson(runner: Runner, lesson: Lesson, report: Report = report_nothing) -> None:

@@ -20,6 +20,7 @@ from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import find_building_lessons, list_needed_steps
 from pghalab.course.running.preparation import needs_lab
 from pghalab.course.steps import ActionStep
+from pghalab.session.live_run import LiveRun
 from pghalab.session.state import SessionState
 from pghalab.text import start_sentence
 
@@ -95,14 +96,17 @@ def has_cluster_problem(state: SessionState) -> bool:
     return bool(state.obstacle) or any(alert.severity != "notice" for alert in find_alerts(state.cluster))
 
 
-def describe_open_problem(state: SessionState) -> str:
-    """Return the cluster's most severe problem, or else that the open step is not done; empty if neither applies."""
+def describe_open_problem(state: SessionState, last_run: LiveRun | None) -> str:
+    """Return what a repair would have to solve; empty if nothing. `last_run` is that of the open step."""
+    # An alert could be the lesson's own failure, the fault that the learner has to find, or a stage of the build.
+    is_expected = state.is_disrupted or state.in_exercise or _is_building(state)
     problems = [alert.text for alert in find_alerts(state.cluster) if alert.severity != "notice"]
-    # An alert could name the fault that the learner has to find.
-    if problems and not state.in_exercise:
+    if problems and not is_expected:
         return start_sentence(problems[0].rstrip("."))
-    is_open = bool(state.shown) and state.course.step(state.shown).kind.acts and state.is_due(state.shown)
-    return "This step is not done" if is_open else ""
+    if not state.shown or not state.is_due(state.shown):
+        return ""
+    is_attempted = last_run is not None or state.course.step(state.shown).kind.exercise
+    return "This step is not done" if is_attempted else ""
 
 
 def find_working_lesson(state: SessionState) -> Lesson:

@@ -428,20 +428,29 @@ class Session:
 
     def start_services(self) -> bool:
         """Start the stopped services that have data; return False, with a notice, if that is not possible now."""
-        if (step := find_step_to_continue(self.state)) is not None:
-            # Starting everything would end a failure that the lesson needs, and would not bring back a lost one.
-            return self.run_prerequisites(step.id, "Continue the lesson")
+        # Starting everything would end a failure that the lesson needs, and would not bring back a lost one.
+        step = find_step_to_continue(self.state)
+        problem = describe_open_problem(self.state, self.task_runner.runs.get(self.state.shown))
 
-        async def start(backend: Backend, report: Report) -> None:
-            if await start_services(backend.runner, report):
-                return
-            if problem := describe_open_problem(self.state):
+        async def repair(backend: Backend, report: Report) -> None:
+            runner = backend.runner
+            if step is None:
+                has_worked = await start_services(runner, report)
+            else:
+                has_worked = await prepare_lab(runner, step.id, report, confirm_repeat=self.task_runner.ask)
+            if not has_worked and problem:
                 # A quote could name the fault that the learner has to find.
-                quotes = () if self.state.in_exercise else await backend.runner.quote_stuck_programs()
+                quotes = () if self.state.in_exercise else await runner.quote_stuck_programs()
                 raise LabError("\n".join([f"{problem}, and pghalab has found nothing to start.", *quotes]))
-            report("Nothing has stopped. The doctor looks for other problems.\n")
+            if not has_worked and step is None:
+                report("Nothing has stopped. The doctor looks for other problems.\n")
 
-        return self._run_repair("Start the services", find_working_lesson(self.state), start)
+        if step is None:
+            return self._run_repair("Start the services", find_working_lesson(self.state), repair)
+        if self.task_runner.request_backend() is None:
+            return False
+        self.progress_actions.work_on(step.id)
+        return self._run_repair("Continue the lesson", self.state.course.lesson_of(step.id), repair)
 
     def rewind_old_leader(self) -> bool:
         """Let an old leader rejoin, even if that drops commits; return False, with a notice, if it cannot start now."""

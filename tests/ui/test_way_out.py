@@ -59,6 +59,9 @@ async def reach_second_step(console, pilot):
 
 
 async def fail_repair(console, pilot):
+    task_runner = console.app.session.task_runner
+    await pilot.press("r")
+    await until(pilot, lambda: "pgha2" in task_runner.runs and not task_runner.busy)
     await pilot.press("B")
     await until(pilot, lambda: START_OVER in alerts(console))
     assert "The repair has failed. This step is not done, and pghalab has found nothing to start." in alerts(console)

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Hashable
+import re
+from collections.abc import Hashable, Mapping, Sequence
 from contextlib import suppress
-from typing import Final
+from typing import Any, Final
 
-from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.checks.probe import ClusterProbe, Process
 from pghalab.course.checks.program_logs import PROGRAMS
 from pghalab.lab.types import LabError, Node
 
@@ -15,11 +16,14 @@ _PATRONI_FIELDS: Final = ("state", "role", "timeline", "replication_state", "pen
 _STEADY_KEYS: Final = ("initialize", "leader", "config", "sync", "failover")
 """Patroni's keys in etcd that it does not rewrite in each loop."""
 _BYTES_PER_MB: Final = 1024 * 1024
+_WORKER: Final = re.compile(
+    r"\S*(?:postgres .*--single|initdb|pg_basebackup|pg_rewind|pg_upgrade|pgbackrest.* (?:backup|restore))"
+)
+"""The programs that copy or recover data."""
+_STARTUP: Final = re.compile(r"postgres:.* startup")
 # A copy fills a directory. Crash recovery and pg_rewind may only read and sync files, which their open files show.
 _READ_FILE_WORK: Final = """du -sxm /pgdata /pgha /var/lib/pgbackrest 2> /dev/null
-for pid in $(pgrep -f 'postgres.*(--single|startup)|initdb|pg_basebackup|pg_rewind|pg_upgrade|pgbackrest'); do
-  readlink /proc/$pid/fd/* 2> /dev/null
-done | grep ^/pgdata/ | cksum"""
+for pid in {pids}; do readlink /proc/$pid/fd/* 2> /dev/null; done | grep ^/pg | cksum"""
 
 
 async def observe_cluster(probe: ClusterProbe) -> set[Hashable]:
@@ -34,27 +38,56 @@ async def _observe_keys(probe: ClusterProbe) -> set[Hashable]:
         keys = await probe.dcs()
     except LabError:
         return set()
-    members = frozenset(key for key in keys if key.startswith("members/"))
-    return {members, *((key, keys.get(key)) for key in _STEADY_KEYS)}
+    members = (key for key in keys if key.startswith("members/"))
+    return {*members, *((key, keys.get(key)) for key in _STEADY_KEYS)}
 
 
 async def _observe_node(probe: ClusterProbe, node: Node) -> set[Hashable]:
     facts: set[Hashable] = set()
     with suppress(LabError):
         processes = await probe.processes(node)
-        for service in PROGRAMS:
-            # Only the oldest process, because Patroni forks to start PostgreSQL.
-            instances = [process for process in processes if process.name == service]
-            facts.add((service, max(instances, key=lambda process: process.age).pid if instances else None))
-        # Not PostgreSQL's process id: Patroni restarts a server that cannot start in every loop.
-        facts.add(("postgres", any(process.name == "postgres" for process in processes)))
-        _, file_work = await probe.command(node, _READ_FILE_WORK, user="postgres")
-        facts.update(file_work.splitlines())
-        status = await probe.patroni(node)
-        facts.add(tuple(str(status.get(field)) for field in _PATRONI_FIELDS))
-        if status.get("state") == "running":
-            facts.add(("started", str(status.get("postmaster_start_time"))))
-        # In whole megabytes, because the shop's orders move the position of a stuck cluster too.
-        replayed = status.get("xlog", {}).get("replayed_location") or 0
-        facts.add(("replayed", replayed // _BYTES_PER_MB))
+        facts |= _list_process_facts(processes)
+        status = await _fetch_status(probe, node)
+        facts |= _list_patroni_facts(status)
+        workers = [process for process in processes if _WORKER.match(process.line)]
+        # A running replica has a startup process too. The shop's orders keep it busy, also in a cluster that is stuck.
+        if status.get("state") != "running":
+            workers += [process for process in processes if _STARTUP.match(process.line)]
+        if workers:
+            pids = " ".join(str(worker.pid) for worker in workers)
+            _, file_work = await probe.command(node, _READ_FILE_WORK.format(pids=pids), user="postgres")
+            facts.update(file_work.splitlines())
     return {(node.name, fact) for fact in facts}
+
+
+async def _fetch_status(probe: ClusterProbe, node: Node) -> Mapping[str, Any]:
+    """Return the status of a node's Patroni; empty if there is none."""
+    try:
+        return await probe.patroni(node)
+    except LabError:
+        return {}
+
+
+def _list_process_facts(processes: Sequence[Process]) -> set[Hashable]:
+    # Not PostgreSQL's process id: Patroni restarts a server that cannot start in every loop.
+    facts: set[Hashable] = {("postgres", any(process.name == "postgres" for process in processes))}
+    for service in PROGRAMS:
+        # Only the oldest process, because Patroni forks to start PostgreSQL.
+        instances = [process for process in processes if process.name == service]
+        facts.add((service, max(instances, key=lambda process: process.age).pid if instances else None))
+    return facts
+
+
+def _list_patroni_facts(status: Mapping[str, Any]) -> set[Hashable]:
+    if not status:
+        return set()
+    facts: set[Hashable] = {tuple(str(status.get(field)) for field in _PATRONI_FIELDS)}
+    if status.get("state") == "running":
+        facts.add(("started", str(status.get("postmaster_start_time"))))
+    wal = status.get("xlog", {})
+    replayed = (wal.get("replayed_location") or 0) // _BYTES_PER_MB
+    received = (wal.get("received_location") or 0) // _BYTES_PER_MB
+    # Only a replica that is catching up. One that follows the shop's orders is not working towards anything.
+    if status.get("replication_state") != "streaming" or received > replayed + 1:
+        facts.add(("replayed", replayed))
+    return facts

@@ -192,7 +192,7 @@ class Preparation:
         started even if the nodes in `without` are unreachable.
         """
         self._runner = runner
-        self._run = run
+        self._run_step = run
         self._report = report
         self._report_total = report_total
         self._ends_any = ends_any
@@ -201,6 +201,8 @@ class Preparation:
         self._announce_repair = announce_repair
         self._confirm_repeat = confirm_repeat
         self._keeps_failure = keeps_failure
+        self.has_worked = False
+        """Whether a service was started, or a step was run."""
         self.goal = find_target_step(runner.course, place)
         """The step at which the user continues."""
         self._lesson = runner.course.lesson_of(self.goal.id)
@@ -238,6 +240,7 @@ class Preparation:
                 if not await self._end_lesson(swapping):
                     return False
             started = await self._start_services() or swaps_back
+            self.has_worked |= started
             if is_intact and unknown is not None:
                 is_intact = not any([await self._is_effect_gone(step) for step in needed])
             if not is_intact and not await self._restart_lesson(earlier):
@@ -262,6 +265,10 @@ class Preparation:
         except LabError as error:
             self._report_problem(str(error))
             return False
+
+    async def _run(self, step: Step, again: bool) -> bool:
+        self.has_worked = True
+        return await self._run_step(step, again)
 
     async def _start_services(self) -> bool:
         """Start the stopped nodes and services that the lesson needs. Return whether a service was started."""

@@ -91,7 +91,16 @@ async def test_slow_machine_gets_twice_the_time(runner, lab):
     assert await check_at(watch, clock, 90)
 
 
+async def test_growing_data_of_a_running_server_is_no_progress(runner, lab, sources, clock):
+    watch = StallWatch(runner.evaluator)
+    assert await check_at(watch, clock, 0) is None
+    lab.nodes["pgha2"].answers["du -sxm"] = "500\t/pgdata\n"
+    sources.patronis["pgha2"]["xlog"] = {"received_location": 10**9, "replayed_location": 10**9}
+    assert await check_at(watch, clock, 45)
+
+
 async def test_growing_copy_is_progress(runner, lab, clock):
+    lab.nodes["pgha2"].processes["pg_basebackup"] = "postgres"
     watch = StallWatch(runner.evaluator)
     for number in range(4):
         lab.nodes["pgha2"].answers["du -sxm"] = f"{number}\t/pgdata\n"
