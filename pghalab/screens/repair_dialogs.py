@@ -35,10 +35,12 @@ async def offer_way_out(console: BaseApp, press: KeyPress, dead_end: Repair, ret
     except LabError as error:
         state.bus.notice(str(error), "error")
         return
-    question = f"{dead_end.problem}\n\nStart over? {plan.describe(state.text)}"
+    effect = plan.describe(state.text)
     if dead_end.may_retry:
+        question = f"{dead_end.problem}\n\nIf you start over, {effect}"
         choice = await console.open_dialog(press, Choose(question, _CHOICES))
     else:
+        question = f"{dead_end.problem}\n\nStart over? {effect}"
         is_agreed = await console.open_dialog(press, Confirm(question, "Start over", danger=True))
         choice = _START_OVER if is_agreed else None
     if choice is None:

@@ -363,6 +363,8 @@ class Session:
         is_restored = False
         try:
             is_restored = await start_over(backend.lab, backend.runner, plan, report)
+            # The preparation has just found the lab ready. The last obstacle belongs to the old data.
+            self.state.obstacle = ""
         finally:
             self.auto_snapshots.lab_restored(plan.lesson.id if is_restored else "")
             steps = self.state.course.steps

@@ -286,7 +286,7 @@ def _replace_last_error(entries: list[_Entry], text: str) -> None:
 def _parse_line(line: str) -> _Entry:
     if match := _PATRONI_LINE.match(line):
         moment, level, text = match.groups()
-        if level == "CRITICAL":
+        if level == "CRITICAL" or _CANNOT_RUN.match(text):
             return _Entry(text, "fatal", _parse_time(moment))
         is_error = level == "ERROR" or text.startswith(_NO_LOGIN)
         return _Entry(text, "error" if is_error else "info", _parse_time(moment))

@@ -375,6 +375,14 @@ async def _is_replicating(probe: ClusterProbe, node: Node) -> bool:
     return await is_working(probe, node, "patroni")
 
 
+async def was_given_wrong_file(probe: ClusterProbe, node: Node) -> str | None:
+    """Detect that Patroni has found no configuration, although patroni.yaml has one."""
+    file = await probe.file(node, PATRONI_YAML)
+    if file is None or not file.text.strip():
+        return None
+    return await exited_with("patroni", "Config is empty")(probe, node)
+
+
 MISTAKES: Mapping[str, MistakeType] = {
     "patroni-root": MistakeType(
         on_nodes(patroni_as_root, data_nodes),
@@ -390,7 +398,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         explains=("server-not-starting", "data-owner", *NO_PATRONI),
     ),
     "patroni-file-name": MistakeType(
-        on_nodes(exited_with("patroni", "Config is empty"), data_nodes),
+        on_nodes(was_given_wrong_file, data_nodes),
         "Patroni on {nodes} found no configuration, because the file name in the command is wrong.",
         f"Run this as postgres on {{nodes}}: {START_PATRONI}",
         explains=NO_PATRONI,

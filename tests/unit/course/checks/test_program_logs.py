@@ -101,3 +101,10 @@ async def test_progress_of_pg_rewind_is_not_an_error(lab, node, printed, quote):
     errors = "".join(f"2027-01-04 14:00:{second},000 ERROR: postmaster is not running\n" for second in (10, 20, 30))
     put_logs(node, "patroni", (0, errors), (5, printed))
     assert quote in await ask(lab, read_repeated_error)
+
+
+async def test_file_without_a_mapping_is_an_exit(lab, node):
+    error = "/pgha/config/patroni.yaml does not contain a dict"
+    log = f"2027-01-04 20:54:47,858 ERROR: {error}\ninvalid config file /pgha/config/patroni.yaml\n"
+    put_logs(node, "patroni", (0, log))
+    assert (await ask(lab, read_exit)).error == error
