@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Iterator, Sequence
+from typing import Final
 
 import yaml
 
@@ -60,9 +60,7 @@ async def settings_lost(context: DiagnosisContext) -> Sequence[Symptom]:
 
 def _list_created_sections(probe: ClusterProbe) -> Iterator[set[Key]]:
     """Yield the keys of each section under `bootstrap.dcs` in the tutorial's patroni.yaml."""
-    created: Mapping[str, Any] = yaml.safe_load(render_patroni_yaml(probe.lab, probe.data_nodes()[0]))["bootstrap"][
-        "dcs"
-    ]
-    keys = [key for key, _ in list_entries(created)]
+    scripted = yaml.safe_load(render_patroni_yaml(probe.lab, probe.data_nodes()[0]))
+    keys = [key for key, _ in list_entries(scripted["bootstrap"]["dcs"])]
     for section in dict.fromkeys(key[:-1] for key in keys):
         yield {key for key in keys if key[:-1] == section}

@@ -13,8 +13,8 @@ from pghalab.course.templating import LabNames
 
 async def add_lost_settings(step: Step, groups: Results, probe: ClusterProbe) -> Results:
     """Return the results of a step's checks, with a failure before all others if settings were lost."""
-    # A setup step is not the learner's edit, and may have to clean up after it.
-    if not groups or step.kind.is_setup or "edit-config" not in step.kind.target.command:
+    # A setup step is not the learner's edit, and may have to clean up after it. A disruption may do this on purpose.
+    if not groups or step.kind.is_setup or step.disrupts or "edit-config" not in step.kind.target.command:
         return groups
     nodes = probe.data_nodes()
     detections = await detect_mistake(SETTINGS_LOST, MISTAKES[SETTINGS_LOST], probe, nodes)
