@@ -4,11 +4,33 @@ import re
 import shlex
 import subprocess
 
+import pytest
+
+from pghalab.course.parsing.loader import load_course
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.settings import save_settings
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from tests.support.live.course_lab import PGHALAB, CourseLab
 from tests.support.live.wrecks import Wreck, wreck_and_follow
+
+ETCD_DATA = "/pgha/data/etcd"
+WRECKS = (
+    Wreck("etcd-yaml-rest", "pgha3", "chown -R root:root /pgha && chmod 700 /pgha/config", "root"),
+    Wreck("etcd-start-rest", "pgha4", "scp -q pgha1:/pgha/config/etcd.yaml /pgha/config/"),
+    Wreck("patroni-yaml-pgha1", "pgha1", "rm -rf /pgha/config/* /pgha/data/*"),
+    Wreck("leader-start", "pgha1", "chown -R root /var/log/patroni", "root"),
+    Wreck("replicas-pgha2-start", "pgha1", f": > {PGDATA}/pg_hba.conf && psql -c 'select pg_reload_conf()'"),
+    Wreck("hba-edit", "pgha1", "psql -c 'drop role replicator' && pkill -f '^postgres.* walsender'"),
+    Wreck("replication-create", "pgha1", f"rm -rf {PGDATA}/base/5"),
+    Wreck("switchover-replicas", "pgha2", f"dd if=/dev/zero of={PGDATA}/global/pg_control count=1 conv=notrunc"),
+    Wreck("failover-return", "pgha1", f"rm -rf {PGDATA}/pg_wal/*"),
+    Wreck("member-replace", "pgha1", f"for n in pgha2 pgha3; do ssh $n 'pkill -9 -x etcd; rm -rf {ETCD_DATA}/*'; done"),
+    Wreck("back-start-etcd", "pgha1", f"for n in pgha1 pgha2 pgha3; do ssh $n 'rm {ETCD_DATA}/member/wal/*'; done"),
+    Wreck("lost-sync", "pgha1", "chmod 000 /opt/patroni/bin/patronictl", "root"),
+    Wreck("clients-ports", "pgha5", "pkill -x haproxy; echo broken > /pgha/config/haproxy.cfg"),
+    Wreck("backup-check", "pgha5", "rm -rf /var/lib/pgbackrest/*"),
+    Wreck("secure-certs", "pgha4", "rm /pgha/certs/*"),
+)
 
 
 async def test_deleted_leader_leads_back_to_the_lesson(make_settings, engine, monkeypatch):
@@ -33,3 +55,14 @@ def test_goto_prints_the_command_that_builds_a_new_cluster(cluster, engine):
     (command,) = re.findall(r"run: \S+ --lab \S+ (goto .*)", failed.stdout)
     assert "ready in" in cluster.pghalab(*shlex.split(command))
     assert cluster.pghalab("status").count("streaming") >= 2
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("wreck", WRECKS, ids=lambda wreck: wreck.step)
+async def test_wreck_leads_back_to_the_lesson(make_settings, engine, monkeypatch, wreck):
+    monkeypatch.delenv(DISABLE_VARIABLE)
+    lab = CourseLab(await make_settings(5), engine)
+    save_settings(lab.settings)
+    lab.pghalab("goto", load_course().lesson_of(wreck.step).id)
+    follower = await wreck_and_follow(lab, wreck)
+    assert follower.repaired_after is not None, "the lesson has not noticed the wreck"
