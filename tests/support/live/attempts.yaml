@@ -8,7 +8,7 @@
 
 names-dns: {mistake: getent hosts pgha1, names: has not printed}
 folders-pgha1: {mistake: "chmod 700 /var/log/{etcd,patroni}", names: has not printed}
-etcd-sudo: {mistake: ["'echo su: $NODELIST'", '"echo su: $NODELIST"'], names: the line of `su` without any nodes}
+etcd-sudo: {mistake: ["'echo su: $NODELIST'", '"echo su: $NODELIST"'], names: Use single quotes}
 etcd-yaml-pgha1: {mistake: /etcdSetup.sh, names: etcd.yaml does not exist}
 etcd-yaml-read: {mistake: [.yaml, .yml], names: No such file}
 etcd-copy-correct:
