@@ -21,6 +21,8 @@ _WORKER: Final = re.compile(
 )
 """The programs that copy or recover data."""
 _STARTUP: Final = re.compile(r"postgres:.* startup")
+_SERVER_OR_RECEIVER: Final = re.compile(r"\S*postgres -D |postgres:.* walreceiver")
+_LASTING_SECONDS: Final = 4
 # A copy fills a directory. Crash recovery and pg_rewind may only read and sync files, which their open files show.
 _READ_FILE_WORK: Final = """du -sxm /pgdata /pgha /var/lib/pgbackrest 2> /dev/null
 for pid in {pids}; do readlink /proc/$pid/fd/* 2> /dev/null; done | grep ^/pg | cksum"""
@@ -69,8 +71,10 @@ async def _fetch_status(probe: ClusterProbe, node: Node) -> Mapping[str, Any]:
 
 
 def _list_process_facts(processes: Sequence[Process]) -> set[Hashable]:
-    # Not PostgreSQL's process id: Patroni restarts a server that cannot start in every loop.
     facts: set[Hashable] = {("postgres", any(process.name == "postgres" for process in processes))}
+    # A server that cannot start, or a replica that cannot stream, gets a new short-lived process in every attempt.
+    lasting = [process for process in processes if process.age >= _LASTING_SECONDS]
+    facts |= {process.pid for process in lasting if _SERVER_OR_RECEIVER.match(process.line)}
     for service in PROGRAMS:
         # Only the oldest process, because Patroni forks to start PostgreSQL.
         instances = [process for process in processes if process.name == service]
@@ -82,8 +86,6 @@ def _list_patroni_facts(status: Mapping[str, Any]) -> set[Hashable]:
     if not status:
         return set()
     facts: set[Hashable] = {tuple(str(status.get(field)) for field in _PATRONI_FIELDS)}
-    if status.get("state") == "running":
-        facts.add(("started", str(status.get("postmaster_start_time"))))
     wal = status.get("xlog", {})
     replayed = (wal.get("replayed_location") or 0) // _BYTES_PER_MB
     received = (wal.get("received_location") or 0) // _BYTES_PER_MB

@@ -107,6 +107,18 @@ async def test_growing_copy_is_progress(runner, lab, clock):
         assert await check_at(watch, clock, 40 * number) is None
 
 
+@pytest.mark.parametrize(("age", "is_progress"), [(0, False), (10, True)])
+async def test_restarted_server_is_progress_once_it_stays_up(runner, lab, clock, age, is_progress):
+    """Also on a node whose Patroni does not answer, or belongs to another cluster."""
+    node = lab.nodes["pgha5"]
+    node.processes["postgres"] = "postgres"
+    node.ages["postgres"] = 0
+    watch = StallWatch(runner.evaluator)
+    assert await check_at(watch, clock, 0) is None
+    node.ages["postgres"] = age
+    assert (await check_at(watch, clock, 45) is None) == is_progress
+
+
 async def test_server_that_fails_in_a_loop_makes_no_progress(runner, sources, clock):
     watch = StallWatch(runner.evaluator)
     for seconds, state in ((0, "starting"), (1, "start failed"), (20, "starting"), (40, "start failed")):
