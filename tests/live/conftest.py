@@ -25,12 +25,11 @@ from tests.support.live.labs import (
     restore_cluster,
 )
 from tests.support.live.limits import MAX_PROOF_SECONDS, MAX_SOAK_SECONDS
-from tests.support.live.node_logs import read_node_logs
+from tests.support.live.node_logs import LABS, read_node_logs
 from tests.support.live.production import ProductionCluster, add_production_features
 from tests.support.live.setup_retry import retry_set_up
 from tests.support.live.snapshot_source import SnapshotSource
 
-LABS = pytest.StashKey[list[LabSettings]]()
 # Each of these builds images and lists the builds of the engine, so they run one after the other.
 BUILDING = ("test_crash_recovery", "test_console_faults", "test_image")
 # The longest tests begin first, or the last of them would run on alone. The others follow in their order.

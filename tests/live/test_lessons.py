@@ -16,6 +16,7 @@ from tests.support.live.figures import assert_figures
 from tests.support.live.labs import free_settings, remove_lab, restore_cluster
 from tests.support.live.limits import MAX_PROOF_SECONDS
 from tests.support.live.lost_files import find_lost_files
+from tests.support.live.node_logs import LABS
 from tests.support.live.subjects import LATER_LESSONS
 
 GROUPS = 5
@@ -50,6 +51,7 @@ async def group_lab(request, lesson, waiting_labs, engine, image, cluster_snapsh
         used = used or GroupLab(await restore_cluster(engine, settings, cluster_snapshot), state)
         monkeypatch.setenv("PGHALAB_STATE_DIR", str(used.state))
         used.is_healthy = False
+        request.node.stash[LABS] = [settings]
         yield used
     finally:
         if used and used.is_healthy and has_next_lesson(request, group):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import re
 from collections.abc import Hashable, Mapping, Sequence
 from contextlib import suppress
@@ -12,7 +13,7 @@ from pghalab.course.checks.probe import ClusterProbe, Process
 from pghalab.course.checks.program_logs import PROGRAMS
 from pghalab.lab.types import LabError, Node
 
-_PATRONI_FIELDS: Final = ("state", "role", "timeline", "replication_state", "pending_restart", "pause")
+_MEMBER_FIELDS: Final = ("state", "role", "timeline", "replication_state", "pending_restart", "pause")
 _STEADY_KEYS: Final = ("initialize", "leader", "config", "sync", "failover")
 """Patroni's keys in etcd that it does not rewrite in each loop."""
 _BYTES_PER_MB: Final = 1024 * 1024
@@ -35,25 +36,27 @@ async def observe_cluster(probe: ClusterProbe) -> set[Hashable]:
     return set().union(*groups)
 
 
-async def _observe_keys(probe: ClusterProbe) -> set[Hashable]:
+async def _fetch_keys(probe: ClusterProbe) -> Mapping[str, str]:
     try:
-        keys = await probe.dcs()
+        return await probe.dcs()
     except LabError:
-        return set()
-    members = (key for key in keys if key.startswith("members/"))
-    return {*members, *((key, keys.get(key)) for key in _STEADY_KEYS)}
+        return {}
+
+
+async def _observe_keys(probe: ClusterProbe) -> set[Hashable]:
+    keys = await _fetch_keys(probe)
+    return {(key, keys.get(key)) for key in _STEADY_KEYS} if keys else set()
 
 
 async def _observe_node(probe: ClusterProbe, node: Node) -> set[Hashable]:
-    facts: set[Hashable] = set()
+    member = await _fetch_member(probe, node)
+    facts = _list_member_facts(member) if member else set()
     with suppress(LabError):
         processes = await probe.processes(node)
         facts |= _list_process_facts(processes)
-        status = await _fetch_status(probe, node)
-        facts |= _list_patroni_facts(status)
         workers = [process for process in processes if _WORKER.match(process.line)]
         # A running replica has a startup process too. The shop's orders keep it busy, also in a cluster that is stuck.
-        if status.get("state") != "running":
+        if member.get("state") != "running":
             workers += [process for process in processes if _STARTUP.match(process.line)]
         if workers:
             pids = " ".join(str(worker.pid) for worker in workers)
@@ -62,12 +65,18 @@ async def _observe_node(probe: ClusterProbe, node: Node) -> set[Hashable]:
     return {(node.name, fact) for fact in facts}
 
 
-async def _fetch_status(probe: ClusterProbe, node: Node) -> Mapping[str, Any]:
-    """Return the status of a node's Patroni; empty if there is none."""
+async def _fetch_member(probe: ClusterProbe, node: Node) -> Mapping[str, Any]:
+    """Return the state that a node's Patroni has stored in etcd; empty if there is none.
+
+    Requests to the REST API would fill the listen queue of a frozen Patroni. The other members would then log that its
+    machine is unreachable, which changes the evidence in lesson 33.
+    """
+    keys = await _fetch_keys(probe)
     try:
-        return await probe.patroni(node)
-    except LabError:
+        member = json.loads(keys.get(f"members/{node.name}", "{}"))
+    except ValueError:
         return {}
+    return member if isinstance(member, dict) else {}
 
 
 def _list_process_facts(processes: Sequence[Process]) -> set[Hashable]:
@@ -82,14 +91,15 @@ def _list_process_facts(processes: Sequence[Process]) -> set[Hashable]:
     return facts
 
 
-def _list_patroni_facts(status: Mapping[str, Any]) -> set[Hashable]:
-    if not status:
-        return set()
-    facts: set[Hashable] = {tuple(str(status.get(field)) for field in _PATRONI_FIELDS)}
-    wal = status.get("xlog", {})
-    replayed = (wal.get("replayed_location") or 0) // _BYTES_PER_MB
-    received = (wal.get("received_location") or 0) // _BYTES_PER_MB
+def _list_member_facts(member: Mapping[str, Any]) -> set[Hashable]:
+    facts: set[Hashable] = {tuple(str(member.get(field)) for field in _MEMBER_FIELDS)}
+    replayed = _get_megabytes(member, "replay_lsn")
     # Only a replica that is catching up. One that follows the shop's orders is not working towards anything.
-    if status.get("replication_state") != "streaming" or received > replayed + 1:
+    if member.get("replication_state") != "streaming" or _get_megabytes(member, "receive_lsn") > replayed + 1:
         facts.add(("replayed", replayed))
     return facts
+
+
+def _get_megabytes(member: Mapping[str, Any], field: str) -> int:
+    position = member.get(field)
+    return position // _BYTES_PER_MB if isinstance(position, int) else 0

@@ -1,11 +1,14 @@
 """Read the ends of the nodes' logs, for the report of a failed proof."""
 
+import pytest
 from docker.errors import DockerException
 
 from pghalab.course.checks.program_logs import LOGS
 from pghalab.course.checks.server_log import SERVER_LOGS
 from pghalab.lab.docker.resources import LAB_LABEL
 
+LABS = pytest.StashKey[list]()
+"""The settings of a test's labs, whose logs its report gets if it fails."""
 FILES = " ".join([*LOGS["etcd"], *LOGS["patroni"], SERVER_LOGS])
 # The indented lines are pg_controldata's output, which Patroni logs before each start.
 READ = f"""for f in {FILES}; do

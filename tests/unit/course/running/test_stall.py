@@ -63,6 +63,10 @@ async def check_at(watch, clock, seconds):
     return await watch.check()
 
 
+def change_member(sources, **fields):
+    sources.dcs["members/pgha2"] = json.dumps({**json.loads(sources.dcs["members/pgha2"]), **fields})
+
+
 def log(node, *lines, age=0):
     put_logs(node, "patroni", (age, "".join(map(format_log_line, lines))))
 
@@ -95,8 +99,17 @@ async def test_growing_data_of_a_running_server_is_no_progress(runner, lab, sour
     watch = StallWatch(runner.evaluator)
     assert await check_at(watch, clock, 0) is None
     lab.nodes["pgha2"].answers["du -sxm"] = "500\t/pgdata\n"
-    sources.patronis["pgha2"]["xlog"] = {"received_location": 10**9, "replayed_location": 10**9}
+    change_member(sources, receive_lsn=10**9, replay_lsn=10**9)
     assert await check_at(watch, clock, 45)
+
+
+async def test_replica_that_catches_up_is_progress(runner, sources, clock):
+    sources.patroni = AsyncMock()
+    watch = StallWatch(runner.evaluator)
+    for number in range(4):
+        change_member(sources, receive_lsn=10**9, replay_lsn=number * 10**8)
+        assert await check_at(watch, clock, 40 * number) is None
+    sources.patroni.assert_not_awaited()
 
 
 async def test_growing_copy_is_progress(runner, lab, clock):
@@ -122,7 +135,7 @@ async def test_restarted_server_is_progress_once_it_stays_up(runner, lab, clock,
 async def test_server_that_fails_in_a_loop_makes_no_progress(runner, sources, clock):
     watch = StallWatch(runner.evaluator)
     for seconds, state in ((0, "starting"), (1, "start failed"), (20, "starting"), (40, "start failed")):
-        sources.patronis["pgha2"]["state"] = state
+        change_member(sources, state=state)
         assert await check_at(watch, clock, seconds) is None
     assert await check_at(watch, clock, 46)
 
