@@ -127,12 +127,16 @@ async def _may_rewind(probe: ClusterProbe, node: Node) -> bool:
     config = await cluster_config(probe)
     if config.get("pause") or not get_value(config, "postgresql", "use_pg_rewind"):
         return False
-    if not await find_process_user(probe, node, "patroni"):
+    ages = [process.age for process in await probe.processes(node) if process.name == "patroni"]
+    if not ages:
         return False
     attempts = (await read_logs(probe, node, PATRONI_LOG)).rpartition(PATRONI_STARTED)[2]
     is_refused = re.search("no pg_hba.conf entry|authentication failed", attempts.rpartition(LOGGED_IN)[2])
     if is_refused or REWIND_FAILED in attempts:
         return False
+    # After its start, Patroni first tries to start the server, and considers a rewind only in a later loop.
+    if max(ages) < MAX_REWIND_DELAY_SECONDS:
+        return True
     log = (await read_logs(probe, node, SERVER_LOGS, lines=200)).rpartition(SERVER_STARTED)[2]
     # Patroni stops the server before it starts pg_rewind.
     if "shutdown request" in log:

@@ -72,6 +72,15 @@ async def test_refusal_before_a_successful_login_asks_for_no_new_copy(lab, sourc
     assert await find("replica-diverged") == ()
 
 
+@pytest.mark.parametrize(("age", "names"), [(10, []), (3600, ["replica-diverged"])])
+async def test_patroni_that_has_just_started_may_still_rewind(lab, sources, find, age, names):
+    fail_over_early(lab, sources, has_restarted=True)
+    old = lab.nodes["pgha1"]
+    old.answers[ATTEMPTS] = old.answers[PATRONI_LOG] = ""
+    old.ages["patroni"] = age
+    assert [diagnosis.name for diagnosis in await find("replica-diverged")] == names
+
+
 async def test_advice_follows_the_rules(lab, sources, find):
     fail_over_early(lab, sources)
     config = json.loads(sources.dcs["config"])
