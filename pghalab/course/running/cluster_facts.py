@@ -19,14 +19,17 @@ _STEADY_KEYS: Final = ("initialize", "leader", "config", "sync", "failover")
 _BYTES_PER_MB: Final = 1024 * 1024
 _WORKER: Final = re.compile(
     r"\S*(?:postgres .*--single|initdb|pg_basebackup|pg_rewind|pg_upgrade|pgbackrest.* (?:backup|restore))"
+    "|postgres:.* sending backup"
 )
 """The programs that copy or recover data."""
 _STARTUP: Final = re.compile(r"postgres:.* startup")
 _SERVER_OR_RECEIVER: Final = re.compile(r"\S*postgres -D |postgres:.* walreceiver")
 _LASTING_SECONDS: Final = 4
 # A copy fills a directory. Crash recovery and pg_rewind may only read and sync files, which their open files show.
+# A base backup first waits for a checkpoint, which PostgreSQL can spread over minutes.
 _READ_FILE_WORK: Final = """du -sxm /pgdata /pgha /var/lib/pgbackrest 2> /dev/null
-for pid in {pids}; do readlink /proc/$pid/fd/* 2> /dev/null; done | grep ^/pg | cksum"""
+for pid in {pids}; do readlink /proc/$pid/fd/* 2> /dev/null; done | grep ^/pg | cksum
+for pid in $(pgrep -f '^postgres:.* checkpointer'); do grep ^wchar /proc/$pid/io; done"""
 
 
 async def observe_cluster(probe: ClusterProbe) -> set[Hashable]:

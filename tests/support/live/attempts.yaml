@@ -106,7 +106,7 @@ replication-prove:
   solution: |
     psql -h pgha2 foobar -c "table notes"
     ssh pgha3 "psql foobar -c 'select * from notes'"
-replication-refused: {mistake: ["{{replica}}", "{{leader}}"], names: in a read-only transaction}
+replication-refused: {mistake: ["{{replica}}", "{{leader}}"], names: has not printed}
 replication-senders: {mistake: patronictl list, names: has not printed}
 
 switchover-replicas:
