@@ -36,10 +36,11 @@ class Repair:
     """The lab's most severe problem, and the kind of repair that the console offers for it."""
 
     problem: str
-    by: Literal["prepare", "continue", "start", "rejoin", "doctor", "lesson", "start over", "none"]
+    by: Literal["prepare", "continue", "start", "rejoin", "doctor", "doctor or start", "lesson", "start over", "none"]
     """`prepare`: prepare the open lesson; `continue`: bring back what the unfinished lesson needs; `start`: start what
-    has stopped; `rejoin`: let an old leader log in for its rewind; `doctor`: look for the cause; `lesson`: the open
-    lesson has caused it, and continues with it; `start over`: replace the lab's data; `none`: nothing else is left."""
+    has stopped; `rejoin`: let an old leader log in for its rewind; `doctor`: look for the cause; `doctor or start`: the
+    same, but no lesson explains it; `lesson`: the open lesson has caused it, and continues with it; `start over`:
+    replace the lab's data; `none`: nothing else is left."""
     lesson: Lesson | None = None
     """The lesson to start over."""
     may_retry: bool = False
@@ -72,7 +73,14 @@ def find_ordinary_repair(state: SessionState) -> Repair | None:
         return None
     if state.is_disrupted:
         return Repair(problems[0], "lesson")
-    return Repair(problems[0], "start" if has_stopped(state.cluster) else "doctor")
+    if has_stopped(state.cluster):
+        return Repair(problems[0], "start")
+    return Repair(problems[0], "doctor" if _is_midway(state) else "doctor or start")
+
+
+def _is_midway(state: SessionState) -> bool:
+    """Return whether an unfinished lesson may have caused the cluster's problem, such as a dropped table."""
+    return state.backend is not None and state.backend.runner.find_unfinished_lesson() is not None
 
 
 def find_dead_end(state: SessionState) -> Repair | None:
@@ -100,8 +108,9 @@ def describe_open_problem(state: SessionState, last_run: LiveRun | None) -> str:
     """Return what a repair would have to solve; empty if nothing. `last_run` is that of the open step."""
     # An alert could be the lesson's own failure, the fault that the learner has to find, or a stage of the build.
     is_expected = state.is_disrupted or state.in_exercise or _is_building(state)
+    may_be_expected = _is_midway(state) and not has_stopped(state.cluster)
     problems = [alert.text for alert in find_alerts(state.cluster) if alert.severity != "notice"]
-    if problems and not is_expected:
+    if problems and not (is_expected or may_be_expected):
         return start_sentence(problems[0].rstrip("."))
     if not state.shown or not state.is_due(state.shown):
         return ""

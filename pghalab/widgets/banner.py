@@ -44,7 +44,8 @@ def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bo
         "continue": "Press {app.repair} to continue your lesson.",
         "start": "Press {app.repair} to start what has stopped.",
         "rejoin": "Press {app.repair} to rewind it.",
-        "doctor": "Press {app.doctor} for details, or {app.repair} to repair it.",
+        "doctor": "Press {app.doctor} for details.",
+        "doctor or start": "Press {app.doctor} for details, or {app.repair} to repair it.",
     }
     key = link_keys(node, keys[repair.by])
     # The first problem is enough, without what was expected.

@@ -29,7 +29,7 @@ WRECKS = (
     Wreck("lost-sync", "pgha1", "chmod 000 /opt/patroni/bin/patronictl", "root"),
     Wreck("clients-ports", "pgha5", "pkill -x haproxy; echo broken > /pgha/config/haproxy.cfg"),
     Wreck("backup-check", "pgha5", "rm -rf /var/lib/pgbackrest/*"),
-    Wreck("secure-certs", "pgha4", "rm /pgha/certs/*"),
+    Wreck("secure-member", "pgha5", "rm /pgha/certs/*"),
 )
 
 

@@ -154,3 +154,14 @@ async def test_banner_is_whole_in_a_small_terminal(console):
         await pilot.resize_terminal(80, 24)
         await until(pilot, lambda: console.app.screen.query_one("#alerts").size.height == 2)
         assert "2 of 5 members alive, 3 needed. Press B" in alerts(console)
+
+
+async def test_problem_of_an_unfinished_lesson_is_not_offered_for_repair(console, monkeypatch):
+    """Lesson 23 drops a table on purpose, in a step that is not a disruption."""
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await at_step(console, pilot, "third-stop")
+        state = console.app.session.state
+        monkeypatch.setattr(state, "critical_problems", lambda: ["the shop cannot write"])
+        await until(pilot, lambda: "Press D for details, or B to repair it." in alerts(console))
+        await pilot.press("r")
+        await until(pilot, lambda: state.is_done("third-stop") and "Press D for details." in alerts(console))
