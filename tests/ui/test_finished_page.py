@@ -5,6 +5,8 @@ import pytest
 from pghalab.cluster.models import Reading, WriterStatus
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.lab.types import CommandResult, Output
+from pghalab.screens.lesson.layout import MIN_CLUSTER_ROWS
+from pghalab.widgets.live_pane import PaneColumn
 from pghalab.widgets.story import StoryView
 from tests.support.cluster.stories import find_state, list_updates, play_failure
 from tests.support.ui.console import Console, at_step, painted, until
@@ -142,13 +144,19 @@ async def test_page_takes_rows_from_the_shell_only_while_that_lacks_the_focus(ma
 
 
 @pytest.mark.parametrize("size", [SIZE, (200, 50)], ids=str)
-async def test_shell_does_not_move_while_the_learner_is_typing(make_console, size):
+async def test_shell_does_not_move_while_the_learner_is_typing(make_console, monkeypatch, size):
+    """The page and the story never move it. Only the members do, if they outgrow their reserve."""
+    monkeypatch.setattr(PaneColumn, "member_rows", MIN_CLUSTER_ROWS)
     console = make_console(paragraphs=30)
     async with console.app.run_test(size=size) as pilot:
         screen = await at_step(console, pilot, "one-start")
         terminal = await entered(console, pilot)
         regions = {area(console).region}
         screen.screen_layout_refresh_signal.subscribe(screen, lambda _: regions.add(area(console).region))
+        # The screen's timer can update it after any layout.
+        screen.screen_layout_refresh_signal.subscribe(
+            screen, lambda _: screen.display_controller.update(), immediate=True
+        )
         await pilot.press(*"start")
         console.feed(*list_updates(find_state("crash", "waiting")))
         await until(pilot, lambda: "are waiting" in painted(console))

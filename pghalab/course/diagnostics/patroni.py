@@ -379,7 +379,7 @@ async def _is_replicating(probe: ClusterProbe, node: Node) -> bool:
     return await is_working(probe, node, "patroni")
 
 
-async def was_given_wrong_file(probe: ClusterProbe, node: Node) -> str | None:
+async def was_given_wrong_file(probe: ClusterProbe, node: Node) -> Symptom | str | None:
     """Detect that Patroni has found no configuration, although patroni.yaml has one."""
     file = await probe.file(node, PATRONI_YAML)
     if file is None or not file.text.strip():
