@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from pghalab.course.models import Course, Lesson
@@ -108,8 +108,8 @@ def _reset_progress(runner: Runner, lesson: Lesson, place: CoursePosition, *, bu
     """Reset the progress to the data of `place`, in which the cluster is built up to the lesson `built_before`."""
     progress = runner.progress
     lasting = list_surviving_steps(progress, runner.course, built_before)
-    own_steps: Sequence[str] = () if has_ended(progress, lesson) else [step.id for step in lesson.steps]
-    lasting.difference_update(own_steps)
+    if not has_ended(progress, lesson):
+        lasting.difference_update(step.id for step in lesson.steps)
     first = lesson.steps[0].id
     restore_progress(progress, runner.course, place.done or (), first, place.values, place.prepared, lasting=lasting)
     runner.tracker.save()
