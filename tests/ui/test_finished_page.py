@@ -16,7 +16,7 @@ LESSON = """\
 ---
 id: one
 title: Starting etcd
-credit: Somebody
+credit: The tests
 ---
 ## Stop it
 

@@ -10,23 +10,10 @@ from pghalab.lab.types import CommandResult, LabError
 from pghalab.screens.dialogs import Choose, Confirm
 from pghalab.session.events import CommandTyped
 from pghalab.session.snapshots import DISABLE_VARIABLE
+from tests.support.course.preparation import starts
 from tests.support.fake_lab.course import LESSON
 from tests.support.ui.console import Console, alerts, at_step, notified, shown, until
 
-STEP = """
-## Start etcd on {node}
-
-```yaml step
-id: {node}
-kind: command
-node: {node}
-command: start etcd
-silent: true
-checks:
-  - process: {{on: [{node}], name: etcd}}
-    within: 0.1
-```
-"""
 START_OVER = "Press B to start lesson 1 over"
 
 
@@ -35,7 +22,7 @@ def console(folder, tmp_path):
     """A lesson of two steps, of which the second one fails."""
     lessons = tmp_path / "lessons"
     lessons.mkdir()
-    steps = STEP.format(node="pgha1") + STEP.format(node="pgha2")
+    steps = "".join(f"\n## Start etcd on {node}\n\n```yaml step\n{starts(node)}\n```\n" for node in ("pgha1", "pgha2"))
     text = LESSON.format(id="only", steps=steps).replace("credit:", "begins_with: nodes\ncredit:")
     (lessons / "01-only.md").write_text(text)
     console = Console(folder, lessons=lessons)
