@@ -300,6 +300,8 @@ class Runner:
                         self.tracker.save_command(event, self.journal.secrets.redact(event.command))
                     elif isinstance(event, CommandEnded) and isinstance(step.kind, ActionStep):
                         await self.recognise_cluster()
+                        # No other step may follow, and the user then works on the new nodes in `pghalab shell`.
+                        await self._copy_files()
                     elif isinstance(event, StepEnded):
                         self.tracker.save_outcome(execution.run)
                     self.journal.append(event)

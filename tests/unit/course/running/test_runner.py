@@ -406,6 +406,22 @@ def prints(lab, status):
     lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", status, 0.1)]
 
 
+async def test_new_nodes_get_the_files_of_the_course_without_a_further_step(tmp_path, monkeypatch):
+    lab = FakeLab()
+    node = lab.nodes["pgha1"]
+    node.link = "down"
+    lab.states["pgha1"] = lab.container("pgha1", "absent")
+    create_nodes = lab.up
+
+    async def up(*arguments, **options):
+        await create_nodes(*arguments, **options)
+        node.link = "up"
+
+    monkeypatch.setattr(lab, "up", up)
+    assert (await ended(runner(tmp_path, lab, UP), "up")).outcome == "done"
+    assert any("tar -x" in command for command in node.ran)
+
+
 async def test_expected_failure_completes_a_step(tmp_path):
     lab = FakeLab()
     made = runner(tmp_path, lab, FAILS)
