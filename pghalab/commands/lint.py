@@ -59,7 +59,7 @@ def run(arguments: argparse.Namespace) -> int:
     steps = sum(len(lesson.steps) for lesson in course.own_lessons)
     lessons = len(course.own_lessons)
     verdict = format_count(len(warnings), "warning") if warnings else "no problems"
-    say(f"{format_count(lessons, 'lesson')}, {steps} steps, {verdict}{summary}")
+    say(f"{format_count(lessons, 'lesson')}, {format_count(steps, 'step')}, {verdict}{summary}")
     return 0
 
 

@@ -1,7 +1,7 @@
-"""Separate a step's side remarks from its main text.
+"""Separate the paragraphs of a step that are not for every reader. A lesson key lists the first words of each one.
 
-A learner reads these paragraphs in place. A presentation moves them from the projector to the presenter's notes. The
-lesson key `asides` lists the first words of each one.
+A learner reads them all in place. A presentation moves the `asides` from the projector to the presenter's notes, and a
+handout leaves out those in `console_only`.
 """
 
 from __future__ import annotations
@@ -27,6 +27,16 @@ def split_text(step: Step) -> SplitText:
     prose, before = _split(step.prose, step.asides)
     after, later = _split(step.after, step.asides)
     return SplitText(prose, after, (*before, *later))
+
+
+def remove_console_text(step: Step, text: str) -> str:
+    """Return one of a step's texts without the paragraphs that only apply to the console, such as keys to press."""
+    return _split(text, step.console_only)[0]
+
+
+def has_paragraph(step: Step, words: str) -> bool:
+    """Return whether a paragraph of a step begins with these words."""
+    return any(_split(text, (words,))[1] for text in (step.prose, step.after))
 
 
 @lru_cache(maxsize=256)

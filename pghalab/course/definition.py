@@ -62,7 +62,7 @@ class Route:
 
     title: str
     lessons: tuple[str, ...]
-    """The ids or numbers of its lessons, in order."""
+    """The ids, numbers or ranges of its lessons, in order."""
     summary: str = ""
     """What it teaches, in a few words."""
     night: str = ""

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -38,6 +39,8 @@ UNRECORDED_OUTPUT = "x"
 
 FIRST_FAILURE = "first-failure"
 """The id of `Course.first_failure`."""
+LESSON_RANGE = re.compile(r"([0-9]{1,9})-([0-9]{1,9})")
+"""The numbers of the first and the last lesson of a range: `7-15`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,6 +132,8 @@ class Step:
     """The presenter's notes."""
     asides: tuple[str, ...] = ()
     """The first words of the paragraphs that a presentation shows in the notes instead of on the projector."""
+    console_only: tuple[str, ...] = ()
+    """The first words of the paragraphs that only apply to the console, and that a handout leaves out."""
     pause: int | None = None
     """Seconds that a presentation pauses after the step; by default, `course/parsing/step_durations.py` computes it."""
     correction: str = ""
@@ -291,6 +296,11 @@ class Course:
         """This course's lessons, without those that it inherits from the built-in course."""
         return tuple(lesson for lesson in self.lessons if get_course_id(lesson.id) == self.definition.id)
 
+    @property
+    def folder(self) -> Path:
+        """The directory from which the course was loaded. One without a `course.yaml` has the built-in definition."""
+        return self.own_lessons[0].path.parent if self.own_lessons else self.definition.path.parent
+
     @cached_property
     def steps(self) -> tuple[Step, ...]:
         """Every step, in order."""
@@ -388,8 +398,18 @@ class Course:
         route = self.definition.routes.get(name)
         if route is None:
             return tuple(lesson for lesson in self.lessons if lesson is not self.first_failure)
-        lessons = map(self._find_lesson, route.lessons)
-        return tuple(lesson for lesson in lessons if lesson is not None)
+        return tuple(lesson for entry in route.lessons for lesson in self.find_route_entry(entry))
+
+    def find_route_entry(self, entry: str) -> list[Lesson]:
+        """Return the lesson with this number or id, or the lessons of a range; none if the course has none."""
+        if (lesson := self._find_lesson(entry)) is not None:
+            return [lesson]
+        ends = LESSON_RANGE.fullmatch(entry)
+        return [] if ends is None else self.list_range(int(ends[1]), int(ends[2]))
+
+    def list_range(self, first: int, last: int) -> list[Lesson]:
+        """Return the lessons with these numbers and those between them, in the order of the course."""
+        return [lesson for lesson in self.lessons if first <= lesson.number <= last]
 
     def find_follow_up(self, route_name: str) -> Lesson | None:
         """Return the lesson that is offered at the end of a route; None if there is none."""

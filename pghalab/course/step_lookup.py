@@ -6,16 +6,13 @@ step is one section of a lesson. A route is a named selection of lessons.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
 from pghalab.course.definition import Failure, to_local_id
-from pghalab.course.models import Answer, Course, Lesson, Step
+from pghalab.course.models import LESSON_RANGE, Answer, Course, Lesson, Step
 from pghalab.course.name_suggestions import find_similar
 from pghalab.lab.types import LabError
-
-_RANGE = re.compile(r"([0-9]{1,9})-([0-9]{1,9})")
 
 
 def find_lesson_or_step(course: Course, name: str) -> Lesson | Step:
@@ -51,7 +48,7 @@ def find_lessons(course: Course, names: Sequence[str]) -> tuple[Lesson, ...]:
             if route := _find_route(course, name):
                 has_route = True
                 lessons += course.find_route(route)
-            elif ends := _RANGE.fullmatch(name):
+            elif ends := LESSON_RANGE.fullmatch(name):
                 lessons += _list_range(course, find_lesson(course, ends[1]), find_lesson(course, ends[2]))
             elif routes := ", ".join(course.definition.routes):
                 raise LabError(error.what, fix=f"{error.fix}\nRoutes: {routes}", kind="bad-value") from None
@@ -74,7 +71,7 @@ def _list_range(course: Course, first: Lesson, last: Lesson) -> list[Lesson]:
     if first.number > last.number:
         fix = f"Write the lower number first: {last.number}-{first.number}"
         raise LabError(f"The range {first.number}-{last.number} has no lessons.", fix=fix, kind="bad-value")
-    return [lesson for lesson in course.lessons if first.number <= lesson.number <= last.number]
+    return course.list_range(first.number, last.number)
 
 
 def find_question_targets(course: Course) -> dict[str, Lesson | Step]:

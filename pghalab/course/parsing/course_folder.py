@@ -128,7 +128,8 @@ def _load_lessons(
         problems.append(Problem(folder, 1, f"cannot be read: {error.strerror or error}"))
         return []
     problems += (Problem(path, 1, "is not read: name lesson files NN-name.md") for path in _find_misnamed(folder))
-    if not paths and not problems:
+    # A course that extends the built-in one may only change its title or its routes.
+    if not paths and not problems and not definition.extends:
         packaged = find_packaged_course(folder)
         fix = "name lesson files NN-name.md" if packaged is None else f"the course is in {packaged}"
         problems.append(Problem(folder, 1, f"no lessons found; {fix}"))

@@ -139,6 +139,7 @@ _STEP_KEYS: Mapping[str, Types] = {
     "only_if": LIST,
     "mark": TEXTS,
     "asides": TEXTS,
+    "console_only": TEXTS,
     **{key: types for kind in KINDS.values() for key, types in kind.keys.items()},
     **_LEGACY_KEYS,
 }
@@ -405,6 +406,7 @@ def _read_step(block: LocatedMapping, section: Section, default_id: str) -> Step
         diagnoses=_read_names(block, "diagnoses", "a name"),
         notes=data.get("notes", "").strip(),
         asides=_read_names(block, "asides", "the first words of a paragraph"),
+        console_only=_read_names(block, "console_only", "the first words of a paragraph"),
         pause=_read_pause(block),
         correction=data.get("correction", "").strip(),
         errata=tuple(errata),

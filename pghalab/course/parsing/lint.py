@@ -10,15 +10,15 @@ import re
 from collections.abc import Collection, Container, Iterator, Sequence
 from difflib import get_close_matches
 
-from pghalab.course.asides import split_text
+from pghalab.course.asides import has_paragraph
 from pghalab.course.captured_values import find_values
 from pghalab.course.checks import CHECKS
 from pghalab.course.checks.base import find_param_errors
-from pghalab.course.definition import BUILTIN, FILE_NAME, CourseDefinition, to_local_id
+from pghalab.course.definition import BUILTIN, FILE_NAME, CourseDefinition, Route, to_local_id
 from pghalab.course.diagnostics import MISTAKES
 from pghalab.course.diagnostics.course_defined import to_checks
 from pghalab.course.estimates import find_repeated_estimate, parse_measurement
-from pghalab.course.models import CheckSpec, Course, Lesson, Problem, Step
+from pghalab.course.models import LESSON_RANGE, CheckSpec, Course, Lesson, Problem, Step
 from pghalab.course.name_suggestions import suggest, suggest_node
 from pghalab.course.node_files import FOLDER, MAX_TOTAL_BYTES, list_node_files
 from pghalab.course.output_diff.compare import parse_lines
@@ -90,7 +90,7 @@ def lint(course: Course) -> list[Problem]:
             *_check_order(lesson, order, ids_known=ids_known),
         ]
         messages += [*_check_aliases(lesson, ids, aliases), *_check_estimates(lesson)]
-        messages += [*_check_answered_by(lesson), *_check_asides(lesson)]
+        messages += [*_check_answered_by(lesson), *_check_paragraph_keys(lesson)]
         messages += _check_captured_values(lesson, course)
         if ids_known and not any(other.has_unread_steps for other in course.lessons):
             messages += _check_repeats(lesson, course)
@@ -123,11 +123,21 @@ def _check_precondition(lesson: Lesson, definition: CourseDefinition) -> Iterato
         yield 1, f"`begins_with: {lesson.begins_with}` {problem}: use `begins_with: nodes`, or more nodes"
 
 
+def _list_route_names(course: Course, route: Route) -> Iterator[str]:
+    """Yield the names of lessons in a route. Of a range that has lessons, yield its two ends."""
+    for name in filter(None, (*route.lessons, route.then)):
+        ends = LESSON_RANGE.fullmatch(name)
+        if ends is not None and name != route.then and course.find_route_entry(name):
+            yield from ends.groups()
+        else:
+            yield name
+
+
 def _check_definition_references(course: Course) -> Iterator[Problem]:
     """Report unknown lessons and steps in the definition of the course."""
     definition = course.definition
     places = {
-        "routes": [name for route in definition.routes.values() for name in (*route.lessons, route.then) if name],
+        "routes": [name for route in definition.routes.values() for name in _list_route_names(course, route)],
         "questions": [*definition.questions.values()],
         "index": [*definition.index],
     }
@@ -166,7 +176,8 @@ def find_blocking_errors(lesson: Lesson, definition: CourseDefinition) -> Iterat
     nodes = list_lesson_nodes(definition.nodes)
     mistakes = (*MISTAKES, *definition.diagnoses)
     if not lesson.credit and "credit" not in definition.unread_keys:
-        yield 1, "the front matter needs `credit` with the source of the lesson's text"
+        or_for_all = "" if definition.id == BUILTIN else f"; or set it for all lessons, in {FILE_NAME}"
+        yield 1, f"the front matter needs `credit` with the source of the lesson's text{or_for_all}"
     for name in lesson.causes or ():
         if name not in mistakes:
             yield 1, f"`causes`: unknown diagnosis `{name}`{suggest(name, sorted(mistakes))}"
@@ -237,11 +248,12 @@ def _check_answered_by(lesson: Lesson) -> Iterator[tuple[int, str]]:
             yield step.line_of("answered_by"), f"`answered_by`: {fault}"
 
 
-def _check_asides(lesson: Lesson) -> Iterator[tuple[int, str]]:
+def _check_paragraph_keys(lesson: Lesson) -> Iterator[tuple[int, str]]:
     for step in lesson.steps:
-        for words in step.asides:
-            if not any(aside.startswith(words) for aside in split_text(step).asides):
-                yield step.line_of("asides"), f"`asides`: no paragraph of the step begins with “{words}”"
+        for key, beginnings in (("asides", step.asides), ("console_only", step.console_only)):
+            for words in beginnings:
+                if not has_paragraph(step, words):
+                    yield step.line_of(key), f"`{key}`: no paragraph of the step begins with “{words}”"
 
 
 def _check_repeats(lesson: Lesson, course: Course) -> Iterator[tuple[int, str]]:

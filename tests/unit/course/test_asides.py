@@ -1,4 +1,4 @@
-"""The keys of a step that only presentations use."""
+"""The keys of a step that only presentations and handouts use."""
 
 from dataclasses import replace
 
@@ -17,9 +17,12 @@ def test_only_whole_paragraphs_are_side_remarks(tmp_path):
 
 
 def test_unknown_paragraph_and_earlier_evidence_are_reported(tmp_path):
-    course = write_course(tmp_path, f"{START}\nasides: [Prose, Gone]", f"{QUESTION}\nanswered_by: start")
-    messages = [problem.message for problem in lint(course) if problem.message.startswith(("`asides", "`answered"))]
+    keys = ("`asides", "`answered", "`console")
+    first = f"{START}\nasides: [Prose, Gone]\nconsole_only: Press"
+    course = write_course(tmp_path, first, f"{QUESTION}\nanswered_by: start")
+    messages = [problem.message for problem in lint(course) if problem.message.startswith(keys)]
     assert sorted(messages) == [
         "`answered_by`: the lesson has no later page `start` that runs something",
         "`asides`: no paragraph of the step begins with “Gone”",
+        "`console_only`: no paragraph of the step begins with “Press”",
     ]
