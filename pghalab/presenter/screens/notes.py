@@ -20,6 +20,7 @@ from textual.screen import Screen
 from textual.widgets import Digits, Static
 
 from pghalab.cluster.tables import format_duration
+from pghalab.course.presenter_notes import LABEL
 from pghalab.presenter.findings import FindingStatus
 from pghalab.presenter.notes_server import NotesClient, NotesUpdate
 from pghalab.presenter.screens.goals import render_goals
@@ -35,7 +36,6 @@ LATE_AFTER_SECONDS = 60.0
 """Seconds behind the plan from which the delay is highlighted."""
 MAX_CHECKS = 4
 """The number of checks that are shown; failed ones come first."""
-_LABEL = re.compile(r"(Say|Asked|Point at|Next|Aside): ")
 _QUESTION = re.compile(r"[^?]*\?")
 _PHASES: dict[Phase, tuple[str, str]] = {
     "title": ("showing the title page", ""),
@@ -176,7 +176,7 @@ def render_lab_state(status: PresentationStatus, return_key: str) -> Content:
 
 
 def _render_note(text: str) -> Content:
-    label = _LABEL.match(text)
+    label = LABEL.match(text)
     if label is None:
         return paragraph(text)
     rest = remove_emphasis(text[label.end() :])

@@ -10,11 +10,11 @@ from textual.content import Content
 from textual.style import Style
 from textual.widgets import Static
 
+from pghalab.course.presenter_notes import split_notes
 from pghalab.theme import ACCENT
 from pghalab.widgets.keys import format_keys
 from pghalab.widgets.text import paragraph, plain
 
-_PARAGRAPH_END = re.compile(r"\n\s*\n|\n(?=(?:Say|Asked|Point at|Next): )")
 _ASKED = re.compile(r"Asked: (.*?[?.])\s+(.+)", re.DOTALL)
 
 
@@ -30,7 +30,7 @@ def find_common_questions(notes: str) -> list[CommonQuestion]:
 
     The other paragraphs are for the presenter only.
     """
-    matches = (_ASKED.fullmatch(text.strip()) for text in _PARAGRAPH_END.split(notes))
+    matches = map(_ASKED.fullmatch, split_notes(notes))
     return [CommonQuestion(match[1], match[2]) for match in matches if match is not None]
 
 
