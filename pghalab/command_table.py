@@ -55,6 +55,14 @@ COMMAND_GROUPS = {
         Command("demo", "pghalab.commands.demo", "present lessons on the live lab", takes_course=True),
         Command("notes", "pghalab.commands.notes", "show the presenter's notes in a second terminal", read_only=True),
         Command("rehearse", "pghalab.commands.rehearse", "time a presentation and check its setup", takes_course=True),
+        Command(
+            "handout",
+            "pghalab.commands.handout",
+            "write lessons as HTML, to read or print",
+            read_only=True,
+            takes_course=True,
+            uses_lab=False,
+        ),
         Command("serve", "pghalab.commands.serve", "let an audience follow in their browsers"),
         Command("class", "pghalab.commands.classroom", "run a class in the browser", takes_course=True),
         Command(

@@ -13,7 +13,8 @@ from markdown_it.tree import SyntaxTreeNode
 Tree = str | list["Tree"]
 """A text, or a tag with its children: `["p", "a ", ["code", "b"]]`.
 
-The first child of `a` is its URL, and the first child of `ol` its start number. A `diagram` has its text as only child.
+The first child of `a` is its URL, that of `ol` its start number, and that of `pre` its language, which can be empty. A
+`diagram` has its text as only child.
 """
 DIAGRAM = "diagram"
 """The info string of a fenced code block that contains a text diagram."""
@@ -64,8 +65,15 @@ def parse_markdown(text: str) -> list[Tree]:
 
 
 def parse_line(text: str) -> list[Tree]:
-    """Parse inline Markdown, such as a question, and return its text, code and emphasis elements."""
-    return _children(SyntaxTreeNode(create_parser().parseInline(text)))
+    """Parse inline Markdown, such as a question, and return its text, code and emphasis elements.
+
+    A word in angle brackets stays text, as in the console's titles and questions.
+    """
+    tokens = create_parser().parseInline(text)
+    for child in (child for token in tokens for child in token.children or ()):
+        if child.type == "html_inline":
+            child.type = "text"
+    return _children(SyntaxTreeNode(tokens))
 
 
 def _children(node: SyntaxTreeNode) -> list[Tree]:
@@ -83,7 +91,7 @@ def _convert(node: SyntaxTreeNode) -> list[Tree]:
         case "fence" if is_diagram(node.info):
             return [[DIAGRAM, node.content.rstrip("\n")]]
         case "fence" | "code_block":
-            return [["pre", node.content.rstrip("\n")]]
+            return [["pre", node.info.strip().partition(" ")[0], node.content.rstrip("\n")]]
         case "hr":
             return [["hr"]]
         case "ordered_list":
@@ -115,4 +123,16 @@ def to_html(part: Tree) -> str:
     elif name == "ol":
         number, *children = children
         attributes = "" if number == "1" else f' start="{to_html(number)}"'
+    elif name == "pre":
+        children = children[1:]
     return f"<{name}{attributes}>{''.join(map(to_html, children))}</{name}>"
+
+
+def to_plain_text(part: Tree) -> str:
+    """Return the text of an element or text from `parse_line`, without its markup."""
+    if isinstance(part, str):
+        return part
+    name, *children = part
+    if name == "br":
+        return " "
+    return "".join(map(to_plain_text, children[1:] if name == "a" else children))

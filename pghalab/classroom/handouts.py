@@ -19,9 +19,9 @@ from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.results import measure_result, save_results
 from pghalab.classroom.store import class_folder, load_answers, load_results, save_result
 from pghalab.course.audience_answers import AudienceAnswers
+from pghalab.course.handout.journal_handout import to_handout
 from pghalab.course.journal import Journal
 from pghalab.course.journal.export import JournalExport, select_entries
-from pghalab.course.journal.handout import to_handout
 from pghalab.course.parsing.discovery import use_course
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.progress import Progress

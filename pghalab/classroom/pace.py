@@ -12,9 +12,9 @@ from itertools import accumulate, pairwise
 from statistics import median
 
 from pghalab.classroom.board import ClassSnapshot
-from pghalab.classroom.timetable import BREAK_MINUTES, LUNCH_TIME, format_time
 from pghalab.course.models import Course
 from pghalab.course.parsing.step_durations import plan_times
+from pghalab.presenter.timetable import BREAK_MINUTES, LUNCH_TIME, format_time
 
 MIN_PLANNED_SECONDS = 600.0
 """The planned seconds of material that the group must have covered before its pace is used for a forecast."""

@@ -16,11 +16,10 @@ from pathlib import Path
 
 from pghalab.classroom import store
 from pghalab.classroom.models import Classroom, Participant, ParticipantResult
-from pghalab.classroom.timetable import BREAK_MINUTES
 from pghalab.course.audience_answers import AudienceAnswers
+from pghalab.course.handout.html import write_head
 from pghalab.course.journal.attempts import choose_attempts
 from pghalab.course.journal.export import JournalExport
-from pghalab.course.journal.handout import STYLE
 from pghalab.course.journal.reader import GivenAnswer, GivenEstimate
 from pghalab.course.models import Course, Lesson
 from pghalab.course.progress.exercises import count_solved
@@ -31,6 +30,7 @@ from pghalab.course.steps import QuestionStep
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.files import unusable_file, write_atomic
 from pghalab.markdown import parse_line, to_html
+from pghalab.presenter.timetable import BREAK_MINUTES
 from pghalab.text import format_count, one_line
 
 MAX_QUESTIONS = 10
@@ -119,10 +119,9 @@ def _render_page(
     title = _render_line(course.definition.title)
     day = time.strftime("%Y-%m-%d", time.localtime(classroom.started))
     count = format_count(len(results), "participant")
+    yield write_head(f"Results: {course.definition.title}")
     yield (
-        '<!doctype html>\n<html lang="en">\n<meta charset="utf-8">\n'
-        '<meta name="viewport" content="width=device-width, initial-scale=1">\n'
-        f"<title>Results: {title}</title>\n<style>{STYLE}</style>\n<h1>{title}</h1>\n<p>{day}, {count}</p>\n"
+        f"<h1>{title}</h1>\n<p>{day}, {count}</p>\n"
         "<table>\n<tr><th>Participant</th><th>Done</th><th>Begun, not done</th><th>Minutes</th>"
         f"<th>{'</th><th>'.join(_EXERCISES)}</th></tr>\n"
     )

@@ -6,21 +6,22 @@ timetable. A route is a named selection of lessons.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
+from dataclasses import replace
 from itertools import dropwhile
 
 from pghalab.classroom.labs.engine_labs import choose_group
 from pghalab.classroom.labs.lesson_snapshots import prepare_lesson
 from pghalab.classroom.models import Classroom
 from pghalab.classroom.store import load_classroom
-from pghalab.classroom.timetable import build_timetable, format_time
 from pghalab.commands.course_loading import open_course
+from pghalab.commands.lesson_selection import parse_start_time, select_lessons
 from pghalab.course.models import Course, Lesson
 from pghalab.course.parsing.discovery import use_course
 from pghalab.course.step_lookup import find_lesson
 from pghalab.lab.types import LabError, ReportLine
 from pghalab.out import ProgressBar, can_draw, say, say_table
+from pghalab.presenter.timetable import HEADINGS, describe_end, plan_day
 
 
 async def prepare_lessons(names: Sequence[str]) -> int:
@@ -47,42 +48,34 @@ async def prepare_lessons(names: Sequence[str]) -> int:
     return 0
 
 
-def print_plan(start: str, first: str, route: str) -> int:
-    """Print the lessons of a day with their times and breaks; raises LabError."""
-    begin = re.fullmatch(r"(\d{1,2})(?:[:.](\d\d))?", start)
-    if begin is None or int(begin[1]) > 23 or int(begin[2] or 0) > 59:
-        raise LabError(
-            f"`{start}` is not a time.", fix="For example: pghalab class plan --start 9:00", kind="bad-value"
-        )
+def print_plan(names: Sequence[str], *, route: str, first: str, start: str | None, has_optional: bool) -> int:
+    """Print the lessons of a day with their times and breaks; raises LabError.
+
+    `names` or `route` select the lessons, and `first` is the one to begin with.
+    """
+    begin = parse_start_time(start)
     classroom = load_classroom()
     with use_course(_get_course_name(classroom)):
         course = open_course()
-    lessons = _list_lessons(course, route)
+    playlist = select_lessons(course, names, has_optional=has_optional)
+    lessons = _list_route(course, route) if route else playlist.lessons
     if first:
         lesson = find_lesson(course, first)
         if lesson not in lessons:
             numbers = ", ".join(str(other.number) for other in lessons)
-            raise LabError(
-                f"Lesson {lesson.number} is not on the route `{route}`.",
-                fix=f"Its lessons: {numbers}",
-                kind="bad-value",
-            )
+            place = f"on the route `{route}`" if route else "in the selection"
+            raise LabError(f"Lesson {lesson.number} is not {place}.", fix=f"Its lessons: {numbers}", kind="bad-value")
         lessons = lessons[lessons.index(lesson) :]
-    elif classroom is not None:
+    elif classroom is not None and not names:
         order = [lesson.id for lesson in course.teaching_order]
         finished = order[: order.index(classroom.lesson)] if classroom.lesson in order else []
         lessons = tuple(dropwhile(lambda lesson: lesson.id in finished, lessons))
     if not lessons:
         say("The class is past all these lessons. To plan from an earlier one, add `--lesson`.")
         return 0
-    entries = tuple(build_timetable(lessons, 60 * int(begin[1]) + int(begin[2] or 0)))
-    rows = []
-    for entry in entries:
-        number = str(entry.lesson.number) if entry.lesson else ""
-        title = f"{entry.title} (optional)" if entry.lesson and entry.lesson.optional else entry.title
-        rows.append((format_time(entry.begin), str(entry.minutes), number, title))
-    say_table([("TIME", "MIN", "", "LESSON"), *rows])
-    say(f"End: {format_time(entries[-1].end)}, if each lesson takes the minutes that it plans")
+    entries = plan_day(replace(playlist, lessons=lessons), begin)
+    say_table([tuple(map(str.upper, HEADINGS)), *(entry.format_cells() for entry in entries)])
+    say(describe_end(entries))
     return 0
 
 
@@ -92,10 +85,10 @@ def _get_course_name(classroom: Classroom | None) -> str | None:
     return classroom.course
 
 
-def _list_lessons(course: Course, route: str) -> tuple[Lesson, ...]:
-    """Return the lessons of a route, by default all; raises LabError for an unknown one."""
+def _list_route(course: Course, route: str) -> tuple[Lesson, ...]:
+    """Return the lessons of a route; raises LabError for an unknown one."""
     routes = course.definition.routes
-    if route and route not in routes:
+    if route not in routes:
         fix = f"Routes: {', '.join(routes)}" if routes else "The course has none. Omit `--route`."
         raise LabError(f"There is no route `{route}`.", fix=fix, kind="bad-value")
-    return course.find_route(route) if route else course.teaching_order
+    return course.find_route(route)

@@ -70,6 +70,8 @@ from pghalab.suggested_commands import complete_commands
 
 _OPTIONS = ("lesson", "listen", "port", "cert", "key", "public_url", "swarm")
 """The options of `class start`."""
+_PLAN_OPTIONS = ("start", "route", "no_optional")
+"""The options that only `class plan` has."""
 
 
 def add_arguments(parser: CommandParser) -> None:
@@ -81,11 +83,11 @@ def add_arguments(parser: CommandParser) -> None:
         "encrypted.",
         example="pghalab class start 15 --lesson 8",
     )
-    # Only `prepare` has lessons instead of a number, which argparse cannot check.
+    # Only `plan` and `prepare` have lessons instead of a number, which argparse cannot check.
     parser.set_defaults(refuse=parser.error)
     parser.add_actions(
         {
-            "plan": "print a day's timetable with breaks",
+            "plan [LESSON...]": "print a day's timetable with breaks",
             "prepare LESSON...": "prepare lessons, so that labs move there within seconds",
             "start COUNT": "create the labs, and print the address for participants",
             "add COUNT": "create more labs",
@@ -101,10 +103,11 @@ def add_arguments(parser: CommandParser) -> None:
         metavar="COUNT|PARTICIPANT|LESSON",
         help="how many labs, a participant's number on the board, or a lesson",
     )
-    parser.add_argument("lessons", nargs="*", metavar="LESSON", help="more lessons to prepare")
+    parser.add_argument("lessons", nargs="*", metavar="LESSON", help="more lessons to plan or prepare")
     parser.add_argument("--lesson", metavar="LESSON", help="lesson to begin with (default: the first)")
     parser.add_argument("--start", metavar="TIME", help="start time for `plan` (default: 9:00)")
     parser.add_argument("--route", metavar="NAME", help="route whose lessons `plan` prints (default: all lessons)")
+    parser.add_argument("--no-optional", action="store_true", help="plan without optional steps")
     parser.add_argument(
         "--listen", metavar="ADDRESS", help="address to listen on (default: all, or 127.0.0.1 behind a proxy)"
     )
@@ -131,7 +134,13 @@ def run(arguments: argparse.Namespace) -> int:
         case "prepare":
             return asyncio.run(prepare_lessons((arguments.number, *arguments.lessons)))
         case "plan":
-            return print_plan(arguments.start or "9:00", arguments.lesson or "", arguments.route or "")
+            return print_plan(
+                [] if arguments.number is None else [arguments.number, *arguments.lessons],
+                route=arguments.route or "",
+                first=arguments.lesson or "",
+                start=arguments.start,
+                has_optional=not arguments.no_optional,
+            )
         case "serve":
             return asyncio.run(_serve())
         case "serve-machine":
@@ -143,7 +152,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _check_arguments(arguments: argparse.Namespace) -> None:
-    """Convert the argument `number` to an int, except for `prepare`, where it names a lesson; raises LabError.
+    """Convert the argument `number` to an int, unless it names a lesson, as for `prepare`; raises LabError.
 
     Arguments that do not belong to the subcommand, such as `start` or `plan`, are refused.
     """
@@ -155,14 +164,17 @@ def _check_arguments(arguments: argparse.Namespace) -> None:
         raise LabError(
             f"The {missing} is missing.", fix=f"For example: pghalab class {action} {example}", kind="bad-value"
         )
-    if action != "prepare" and number is not None:
+    takes_lessons = action in ("plan", "prepare")
+    if not takes_lessons and number is not None:
         if not number.isdecimal():
             arguments.refuse(f"`{number}` is not a number. For example: pghalab class start 15")
         arguments.number = int(number)
-    if action != "prepare" and arguments.lessons:
+    if not takes_lessons and arguments.lessons:
         arguments.refuse(f"`pghalab class {action}` has one number only")
-    options = [option for option in (*_OPTIONS, "start", "route") if getattr(arguments, option)]
-    allowed = {"start": _OPTIONS, "plan": ("lesson", "start", "route")}.get(action, ())
+    if action == "plan" and number is not None and arguments.route:
+        arguments.refuse(f"Name the route among the lessons: pghalab class plan {arguments.route} {number}")
+    options = [option for option in (*_OPTIONS, *_PLAN_OPTIONS) if getattr(arguments, option)]
+    allowed = {"start": _OPTIONS, "plan": ("lesson", *_PLAN_OPTIONS)}.get(action, ())
     if option := next((option for option in options if option not in allowed), None):
         name = option.replace("_", "-")
         needed = "start" if option in _OPTIONS else "plan"

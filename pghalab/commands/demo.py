@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from pghalab.commands.console import console
 from pghalab.commands.course_loading import open_course
+from pghalab.commands.lesson_selection import add_selection_arguments
 from pghalab.commands.parser import CommandParser
 from pghalab.lab.host.desktop import open_window
 from pghalab.lab.host.paths import STATE_DIR, state_root
@@ -31,13 +32,7 @@ def add_arguments(parser: CommandParser) -> None:
         "under [demo] in the settings file.",
         example="pghalab demo 7-15 --minutes 90",
     )
-    parser.add_argument(
-        "lessons",
-        nargs="*",
-        metavar="LESSON",
-        help="numbers, ids, ranges such as 7-15, or routes (default: all lessons)",
-    )
-    parser.add_argument("--no-optional", action="store_true", help="skip optional steps")
+    add_selection_arguments(parser)
     parser.add_argument("--minutes", type=int, metavar="N", help="your time; the notes show whether the lessons fit")
     parser.add_argument("--restart", action="store_true", help="begin with the first step")
     parser.add_argument("--auto", action="store_true", help="continue automatically after each step")

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Callable, Iterator
-from pathlib import Path
 
 from pghalab.classroom.handouts import to_class_handout
 from pghalab.cluster.tables import format_size
+from pghalab.commands.output_file import parse_output_path, write_output
 from pghalab.commands.parser import CommandParser
 from pghalab.course.journal import Journal
 from pghalab.course.journal.export import JournalExport, format_time, select_entries, to_json_export
@@ -19,7 +19,6 @@ from pghalab.course.journal.sheet import to_sheet
 from pghalab.course.journal.storage import MAX_AGE_SECONDS, MAX_TOTAL_LOG_BYTES
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.templating import LabNames
-from pghalab.lab.host import files
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.settings import load_settings
 from pghalab.lab.types import LabError
@@ -108,27 +107,15 @@ def _export(arguments: argparse.Namespace) -> int:
     if not selected.entries:
         more = "Add `--all` to include earlier nodes." if selected.before else "Run a step, or choose another range."
         raise LabError(f"The journal of the lab {settings.name} has nothing to export.", fix=more)
-    to_file = arguments.file not in (None, "-")
-    path = Path(arguments.file) if to_file else None
+    path = parse_output_path(arguments.file, force=arguments.force)
     if arguments.format == "recording" and path is None:
         raise LabError("A recording cannot be printed. Name a FILE.", kind="bad-value")
-    # Devices and pipes, such as /dev/stdout, are written to, not replaced.
-    replaces = path is None or path.is_file() or not path.exists()
-    if path is not None and path.exists() and replaces and not arguments.force:
-        raise LabError(f"{path} exists already.", fix="Choose another name, or add `--force` to overwrite it.")
     pieces = _WRITERS[arguments.format or "md"](selected)
     if path is None:
         for piece in pieces:
             say(piece, end="")
         return 1 if selected.missing else 0
-    try:
-        if replaces:
-            files.write_atomic(path, pieces)
-        else:
-            with path.open("wb") as file:
-                file.writelines(piece.encode() if isinstance(piece, str) else piece for piece in pieces)
-    except OSError as error:
-        raise LabError(f"{path} cannot be written: {error.strerror}.") from error
+    write_output(path, pieces, 0o600)
     if arguments.format == "sheet":
         say(f"{path}: open it in a browser to print it")
     else:

@@ -11,6 +11,7 @@ from pghalab.codec import to_json
 from pghalab.commands.course_loading import open_course
 from pghalab.commands.doctor import print_findings
 from pghalab.commands.lab_context import open_lab_for_course, run_until_signal
+from pghalab.commands.lesson_selection import add_selection_arguments
 from pghalab.commands.parser import CommandParser
 from pghalab.course.models import Course, Lesson
 from pghalab.course.running import reporting
@@ -43,13 +44,7 @@ def add_arguments(parser: CommandParser) -> None:
         example="pghalab rehearse etcd-config etcd-start",
         exit_statuses={0: "the setup is ready and every step passed", 1: "a check or a step failed"},
     )
-    parser.add_argument(
-        "lessons",
-        nargs="*",
-        metavar="LESSON",
-        help="numbers, ids, ranges such as 7-15, or routes (default: all lessons)",
-    )
-    parser.add_argument("--no-optional", action="store_true", help="skip optional steps")
+    add_selection_arguments(parser)
     parser.add_argument("--room", action="store_true", help="check only the setup, run nothing")
     parser.add_argument("--json", action="store_true", help="print JSON: the setup, then each lesson")
 

@@ -53,6 +53,13 @@ class RecordingHeader:
     network: str = "pghanet"
     auth_method: str = "scram-sha-256"
 
+    @property
+    def programs(self) -> str:
+        """The versions of the lab's main programs: `PostgreSQL 17.5, Patroni 4.1.0, etcd 3.5.16`."""
+        labels = {"postgresql": "PostgreSQL", "patroni": "Patroni", "etcd": "etcd"}
+        image = self.versions.image
+        return ", ".join(f"{label} {image[name]}" for name, label in labels.items() if name in image)
+
 
 @dataclass(frozen=True, slots=True)
 class CourseRecording:
@@ -201,7 +208,18 @@ def is_current(course: Course, recorded: CourseRecording) -> bool:
 
 
 def command_pattern(step: Step, names: LabNames) -> re.Pattern[str]:
-    """Return a pattern that matches the step's command as the lesson has it, with any values for its placeholders."""
+    """Return a pattern that matches the step's command as the lesson has it, with a group for each placeholder."""
     command = names.adapt_command(step.kind.to_shell_command(step.kind.target.command))
     parts = [re.escape(part) for part in PLACEHOLDER.sub("\0", command).split("\0")]
-    return re.compile(r"(?:[\w.:/+@-]+|'[^']*')".join(parts))
+    return re.compile(r"([\w.:/+@-]+|'[^']*')".join(parts))
+
+
+def read_placeholder_values(step: Step, run: Run, names: LabNames) -> dict[str, str]:
+    """Return the values that the placeholders in a step's node and command had in a run, as the command has them."""
+    target = step.kind.target
+    values = {}
+    if match := command_pattern(step, names).fullmatch(run.command):
+        values = dict(zip(PLACEHOLDER.findall(target.command), match.groups(), strict=True))
+    if node := PLACEHOLDER.fullmatch(target.node):
+        values[node[1]] = run.node
+    return values

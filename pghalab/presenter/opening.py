@@ -33,11 +33,7 @@ def build_title_page(playlist: Playlist, text: Callable[[str], str]) -> TitlePag
     if len(titles) > MAX_LISTED_LESSONS:
         shown = MAX_LISTED_LESSONS - 1
         titles = [*titles[:shown], f"and {len(titles) - shown} more lessons"]
-    credit_lines = [definition.credit] if definition.credit else []
-    if definition.extends or not credit_lines:
-        # The built-in lessons in another course have a source of their own.
-        credit_lines += [lesson.credit for lesson in playlist.lessons if lesson.credit]
-    return TitlePage(definition.title or titles[0], tuple(titles), tuple(dict.fromkeys(credit_lines)))
+    return TitlePage(definition.title or titles[0], tuple(titles), playlist.credits)
 
 
 class BackgroundPreparation:

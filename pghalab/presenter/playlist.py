@@ -36,6 +36,16 @@ class Playlist:
         """All steps, in order."""
         return tuple(step for lesson in self.lessons for step in self.list_steps(lesson))
 
+    @property
+    def credits(self) -> tuple[str, ...]:
+        """The sources of the lessons, each once."""
+        definition = self.course.definition
+        lines = [definition.credit] if definition.credit else []
+        if definition.extends or not lines:
+            # The built-in lessons in another course have a source of their own.
+            lines += [lesson.credit for lesson in self.lessons if lesson.credit]
+        return tuple(dict.fromkeys(lines))
+
     def list_steps(self, lesson: Lesson) -> Sequence[Step]:
         """Return the presented steps of a lesson. A lesson that has only optional steps is presented whole."""
         return [step for step in lesson.steps if self.has_optional or not step.optional] or lesson.steps

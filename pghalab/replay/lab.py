@@ -59,11 +59,8 @@ class PlaybackPosition:
         """
         head = self.recorded.head
         moment = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(max(self.at, head.made)))
-        named = (("postgresql", "PostgreSQL"), ("patroni", "Patroni"), ("etcd", "etcd"))
-        image = head.versions.image
-        versions = ", ".join(f"{label} {image[name]}" for name, label in named if name in image)
         pghalab = f"pghalab {head.versions.pghalab}" if head.versions.pghalab else ""
-        return " · ".join(part for part in (f"RECORDED {moment}", versions, pghalab) if part)
+        return " · ".join(part for part in (f"RECORDED {moment}", head.programs, pghalab) if part)
 
 
 def recording_error() -> LabError:

@@ -3,7 +3,7 @@
 from playwright import async_api
 
 from pghalab.course.diagrams import find_diagrams
-from pghalab.course.journal.handout import STYLE
+from pghalab.course.handout.html import write_head
 from pghalab.course.templating import LabNames
 from pghalab.markdown import parse_markdown, to_html
 from pghalab.presenter.audience.entries import PageEntry
@@ -64,7 +64,7 @@ async def test_diagrams_of_the_course_are_whole_in_a_browser(served):
     expected = list(map(list_cells, texts))
     content.set_status(PageStatus("pgha", "", "step"))
     content.set_entry(PageEntry("step", 0, "1 First", "Pictures", "\n\n".join(texts)))
-    handout = f"<style>{STYLE}</style>{''.join(to_html(block) for text in texts for block in parse_markdown(text))}"
+    handout = write_head("Diagrams") + "".join(to_html(block) for text in texts for block in parse_markdown(text))
     async with async_api.async_playwright() as playwright:
         browser = await playwright.chromium.launch(executable_path=chromium(), args=["--no-sandbox"])
         for size in (PHONE, LAPTOP):

@@ -51,6 +51,11 @@ class _Exercise:
         return self.previous.disrupts or may_be_unmarked
 
 
+def has_hidden_cause(lesson: Lesson, step: Step) -> bool:
+    """Return whether a step is an exercise in which the learner must find a fault that the lesson has injected."""
+    return any(exercise.step.id == step.id and exercise.has_hidden_cause for exercise in _list_exercises(lesson))
+
+
 def get_concealment(lesson: Lesson, step: Step, get_record: GetRecord) -> Concealment:
     """Return what an exercise conceals; nothing for any other step."""
     exercise = next((exercise for exercise in _list_exercises(lesson) if exercise.step.id == step.id), None)

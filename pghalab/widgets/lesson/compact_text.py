@@ -101,7 +101,7 @@ def _draw_block(block: Tree, width: int) -> list[Content]:
         case ["diagram", str(text)]:
             rows = draw_diagram(text).split("\n", allow_blank=True)
             return rows if all(row.cell_length <= width for row in rows) else []
-        case ["pre", str(code)]:
+        case ["pre", _, str(code)]:
             return [row for line in code.splitlines() for row in wrap_code(plain(line, ACCENT), width).split("\n")]
         case ["ul", *items]:
             return [row for item in items for row in _draw_item("• ", item, width)]

@@ -198,6 +198,14 @@ def test_plan_of_a_route_has_only_its_lessons(capsys):
     assert "See a failover" in printed.splitlines()[1] and "Switchover" in printed and "Welcome" not in printed
 
 
+def test_plan_takes_the_selection_of_demo_also_during_a_class(capsys):
+    save_classroom(replace(CLASSROOM, lesson="failover"))
+    assert run("plan", "18", "7-9") == 0
+    assert re.findall(r"\d:\d\d +\d+ +(\d+) ", capsys.readouterr().out) == ["7", "8", "9", "18"]
+    assert run("plan", "7-9", "--lesson", "15") != 0
+    assert "Lesson 15 is not in the selection" in capsys.readouterr().err
+
+
 def test_plan_begins_with_the_first_failure(capsys):
     assert run("plan") == 0
     rows = capsys.readouterr().out.splitlines()

@@ -3,8 +3,8 @@
 import pytest
 
 from pghalab.course.captured_values import fill_params, find_values
+from pghalab.course.handout.journal_handout import to_handout
 from pghalab.course.journal.export import select_entries
-from pghalab.course.journal.handout import to_handout
 from pghalab.course.journal.runbook import to_markdown
 from pghalab.course.parsing.course_folder import parse_course
 from pghalab.course.parsing.lint import lint

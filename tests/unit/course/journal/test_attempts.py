@@ -11,9 +11,9 @@ import pytest
 
 from pghalab.classroom.models import Participant
 from pghalab.classroom.results import measure_result
+from pghalab.course.handout.journal_handout import to_handout
 from pghalab.course.journal.attempts import is_lesson_command
 from pghalab.course.journal.export import select_entries, to_json_export
-from pghalab.course.journal.handout import to_handout
 from pghalab.course.journal.runbook import to_markdown
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.run_options import RunOptions

@@ -3,8 +3,8 @@
 from pghalab.course.events import CommandEnded, CommandStarted, FiguresMeasured, StepStateChanged
 from pghalab.course.failures import list_failures
 from pghalab.course.figures import Figures
+from pghalab.course.handout.journal_handout import to_handout
 from pghalab.course.journal.failure_table import to_failure_table
-from pghalab.course.journal.handout import to_handout
 from pghalab.lab.types import CommandResult
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState

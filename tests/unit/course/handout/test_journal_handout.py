@@ -12,11 +12,11 @@ from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.store import save_answers
 from pghalab.course.audience_answers import AudienceAnswers
 from pghalab.course.estimates import EstimateOutcome
-from pghalab.course.journal.handout import to_handout
+from pghalab.course.handout.journal_handout import to_handout
 from pghalab.course.journal.journal import Answered, Estimated
 from pghalab.course.journal.runbook import to_markdown
 from pghalab.course.steps import EstimateStep, QuestionStep
-from pghalab.markdown import parse_markdown, to_html
+from pghalab.markdown import parse_line, parse_markdown, to_html
 from tests.support.course.journal_entries import COURSE, HOSTILE, OWN, START, ran, select, typed
 
 QUESTION = next(step for step in COURSE.steps if isinstance(step.kind, QuestionStep) and step.kind.right)
@@ -25,6 +25,10 @@ ESTIMATE = next(step for step in COURSE.steps if isinstance(step.kind, EstimateS
 
 def handout(journal, **how):
     return "".join(to_handout(select(journal, **how)))
+
+
+def to_line(markdown):
+    return "".join(map(to_html, parse_line(markdown)))
 
 
 def words(html):
@@ -64,7 +68,7 @@ def test_first_answer_is_marked_because_the_class_counts_it(journal):
     journal.append(Answered(QUESTION.id, QUESTION.kind.right, True))
     votes = (1, *[0] * (len(QUESTION.kind.choices) - 1))
     text = "".join(to_handout(select(journal), [AudienceAnswers(QUESTION.id, votes)]))
-    assert "(your first answer, 1 in the class)" in text and "(right, your last answer, 0 in the class)" in text
+    assert "(your first answer, 1 in the class)" in text and "(your last answer, 0 in the class)" in text
 
 
 def test_steps_that_prepared_the_lab_are_left_out(journal):
@@ -96,19 +100,17 @@ def test_failed_attempts_are_left_out_once_the_step_is_done(journal):
 def test_questions_have_both_answers_and_their_explanations(journal):
     journal.append(Answered(QUESTION.id, 0, False))
     text = handout(journal)
-    marked = re.findall(r"<li><strong>.*</strong> \((.*)\)</li>", text)
-    assert marked[:2] == ["your answer", "right"]
-    for index in (0, QUESTION.kind.right):
-        for block in parse_markdown(QUESTION.kind.explain[index]):
-            assert to_html(block) in text
+    assert f"<li>{to_line(QUESTION.kind.choices[0])} <strong>(your answer)</strong></li>" in text
+    assert f") {to_line(QUESTION.kind.choices[QUESTION.kind.right])}</strong>" in text
+    assert all(to_line(explanation) in text for explanation in QUESTION.kind.explain)
 
 
 def test_answer_to_a_prediction_follows_its_experiment(journal):
     asked = COURSE.step("switchover-question")
     journal.append(Answered(asked.id, 0, False))
-    before, after = handout(journal).split(f"<h3>{COURSE.step(asked.kind.answered_by).title}</h3>")
-    assert "(your prediction)" in before and "(right)" not in before
-    assert "(your answer)" in after and "(right)" in after
+    before, after = handout(journal).split(f"{COURSE.step(asked.kind.answered_by).title}</h3>")
+    explanation = to_line(asked.kind.explain[asked.kind.right])
+    assert "(your prediction)" in before and explanation not in before and explanation in after
     runbook = "".join(to_markdown(select(journal)))
     assert "Predicted “" in runbook and "wrong" not in runbook
 
@@ -165,7 +167,7 @@ def test_votes_and_estimates_of_the_class_are_added(journal):
     votes = tuple(range(3, 3 + len(QUESTION.kind.choices)))
     known = [AudienceAnswers(QUESTION.id, votes), AudienceAnswers(ESTIMATE.id, (), (5.0, 5.0, 60.0), 30.5)]
     text = "".join(to_handout(select(journal), known))
-    assert re.findall(r"<li>.*\((.*)\)</li>", text)[0] == "your answer, 3 in the class"
+    assert re.findall(r"<li>.*\((.*)\)</strong></li>", text)[0] == "your answer, 3 in the class"
     assert "The class estimated: 5 s ×2, 30.5 s, as measured , 60 s." in words(text)
 
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
 
 from pghalab.course.models import Lesson
+from pghalab.presenter.playlist import Playlist
 
+HEADINGS = ("Time", "Min", "", "Lesson")
 LUNCH_TIME = 12 * 60 + 30
 """The time around which lunch begins, in minutes after midnight."""
 LUNCH_MINUTES = 60
@@ -32,6 +34,25 @@ class TimetableEntry:
     def end(self) -> int:
         """The time at which the lesson or break ends, in minutes after midnight."""
         return self.begin + self.minutes
+
+    def format_cells(self) -> tuple[str, ...]:
+        """Return the entry's row in the table, with one cell for each of `HEADINGS`."""
+        number = str(self.lesson.number) if self.lesson else ""
+        title = f"{self.title} (optional)" if self.lesson and self.lesson.optional else self.title
+        return (format_time(self.begin), str(self.minutes), number, title)
+
+
+def plan_day(playlist: Playlist, start: int) -> list[TimetableEntry]:
+    """Return the timetable of a playlist. A lesson without its optional steps gets only the time of the others."""
+    lessons = [
+        replace(lesson, minutes=max(1, round(playlist.planned_seconds_for(lesson) / 60))) for lesson in playlist.lessons
+    ]
+    return list(build_timetable(lessons, start))
+
+
+def describe_end(entries: Sequence[TimetableEntry]) -> str:
+    """Return the line below a timetable."""
+    return f"End: {format_time(entries[-1].end)}, if each lesson takes the minutes that it plans"
 
 
 def build_timetable(lessons: Iterable[Lesson], start: int) -> Iterator[TimetableEntry]:

@@ -3,7 +3,7 @@
 from dataclasses import replace
 from itertools import pairwise
 
-from pghalab.classroom.timetable import BREAK_MINUTES, LUNCH_MINUTES, build_timetable, format_time
+from pghalab.presenter.timetable import BREAK_MINUTES, LUNCH_MINUTES, build_timetable, format_time
 from tests.support.course.shipped import shipped_course
 
 

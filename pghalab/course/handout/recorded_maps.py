@@ -1,0 +1,127 @@
+"""Choose the moments of the recording at which a handout shows the cluster's map."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from pghalab.cluster.map.drawing import draw_map, get_placeholder
+from pghalab.cluster.map.summary import draw_summary
+from pghalab.cluster.write_status import judge_writes
+from pghalab.course.handout.document import Listing
+from pghalab.course.journal.cluster_history import ClusterTimeline
+from pghalab.course.models import Course, Step
+from pghalab.course.pane_mentions import find_mentioned_panes
+from pghalab.course.progress.concealment import has_hidden_cause
+from pghalab.course.run import Run
+from pghalab.course.steps import is_page
+
+COLUMNS = 56
+"""The width at which the map has its usual boxes."""
+OUTAGE_SECONDS = 8
+"""How long writes must have been refused for a map of the outage. By then, every source has reported the failure."""
+MAX_DELAY_SECONDS = 20
+"""How long after the end of a step its map may be taken."""
+FAILOVER_STEP = "failover-kill"
+"""The step whose outage stands for the widget `failover`."""
+
+
+class RecordedMaps:
+    """The maps of the recorded steps."""
+
+    def __init__(self, course: Course, runs: Mapping[str, Run], timeline: ClusterTimeline) -> None:
+        self._course = course
+        self._runs = runs
+        self._timeline = timeline
+
+    def list_during(self, step: Step) -> list[Listing]:
+        """Return the map of an outage that begins and ends within a step, if there is one."""
+        if not self._has_map(step):
+            return []
+        run = self._runs[step.id]
+        if self._is_outage(run.at) or self._is_outage(self._find_result_time(step)):
+            return []
+        seconds = 0
+        for second in range(int(run.ended - run.at)):
+            seconds = seconds + 1 if self._is_outage(run.at + second) else 0
+            if seconds > OUTAGE_SECONDS:
+                return self._draw(run.at + second, "Recorded map, during the outage")
+        return []
+
+    def list_after(self, step: Step) -> list[Listing]:
+        """Return the map with the result of a step; none if the recording has seen no effect by then."""
+        if not self._has_map(step):
+            return []
+        began = self._runs[step.id].at
+        at = self._find_result_time(step)
+        if not self._has_changed(began, at):
+            return []
+        return self._draw(at, f"Recorded map, {at - began:.0f} s after the step began")
+
+    def list_described(self, step: Step) -> list[Listing]:
+        """Return the map for a step without a command, if its text describes one."""
+        if step.widget == "failover":
+            return self.list_during(self._course.step(FAILOVER_STEP)) if FAILOVER_STEP in self._runs else []
+        later = self._list_later_runs(step)
+        if not later or not _mentions_map(step):
+            return []
+        return self._draw(later[0].at, "Recorded map")
+
+    def _has_map(self, step: Step) -> bool:
+        """Return whether a step causes a failure to watch, or its text refers to the map."""
+        if step.id not in self._runs or not is_page(step):
+            return False
+        following = self._list_later_runs(step)[:1]
+        lesson = self._course.lesson_of(step.id)
+        if step.kind.is_setup and any(has_hidden_cause(lesson, self._course.step(run.step)) for run in following):
+            return False
+        return _is_watched_failure(step) or _mentions_map(step)
+
+    def _has_changed(self, since: float, until: float) -> bool:
+        """Return whether the cluster had an event, or a node or an etcd member has another state."""
+        if any(since < event.at <= until for event in self._timeline.events):
+            return True
+        return draw_summary(self._timeline.at(since), COLUMNS) != draw_summary(self._timeline.at(until), COLUMNS)
+
+    def _find_result_time(self, step: Step) -> float:
+        """Return the time of a step's map: as late as possible before a later step changes the cluster.
+
+        The recording's steps follow each other at once, but the cluster's state is polled. So the state at the end of a
+        step often lacks its effect.
+        """
+        ended = self._runs[step.id].ended
+        at = ended
+        for run in self._list_later_runs(step):
+            if _changes_cluster(self._course.step(run.step)):
+                break
+            at = run.ended
+        return min(at, ended + MAX_DELAY_SECONDS)
+
+    def _list_later_runs(self, step: Step) -> list[Run]:
+        steps = self._course.lesson_of(step.id).steps
+        return [self._runs[later.id] for later in steps[steps.index(step) + 1 :] if later.id in self._runs]
+
+    def _is_outage(self, at: float) -> bool:
+        status = judge_writes(self._timeline.at(at))
+        return status is not None and status.state in ("refused", "stranded")
+
+    def _draw(self, at: float, caption: str) -> list[Listing]:
+        cluster = self._timeline.at(at)
+        if get_placeholder(cluster) is not None:
+            return []
+        lines = ("".join(cell.text for cell in line).rstrip() for line in draw_map(cluster, COLUMNS))
+        return [Listing("map", "\n".join(lines).strip("\n"), caption)]
+
+
+def _mentions_map(step: Step) -> bool:
+    return "map" in find_mentioned_panes(f"{step.prose}\n\n{step.after}")
+
+
+def _changes_cluster(step: Step) -> bool:
+    """Return whether a step may change what the map shows. Most steps that are judged by their output only read."""
+    if not step.reads_output or step.kind.exercise or step.kind.starts_patroni_on:
+        return True
+    return bool(step.keeps) or _is_watched_failure(step)
+
+
+def _is_watched_failure(step: Step) -> bool:
+    return step.disrupts and bool(step.watch)

@@ -1,0 +1,45 @@
+"""Both copies of the whole course in a real browser, on a phone and on paper."""
+
+import pytest
+from playwright.async_api import async_playwright
+
+from pghalab.presenter.handout import to_instructors_copy, to_participants_copy
+from pghalab.presenter.playlist import create_playlist
+from tests.support.course.shipped import shipped_course
+from tests.support.web.browser import PHONE, chromium
+
+PAPER = {"width": 672, "height": 1000}
+"""The pixels of an A4 page within its margins."""
+LIST_CUT_OFF = """selector => [...document.querySelectorAll(selector)]
+    .filter(block => block.scrollWidth > block.clientWidth + 1).map(block => block.textContent.slice(0, 200))"""
+PLAYLIST = create_playlist(shipped_course(), ())
+
+
+@pytest.fixture
+async def page():
+    async with async_playwright() as playwright:
+        browser = await playwright.chromium.launch(executable_path=chromium(), args=["--no-sandbox"])
+        yield await browser.new_page(viewport=PHONE)
+        await browser.close()
+
+
+@pytest.mark.parametrize("copy", [to_participants_copy, lambda playlist: to_instructors_copy(playlist, 0)])
+async def test_nothing_is_cut_off(page, copy):
+    await page.set_content(copy(PLAYLIST))
+    await page.evaluate("document.querySelectorAll('details').forEach(fold => fold.open = true)")
+    # On a screen, a wide table scrolls by itself.
+    assert await page.evaluate(LIST_CUT_OFF, "html, pre:not(.table)") == []
+    await page.set_viewport_size(PAPER)
+    await page.emulate_media(media="print")
+    assert await page.evaluate(LIST_CUT_OFF, "html, section, pre, table") == []
+
+
+async def test_solution_is_folded_on_a_screen_and_at_the_end_on_paper(page):
+    await page.set_content(to_participants_copy(create_playlist(shipped_course(), ["7"])))
+    solution = "sed -i 's/^name:"
+    assert solution not in await page.inner_text("body")
+    await page.locator("summary", has_text="Solution").click()
+    assert (await page.inner_text("body")).count(solution) == 1
+    await page.emulate_media(media="print")
+    lesson, _, answers = (await page.inner_text("body")).partition("\nAnswers\n")
+    assert "Remember" in lesson and solution not in lesson and solution in answers
