@@ -15,7 +15,7 @@ import sys
 
 from pghalab.commands.parser import CommandParser
 from pghalab.lab.host.paths import lab_folder, state_dir
-from pghalab.lab.settings import load_settings
+from pghalab.lab.settings import LabSettings, load_settings
 from pghalab.lab.types import LabError
 from pghalab.out import can_draw, say, say_black_on_white, supports_utf8
 from pghalab.presenter.audience.address import (
@@ -29,6 +29,7 @@ from pghalab.presenter.audience.address import (
 )
 from pghalab.presenter.audience.feed_client import FeedClient
 from pghalab.presenter.audience.page_state import AudiencePageState
+from pghalab.presenter.audience.redaction import AudienceRedactor, machine_names
 from pghalab.presenter.audience.secret_code_server import hide_in_log
 from pghalab.presenter.audience.server import PageServer
 from pghalab.qr_code import draw_qr_code
@@ -41,7 +42,8 @@ cannot control the lab or this machine."""
 def add_arguments(parser: CommandParser) -> None:
     parser.describe(
         "Prints the address of the page and its QR code. The page shows each step with its text, command, output and "
-        "checks, and questions to answer. Passwords, keys, your home folder and this machine's name are hidden. By "
+        "checks, and questions to answer. It offers the handout of the lessons that have ended. "
+        "Passwords, keys, your home folder and this machine's name are hidden. By "
         "default, only this machine can open the page. With `--listen`, anyone on the network who has the address can "
         "read it, and the connection is not encrypted. Press Ctrl+C to stop.",
         example="pghalab serve --listen 0.0.0.0 --port 8080",
@@ -67,7 +69,7 @@ def run(arguments: argparse.Namespace) -> int:
     address = save_address(folder, address)
     hide_in_log(address.code)
     url = _print_address(settings.name, address, arguments.listen, with_qr_code=not arguments.until_eof)
-    return asyncio.run(_serve(settings.name, listening, address, url, until_eof=arguments.until_eof))
+    return asyncio.run(_serve(settings, listening, address, url, until_eof=arguments.until_eof))
 
 
 def _open_socket(arguments: argparse.Namespace, last: Address | None) -> tuple[socket.socket, Address]:
@@ -102,7 +104,9 @@ def _print_address(lab: str, address: Address, host: str, *, with_qr_code: bool)
     return urls[0]
 
 
-async def _serve(lab: str, listening: socket.socket, address: Address, url: str, *, until_eof: bool) -> int:
+async def _serve(
+    settings: LabSettings, listening: socket.socket, address: Address, url: str, *, until_eof: bool
+) -> int:
     stopped = asyncio.Event()
     loop = asyncio.get_running_loop()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
@@ -110,8 +114,9 @@ async def _serve(lab: str, listening: socket.socket, address: Address, url: str,
     if until_eof:
         _stop_at_eof(loop, stopped)
     page = AudiencePageState()
-    client = FeedClient(lab_folder(lab), page, url)
-    server = PageServer(page, client.ballot, address.code, old_codes=address.old_codes)
+    client = FeedClient(lab_folder(settings.name), page, url)
+    redactor = AudienceRedactor((settings.password,), machine_names())
+    server = PageServer(page, client.ballot, address.code, old_codes=address.old_codes, redact=redactor.redact)
     await server.start(listening)
     tasks = [asyncio.ensure_future(coroutine) for coroutine in (client.run(), _report(page), stopped.wait())]
     try:

@@ -211,11 +211,15 @@ class Presentation(PresentationSwitches):
         return self.phase in ("recap", "over")
 
     @property
+    def shown_lessons(self) -> list[Lesson]:
+        """The lessons of which at least one page was shown."""
+        shown = self.history.step_ids
+        return [lesson for lesson in self.playlist.lessons if any(step.id in shown for step in lesson.steps)]
+
+    @property
     def recap(self) -> list[list[LessonRule]]:
         """The pages of the recap, with the rules to remember of the lessons that were shown."""
-        shown = self.history.step_ids
-        lessons = (lesson for lesson in self.playlist.lessons if any(step.id in shown for step in lesson.steps))
-        return paginate_rules(lessons, self.session.state.text)
+        return paginate_rules(self.shown_lessons, self.session.state.text)
 
     @property
     def shown_rules(self) -> list[LessonRule]:

@@ -15,8 +15,10 @@ from playwright.sync_api import expect, sync_playwright
 from pghalab.cluster.models import ClusterState
 from pghalab.course.audience_answers import ValueCount
 from pghalab.course.conclusion import Conclusion, LearnerFigure
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.presenter.audience import server
 from pghalab.presenter.audience.address import open_socket
+from pghalab.presenter.audience.download import HandoutOffer
 from pghalab.presenter.audience.entries import PageEntry, PageEstimate, PageMeasurement, PagePrediction, PageQuestion
 from pghalab.presenter.audience.feed import PageStatus
 from pghalab.presenter.audience.page_map import build_map
@@ -219,4 +221,21 @@ async def test_estimate_is_sent_and_compared(served, monkeypatch):
         measured = PageMeasurement("asks", "How long?", "It was 31 s.", values)
         content.set_entry(PageEntry("measures", 1, "1 First", "Measure", "", measurements=(measured,)))
         await async_api.expect(phone.locator(".values li")).to_have_text(["5 s ×3", "30 s you", "31 s"])
+        await browser.close()
+
+
+async def test_viewer_downloads_the_handout_once_it_is_offered(served):
+    content, _, url = served
+    content.set_status(PageStatus("pgha", "", ""))
+    async with async_api.async_playwright() as playwright:
+        browser = await playwright.chromium.launch(executable_path=chromium(), args=["--no-sandbox"])
+        phone = await browser.new_page(viewport=PHONE)
+        await phone.goto(url)
+        await async_api.expect(phone.locator("#cluster")).to_have_text("pghalab", timeout=20_000)
+        await async_api.expect(phone.get_by_role("link")).to_have_count(0)
+        content.set_handout(HandoutOffer(str(LESSONS_FOLDER), ("welcome", "quorum")))
+        async with phone.expect_download() as download:
+            await phone.get_by_role("link", name="Download the handout (2 lessons)").click()
+        saved = await (await download.value).path()
+        assert "Calculate the quorum" in saved.read_text(encoding="utf-8")
         await browser.close()

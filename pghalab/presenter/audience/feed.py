@@ -4,8 +4,9 @@ The audience's page is a web page on which viewers follow the lesson in their br
 server. The page has an entry for each step, with that step's content.
 
 `pghalab serve` connects to the console's Unix socket as `viewers`. It receives `{"page": …}` with the state of the
-cluster and the current step, and `{"entry": …}` for each step that changed. Secrets are removed before anything is
-sent. It may send `{"votes": …}`, `{"estimates": …}`, `{"viewers": NUMBER}` and `{"address": URL}`.
+cluster and the current step, `{"entry": …}` for each step that changed, and `{"handout": …}` with the lessons to offer.
+Secrets are removed before anything is sent. It may send `{"votes": …}`, `{"estimates": …}`, `{"viewers": NUMBER}`
+and `{"address": URL}`.
 
 A goal is the author's sentence that labels some checks of a step. A prediction is a question whose answer a later step
 reveals. Setup steps, the scripts that pghalab runs for the user, normally get a line of progress and no entry.
@@ -23,11 +24,12 @@ from typing import TYPE_CHECKING, Any
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.tables import format_cell, join_cells, split_cells
 from pghalab.codec import STORED_NAME, from_json, to_json
-from pghalab.course.models import Step
+from pghalab.course.models import Lesson, Step
 from pghalab.course.predictions import list_tested_questions
 from pghalab.course.steps import ReadStep, is_page
 from pghalab.lab.host.json_lines import JsonLines
 from pghalab.presenter.answers import describe_withheld_answer, list_untested_questions
+from pghalab.presenter.audience.download import HandoutOffer
 from pghalab.presenter.audience.entries import (
     RECAP,
     TITLE_ENTRY,
@@ -142,6 +144,7 @@ class PageFeed:
         self._redactor = AudienceRedactor((), {})
         self._drawn: tuple[ClusterState, PageMap | None] | None = None
         """The map, with the state that it was drawn from."""
+        self._handout = HandoutOffer()
         session.bus.listen(self._on_event)
 
     async def serve_client(self, server: JsonLines) -> None:
@@ -157,6 +160,8 @@ class PageFeed:
             for step in tuple(self._entries):
                 server.send({"entry": to_json(self._entries[step])})
                 await server.drain()
+            if self._handout.lessons:
+                server.send({"handout": to_json(self._handout)})
             async for message in server:
                 self._receive(self._servers[server], message)
         finally:
@@ -189,6 +194,35 @@ class PageFeed:
                 self._built[step] = entry
                 self._entries[step] = redact_entry(entry, redact)
                 self._send({"entry": to_json(self._entries[step])})
+        self._update_handout(status.current)
+
+    def _update_handout(self, current: str) -> None:
+        """Add the lessons that have just ended to the handout."""
+        # A night's solution is not for the audience to keep.
+        ended = [lesson.id for lesson in self._list_ended_lessons(current) if not lesson.moments]
+        if set(ended) <= set(self._handout.lessons):
+            return
+        self._handout = HandoutOffer(
+            str(self._state.course.folder.absolute()),
+            tuple(dict.fromkeys([*self._handout.lessons, *ended])),
+            self.presentation is None or self.presentation.playlist.has_optional,
+        )
+        self._send({"handout": to_json(self._handout)})
+
+    def _list_ended_lessons(self, current: str) -> list[Lesson]:
+        """Return the lesson whose conclusion is on the screen; at the end of a presentation, all that it has shown."""
+        presentation = self.presentation
+        course = self._state.course
+        if presentation is not None and (current == RECAP or presentation.has_ended):
+            return presentation.shown_lessons
+        if not course.to_current_ids([current]):
+            return []
+        step = course.step(current)
+        if presentation is None:
+            has_ended = find_due_conclusion(self._state, step) is not None
+        else:
+            has_ended = self._shows_lesson_end(presentation, step)
+        return [course.lesson_of(current)] if has_ended else []
 
     def _list_revealed_questions(self) -> list[str]:
         """Return the predictions whose entry still hides an answer that is known by now."""
@@ -302,11 +336,14 @@ class PageFeed:
         presentation = self.presentation
         if presentation is None:
             return replace(entry, conclusion=find_due_conclusion(self._state, step))
-        is_due = isinstance(step.kind, ReadStep) or self._shows_results(step)
-        if not is_due or not presentation.playlist.ends_lesson(step):
+        if not self._shows_lesson_end(presentation, step):
             return entry
         entry = self._add_predictions(entry, list_untested_questions(presentation, step))
         return replace(entry, conclusion=read_conclusion(self._state, self._state.course.lesson_of(step.id)))
+
+    def _shows_lesson_end(self, presentation: Presentation, step: Step) -> bool:
+        is_due = isinstance(step.kind, ReadStep) or self._shows_results(step)
+        return is_due and presentation.playlist.ends_lesson(step)
 
     def _shows_results(self, step: Step) -> bool:
         """Whether the audience may know the results: in a presentation not before the projector shows them."""

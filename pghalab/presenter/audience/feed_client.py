@@ -12,6 +12,7 @@ from typing import Any
 
 from pghalab.codec import from_json, to_json
 from pghalab.lab.host.json_lines import JsonLines, keep_connected
+from pghalab.presenter.audience.download import HandoutOffer
 from pghalab.presenter.audience.entries import PageEntry
 from pghalab.presenter.audience.feed import NAME, PageStatus, Votes
 from pghalab.presenter.audience.page_state import AudiencePageState, Ballot
@@ -57,6 +58,8 @@ class FeedClient:
                 if (question := entry.question or entry.estimate) is not None:
                     self.ballot.set_question(entry.step, question)
                 self._page.set_entry(entry)
+            case {"handout": dict(data)}:
+                self._page.set_handout(from_json(HandoutOffer, data, MAX_TEXT_CHARACTERS))
             case _:
                 raise ValueError("unexpected message from the console")
 

@@ -17,6 +17,7 @@ from contextlib import contextmanager
 from pghalab.codec import to_json
 from pghalab.course.estimates import format_value, read_estimate
 from pghalab.markdown import parse_line, parse_markdown
+from pghalab.presenter.audience.download import HandoutOffer
 from pghalab.presenter.audience.entries import PageEntry, PageEstimate, PageQuestion
 from pghalab.presenter.audience.feed import MAX_ANSWERS, Estimates, PageStatus, Votes
 
@@ -96,6 +97,7 @@ class AudiencePageState:
         self.viewers = 0
         self.notice = WAITING
         """Why nothing new is shown; empty while the console is connected."""
+        self.handout = HandoutOffer()
         self._status = PageStatus("", "", "")
         self._connected_at = 0.0
         """When the console connected. When this changes, browsers drop the entries of the previous connection."""
@@ -111,7 +113,13 @@ class AudiencePageState:
             self.notice = ""
             self._connected_at = time.time()
             self._parts.clear()
+            self.handout = HandoutOffer()
         self._status = status
+        self._put_status()
+
+    def set_handout(self, offer: HandoutOffer) -> None:
+        """Set the lessons that viewers can download."""
+        self.handout = offer
         self._put_status()
 
     def set_entry(self, entry: PageEntry) -> None:
@@ -143,7 +151,8 @@ class AudiencePageState:
             self._put_status()
 
     def _put_status(self) -> None:
-        self._put("", "status", {**to_json(self._status), "notice": self.notice, "console": self._connected_at})
+        own = {"notice": self.notice, "console": self._connected_at, "handout_lessons": len(self.handout.lessons)}
+        self._put("", "status", to_json(self._status) | own)
 
     def _put(self, name: str, kind: str, data: object) -> None:
         self._version += 1

@@ -10,11 +10,13 @@ import json
 import logging
 import socket
 import time
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from pathlib import Path
 
 from aiohttp import web
 
+from pghalab.lab.types import LabError
+from pghalab.presenter.audience.download import FILE_NAME, HandoutDownload
 from pghalab.presenter.audience.page_state import AudiencePageState, Ballot
 from pghalab.presenter.audience.secret_code_server import (
     FOLDER,
@@ -55,15 +57,17 @@ class PageServer(SecretCodeServer):
         code: str,
         guesses: GuessRateLimiter | None = None,
         old_codes: Collection[str] = (),
+        redact: Callable[[str], str] = str,
     ) -> None:
         """`guesses` rate-limits requests with a wrong code.
 
         `old_codes` are the page's earlier codes. Browser tabs that still use one are refused, but do not count towards
-        that limit.
+        that limit. `redact` removes private data from the texts of the handout.
         """
         super().__init__(code, guesses)
         self._page = page
         self._ballot = ballot
+        self._handout = HandoutDownload(redact)
         self._code = code
         self._old_codes = frozenset(old_codes)
         self._streams: dict[str, set[asyncio.Task[object]]] = {}
@@ -85,6 +89,7 @@ class PageServer(SecretCodeServer):
         routes = (
             web.get("/{code}/stream", self._stream, allow_head=False),
             web.post("/{code}/answer", self._answer),
+            web.get(f"/{{code}}/{FILE_NAME}", self._download_handout, allow_head=False),
             web.get("/{code}", self._add_slash, allow_head=False),
             web.get("/{code}/{name:[a-z.]*}", self._file, allow_head=False),
         )
@@ -111,6 +116,18 @@ class PageServer(SecretCodeServer):
         if not name:
             self.remember_viewer(request, response)
         return response
+
+    async def _download_handout(self, request: web.Request) -> web.StreamResponse:
+        if not self._page.handout.lessons:
+            return web.Response(status=404, text="There is no handout until a lesson has ended.")
+        try:
+            html = await self._handout.get(self._page.handout)
+        except LabError as error:
+            # The reason may name the presenter's folders.
+            _log.warning("the handout cannot be built: %s", error)
+            return web.Response(status=503, text="The lessons cannot be read. Ask the presenter.")
+        disposition = f'attachment; filename="{FILE_NAME}"'
+        return web.Response(body=html, content_type="text/html", headers={"Content-Disposition": disposition})
 
     async def _stream(self, request: web.Request) -> web.StreamResponse:
         if self._page.viewers >= MAX_VIEWERS:

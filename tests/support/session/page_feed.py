@@ -15,6 +15,7 @@ class Reader:
         self.reader = reader
         self.writer = writer
         self.page = {}
+        self.handout = {}
         self.entries = {}
 
     def send(self, message):
@@ -25,6 +26,7 @@ class Reader:
             while not condition():
                 message = json.loads(await self.reader.readline())
                 self.page = message.get("page", self.page)
+                self.handout = message.get("handout", self.handout)
                 if "entry" in message:
                     self.entries[message["entry"]["step"]] = message["entry"]
 

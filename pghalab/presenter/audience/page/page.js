@@ -5,7 +5,7 @@ const byId = (id) => document.getElementById(id);
 const entries = new Map(); // step id -> {data, element}
 const answers = new Map(); // step id -> {answer, at}: the viewer's own
 const TAGS = new Set(["p", "strong", "em", "s", "ul", "ol", "li", "blockquote", "table", "thead", "tbody", "tr", "th",
-  "td", "h4", "code", "pre", "br", "hr"]);
+  "td", "h4", "code", "br", "hr"]);
 const PARTS = ["head", "text", "question", "command", "output", "checks", "measured", "predictions", "explanation",
   "conclusion"];
 const SILENCE = 25000; // milliseconds without data after which the connection counts as lost
@@ -98,11 +98,18 @@ function showStatus(status) {
   byId("cluster").classList.toggle("alarm", status.alarm);
   setText("setup-progress", status.stage_work);
   showMap(status.map);
+  showHandout(status.handout_lessons);
   if (current !== status.current) {
     current = status.current;
     markCurrent();
   }
   follow();
+}
+
+function showHandout(lessons) {
+  const offer = byId("handout");
+  offer.hidden = !lessons;
+  offer.firstChild.textContent = `Download the handout (${lessons} ${lessons === 1 ? "lesson" : "lessons"})`;
 }
 
 // Entries
@@ -125,6 +132,10 @@ function render(node) {
     figure.setAttribute("role", "img");
     figure.setAttribute("aria-label", `Diagram: ${children[0].replace(/[\s\u2500-\u257f]+/g, " ").trim()}`);
     return figure;
+  }
+  if (tag === "pre") {
+    const [, code] = children;
+    return create("pre", {}, code);
   }
   if (tag === "ol") {
     const [start, ...items] = children;

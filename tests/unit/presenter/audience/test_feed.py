@@ -16,7 +16,7 @@ from pghalab.presenter.audience.redaction import AudienceRedactor
 from pghalab.presenter.status import LEFT_OUT, GoalStatus
 from pghalab.session.events import QuestionHidden, QuestionShown, VotesCounted
 from tests.support.cluster import views
-from tests.support.course.sample_steps import ASKS, PRINTS, START
+from tests.support.course.sample_steps import ASKS, PRINTS, READ, START
 from tests.support.fake_lab.board import BashTerminal
 from tests.support.session.lifecycle import opened
 from tests.support.session.page_feed import connected, following, serve_page
@@ -225,6 +225,24 @@ async def test_explanation_follows_the_result_of_a_presented_step(harness_with_s
             tester.show.next()
             await tester.wait_for("seen")
             await page.until(lambda: page.entry("start", explanation="After."))
+
+
+async def test_handout_is_offered_once_the_last_answer_of_its_lesson_is_shown(harness_with_shells):
+    harness = harness_with_shells
+    async with presentation(harness, READ, ASKS) as tester:
+        feed = serve_page(tester.session)
+        feed.presentation = tester.show
+        async with connected(harness) as page:
+            await tester.wait_for("say")
+            await tester.go_to("asks")
+            await page.until(lambda: page.entry("asks"))
+            assert feed._handout.lessons == ()
+            await tester.go_to("asks", "seen")
+            await page.until(lambda: page.handout)
+        async with connected(harness) as late:
+            await late.until(lambda: late.handout)
+        folder = tester.session.state.course.lessons[0].path.parent
+        assert late.handout == page.handout == {"course_folder": str(folder), "lessons": ["one"], "has_optional": True}
 
 
 async def test_votes_of_two_servers_count_together(harness):

@@ -2,18 +2,24 @@
 
 import asyncio
 import json
+import re
 from contextlib import asynccontextmanager
 
 import aiohttp
 import pytest
 
+from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.presenter.audience import address, page_state, server
 from pghalab.presenter.audience.address import MAX_OLD_CODES, Address, load_address, new_code, open_socket, save_address
+from pghalab.presenter.audience.download import HandoutDownload, HandoutOffer
 from pghalab.presenter.audience.entries import PageEntry, PageEstimate, PageQuestion
 from pghalab.presenter.audience.feed import Estimates, PageStatus, Votes
 from pghalab.presenter.audience.page_state import CLOSED, AudiencePageState, Ballot
+from pghalab.presenter.audience.redaction import AudienceRedactor
 from pghalab.presenter.audience.secret_code_server import MAX_WRONG_CODES, WINDOW_SECONDS, GuessRateLimiter
 from pghalab.presenter.audience.server import PageServer
+from tests.support.course.sample_steps import START
+from tests.support.fake_lab.course import write_course
 
 CODE = "abcd2345"
 OTHER = "abcd2346"
@@ -78,6 +84,36 @@ async def test_page_and_its_files_are_served_under_the_code(served, client):
     assert await status(client, served.url + "server.py") == 404
     for path in ("", OTHER, f"{OTHER}/stream", "favicon.ico"):
         assert await status(client, f"{served.base}/{path}") in (403, 404)
+
+
+async def test_handout_has_only_the_offered_lessons(served, client):
+    url = f"{served.url}handout.html"
+    assert await status(client, url) == 404
+    served.page.set_handout(HandoutOffer(str(LESSONS_FOLDER), ("quorum",)))
+    async with stream(client, served) as event:
+        header = await event("status")
+    assert header["handout_lessons"] == 1 and str(LESSONS_FOLDER) not in json.dumps(header)
+    async with client.get(url) as answer:
+        html = await answer.text()
+        assert answer.headers["Content-Disposition"].startswith("attachment")
+    assert re.findall('<h2 id="(.*?)">', html) == ["quorum"] and "<details" in html and "Say:" not in html
+    assert await status(client, f"{served.base}/{OTHER}/handout.html") == 403
+    served.page.set_handout(HandoutOffer(str(LESSONS_FOLDER), ("quorum", "failover")))
+    async with client.get(url) as answer:
+        assert re.findall('<h2 id="(.*?)">', await answer.text()) == ["quorum", "failover"]
+
+
+async def test_handout_of_a_removed_course_names_no_folder(served, client, tmp_path):
+    served.page.set_handout(HandoutOffer(str(tmp_path / "gone"), ("one",)))
+    async with client.get(f"{served.url}handout.html") as answer:
+        assert (answer.status, await answer.text()) == (503, "The lessons cannot be read. Ask the presenter.")
+
+
+async def test_handout_is_redacted_like_the_page(tmp_path):
+    write_course(tmp_path, START.replace("start etcd", "login s3cret-word") + "\nexpect: hello s3cret-word")
+    download = HandoutDownload(AudienceRedactor(("s3cret-word",), {"Prose": "(this machine)"}).redact)
+    html = (await download.get(HandoutOffer(str(tmp_path), ("one",)))).decode()
+    assert "login " in html and "(this machine)" in html and "s3cret-word" not in html and "Prose" not in html
 
 
 async def test_wrong_guesses_block_new_viewers_for_a_minute(served, client):
