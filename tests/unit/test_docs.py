@@ -18,6 +18,7 @@ from tests.support.paths import ROOT
 README = ROOT / "README.md"
 CHANGELOG = ROOT / "CHANGELOG.md"
 DOCS = sorted((ROOT / "docs").glob("*.md"))
+LESSON_PAGES = sorted(course_reference.FOLDER.glob("*.md"))
 SOURCE = ROOT / "pghalab"
 PYTHON_FILES = {
     path.relative_to(ROOT).as_posix() for folder in (SOURCE, ROOT / "tests") for path in folder.rglob("*.py")
@@ -47,7 +48,9 @@ def list_anchors(page):
     return {f"{name}-{number}" if number else name for name, count in names.items() for number in range(count)}
 
 
-@pytest.mark.parametrize("page", [README, CHANGELOG, ROOT / "CONTRIBUTING.md", *DOCS], ids=lambda page: page.name)
+@pytest.mark.parametrize(
+    "page", [README, CHANGELOG, ROOT / "CONTRIBUTING.md", *DOCS, *LESSON_PAGES], ids=lambda page: page.name
+)
 def test_links_resolve(page):
     broken = [
         f"{target.name}#{anchor}"
@@ -68,6 +71,18 @@ def test_changelog_has_this_release():
 def test_list_of_the_lessons_is_current():
     is_current = course_reference.PAGE.read_text(encoding="utf-8") == course_reference.to_markdown()
     assert is_current, "docs/course.md is out of date. Write it again: .venv/bin/python -m tests.course_reference"
+
+
+def test_pages_of_the_lessons_are_current():
+    saved = {page.name: page.read_text(encoding="utf-8") for page in LESSON_PAGES}
+    current = course_reference.to_lesson_pages()
+    outdated = sorted(name for name in saved | current if saved.get(name) != current.get(name))
+    assert outdated == [], "docs/course is out of date. Write it again: .venv/bin/python -m tests.course_reference"
+
+
+def test_list_links_to_each_page_of_a_lesson():
+    assert set(LESSON_PAGES) <= {target for target, _ in list_links(course_reference.PAGE)}
+    assert len(LESSON_PAGES) == len(shipped_course().lessons)
 
 
 def test_each_lesson_of_the_tutorial_has_its_section():
