@@ -11,8 +11,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pghalab.course.parsing.loader import load_course
+from pghalab.course.step_lookup import find_lesson
 from pghalab.presenter.handout import to_participants_copy
-from pghalab.presenter.playlist import create_playlist
+from pghalab.presenter.playlist import Playlist
 
 FILE_NAME = "handout.html"
 
@@ -23,7 +24,7 @@ class HandoutOffer:
 
     course_folder: str = ""
     lessons: tuple[str, ...] = ()
-    """Their ids."""
+    """Their ids, in the order in which they were shown."""
     has_optional: bool = True
 
 
@@ -44,5 +45,5 @@ class HandoutDownload:
 
     def _build(self, offer: HandoutOffer) -> bytes:
         course = load_course(Path(offer.course_folder))
-        playlist = create_playlist(course, offer.lessons, has_optional=offer.has_optional)
-        return to_participants_copy(playlist, self._redact).encode()
+        lessons = tuple(find_lesson(course, name) for name in offer.lessons)
+        return to_participants_copy(Playlist(course, lessons, offer.has_optional), self._redact).encode()

@@ -14,7 +14,7 @@ from pghalab.course.audience_answers import ValueCount, compare_estimates
 from pghalab.course.conclusion import Conclusion
 from pghalab.course.events import CheckResult, Outcome, explain
 from pghalab.course.goals import list_failures_without_goal, list_goals
-from pghalab.course.models import Course, Step
+from pghalab.course.models import Step
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.steps.types import Unit
 from pghalab.presenter.opening import TitlePage
@@ -35,6 +35,8 @@ MAX_OUTPUT_CHARACTERS = 40_000
 MAX_TEXT_CHARACTERS = 20_000
 RECAP = "_recap"
 """The name of the closing entry, which lists the lessons' rules to remember. No step can have this id."""
+LAST_POSITION = 10**9
+"""The position of the closing entry, which is above that of every step."""
 TITLE_ENTRY = "_title"
 """The name of the entry for the title page."""
 _FAILURES: tuple[Outcome, ...] = ("failed", "stopped", "refused")
@@ -106,7 +108,7 @@ class PageEntry:
 
     step: str
     position: int
-    """The index of the step in the course."""
+    """The page sorts its entries by this number."""
     lesson: str
     title: str
     text: str
@@ -138,6 +140,7 @@ def build_entry(
     running: ShellCommand | None,
     *,
     hides_failures: bool,
+    position: int = 0,
 ) -> PageEntry:
     """Return the entry of a step without its results.
 
@@ -163,7 +166,7 @@ def build_entry(
             status = ""
     return PageEntry(
         step=step.id,
-        position=course.steps.index(step),
+        position=position,
         lesson=state.text(lesson.title),
         title=state.text(step.title),
         text=text[:MAX_TEXT_CHARACTERS],
@@ -245,10 +248,10 @@ def build_title_entry(page: TitlePage) -> PageEntry:
     return PageEntry(TITLE_ENTRY, -1, lesson="", title=page.title, text=text[:MAX_TEXT_CHARACTERS])
 
 
-def build_recap_entry(course: Course, rules: Iterable[LessonRule]) -> PageEntry:
+def build_recap_entry(rules: Iterable[LessonRule]) -> PageEntry:
     """Return the entry with which a presentation ends."""
     text = "\n\n".join(f"**{rule.lesson}**<br>{rule.text}" for rule in rules)
-    return PageEntry(RECAP, len(course.steps), lesson="", title=TITLE, text=text[:MAX_TEXT_CHARACTERS])
+    return PageEntry(RECAP, LAST_POSITION, lesson="", title=TITLE, text=text[:MAX_TEXT_CHARACTERS])
 
 
 def _list_checks(state: SessionState, step: Step, *, pending: bool) -> tuple[PageCheck, ...]:

@@ -145,6 +145,8 @@ class PageFeed:
         self._drawn: tuple[ClusterState, PageMap | None] | None = None
         """The map, with the state that it was drawn from."""
         self._handout = HandoutOffer()
+        self._lesson_ranks: dict[str, int] = {}
+        """The order in which the lessons were first shown, which a route can change, by the lesson's id."""
         session.bus.listen(self._on_event)
 
     async def serve_client(self, server: JsonLines) -> None:
@@ -210,19 +212,20 @@ class PageFeed:
         self._send({"handout": to_json(self._handout)})
 
     def _list_ended_lessons(self, current: str) -> list[Lesson]:
-        """Return the lesson whose conclusion is on the screen; at the end of a presentation, all that it has shown."""
+        """Return the lessons whose last page has shown its result; at the end of a presentation, all shown ones."""
         presentation = self.presentation
         course = self._state.course
-        if presentation is not None and (current == RECAP or presentation.has_ended):
-            return presentation.shown_lessons
-        if not course.to_current_ids([current]):
-            return []
-        step = course.step(current)
         if presentation is None:
-            has_ended = find_due_conclusion(self._state, step) is not None
-        else:
-            has_ended = self._shows_lesson_end(presentation, step)
-        return [course.lesson_of(current)] if has_ended else []
+            steps = map(course.step, course.to_current_ids([current]))
+            return [course.lesson_of(step.id) for step in steps if find_due_conclusion(self._state, step) is not None]
+        if current == RECAP or presentation.has_ended:
+            return presentation.shown_lessons
+        ended = []
+        for lesson in presentation.shown_lessons:
+            last = presentation.playlist.list_pages(lesson)[-1]
+            if presentation.history.has_shown(last, "say" if isinstance(last.kind, ReadStep) else "seen"):
+                ended.append(lesson)
+        return ended
 
     def _list_revealed_questions(self) -> list[str]:
         """Return the predictions whose entry still hides an answer that is known by now."""
@@ -294,7 +297,7 @@ class PageFeed:
     def _build(self, step_id: str) -> PageEntry | None:
         state = self._state
         if step_id == RECAP and self.presentation is not None and self._find_current() == RECAP:
-            return build_recap_entry(state.course, chain.from_iterable(self.presentation.recap))
+            return build_recap_entry(chain.from_iterable(self.presentation.recap))
         if step_id == TITLE_ENTRY and self.presentation is not None:
             return build_title_entry(build_title_page(self.presentation.playlist, state.text))
         try:
@@ -307,7 +310,10 @@ class PageFeed:
         hidden = hides_solution(step, run, state.statuses[step_id])
         running = None if hidden else self._session.command_tracker.find_running(step)
         command = StepCommand() if hidden else self._session.get_command(step)
-        entry = build_entry(state, step, run, command, running, hides_failures=self.presentation is not None)
+        lesson = state.course.lesson_of(step.id)
+        position = self._rank(lesson) * len(state.course.steps) + lesson.steps.index(step)
+        is_presented = self.presentation is not None
+        entry = build_entry(state, step, run, command, running, hides_failures=is_presented, position=position)
         if self.presentation is not None and (goals := list_shown_goals(self.presentation, step)):
             entry = replace(entry, checks=tuple(goal_to_check(goal.text, reached=goal.reached) for goal in goals))
         if self.presentation is not None and step_id in self.presentation.player.left_out_steps:
@@ -323,6 +329,10 @@ class PageFeed:
         entry = self._add_predictions(entry, list_tested_questions(state.course, step))
         return add_results(entry, state, step, votes, self._estimates)
 
+    def _rank(self, lesson: Lesson) -> int:
+        """Return a lesson's place on the page. One that has none yet comes after all others."""
+        return self._lesson_ranks.setdefault(lesson.id, len(self._lesson_ranks))
+
     def _add_predictions(self, entry: PageEntry, questions: Iterable[Step]) -> PageEntry:
         answered = (
             build_prediction(self._state, asked, self._votes.get(asked.id, ()))
@@ -336,14 +346,11 @@ class PageFeed:
         presentation = self.presentation
         if presentation is None:
             return replace(entry, conclusion=find_due_conclusion(self._state, step))
-        if not self._shows_lesson_end(presentation, step):
+        is_due = isinstance(step.kind, ReadStep) or self._shows_results(step)
+        if not is_due or not presentation.playlist.ends_lesson(step):
             return entry
         entry = self._add_predictions(entry, list_untested_questions(presentation, step))
         return replace(entry, conclusion=read_conclusion(self._state, self._state.course.lesson_of(step.id)))
-
-    def _shows_lesson_end(self, presentation: Presentation, step: Step) -> bool:
-        is_due = isinstance(step.kind, ReadStep) or self._shows_results(step)
-        return is_due and presentation.playlist.ends_lesson(step)
 
     def _shows_results(self, step: Step) -> bool:
         """Whether the audience may know the results: in a presentation not before the projector shows them."""
@@ -402,6 +409,8 @@ class PageFeed:
         if self._state.shown:
             # A server that starts later shows the earlier steps too.
             self._changed.add(self._state.shown)
+            for shown in self._state.course.to_current_ids([self._state.shown]):
+                self._rank(self._state.course.lesson_of(shown))
         match event:
             case QuestionShown(step=step):
                 self._question = event

@@ -8,16 +8,19 @@ import pytest
 from pghalab.cluster.map.drawing import draw_map
 from pghalab.cluster.models import ClusterState
 from pghalab.course.running.run_options import RunOptions
+from pghalab.course.step_lookup import find_lessons
 from pghalab.presenter.audience.feed import PageFeed
 from pghalab.presenter.audience.feed_client import FeedClient
 from pghalab.presenter.audience.page_map import SMALL_COLUMNS, build_map
 from pghalab.presenter.audience.page_state import AudiencePageState
 from pghalab.presenter.audience.redaction import AudienceRedactor
+from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.status import LEFT_OUT, GoalStatus
 from pghalab.session.events import QuestionHidden, QuestionShown, VotesCounted
 from tests.support.cluster import views
 from tests.support.course.sample_steps import ASKS, PRINTS, READ, START
 from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.talk import talk
 from tests.support.session.lifecycle import opened
 from tests.support.session.page_feed import connected, following, serve_page
 from tests.support.session.presentation import presentation
@@ -243,6 +246,21 @@ async def test_handout_is_offered_once_the_last_answer_of_its_lesson_is_shown(ha
             await late.until(lambda: late.handout)
         folder = tester.session.state.course.lessons[0].path.parent
         assert late.handout == page.handout == {"course_folder": str(folder), "lessons": ["one"], "has_optional": True}
+
+
+async def test_late_server_gets_the_lessons_in_the_order_of_the_talk(talk_harness, monkeypatch):
+    def reverse(course, names):
+        return Playlist(course, find_lessons(course, names)[::-1])
+
+    monkeypatch.setattr("tests.support.session.presentation.create_playlist", reverse)
+    async with talk(talk_harness, "intro", "build") as tester:
+        serve_page(tester.session).presentation = tester.show
+        await tester.wait_for("say")
+        await tester.go_to("hello")
+        async with connected(talk_harness) as page:
+            await page.until(lambda: page.handout and page.entry("hello") and page.entry("install"))
+        assert page.handout["lessons"] == ["build", "intro"]
+        assert page.entries["install"]["position"] < page.entries["hello"]["position"]
 
 
 async def test_votes_of_two_servers_count_together(harness):

@@ -98,9 +98,9 @@ async def test_handout_has_only_the_offered_lessons(served, client):
         assert answer.headers["Content-Disposition"].startswith("attachment")
     assert re.findall('<h2 id="(.*?)">', html) == ["quorum"] and "<details" in html and "Say:" not in html
     assert await status(client, f"{served.base}/{OTHER}/handout.html") == 403
-    served.page.set_handout(HandoutOffer(str(LESSONS_FOLDER), ("quorum", "failover")))
+    served.page.set_handout(HandoutOffer(str(LESSONS_FOLDER), ("failover", "quorum")))
     async with client.get(url) as answer:
-        assert re.findall('<h2 id="(.*?)">', await answer.text()) == ["quorum", "failover"]
+        assert re.findall('<h2 id="(.*?)">', await answer.text()) == ["failover", "quorum"]
 
 
 async def test_handout_of_a_removed_course_names_no_folder(served, client, tmp_path):
