@@ -29,7 +29,7 @@ pghalab goto {number}
 pghalab
 ```"""
 OWN_SHELLS = """Without the console, open a terminal for each node that a command names: `pghalab shell pgha1`. That \
-is a shell of root, so switch to postgres with `{switch}`. Where the console prepares an optional \
+is a shell of root. For a command as postgres, first type `{switch}`. Where the console prepares an optional \
 exercise, do that yourself, or skip the exercise."""
 TUTORIAL_SECTIONS = {
     "welcome": "License and Credit; About this tutorial",

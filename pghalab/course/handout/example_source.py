@@ -99,8 +99,9 @@ class ExampleSource(Source):
 
     def get_account(self, step: Step) -> StepAccount:
         """Return a step's command, and its output and maps in the example."""
-        result = [*self._list_output(step), *self._list_delay(step), *self._maps.list_after(step)]
-        return StepAccount(list(self._list_command(step)), self._maps.list_during(step), result)
+        during = [*self._list_delay(step), *self._maps.list_during(step)]
+        result = [*self._list_output(step), *self._maps.list_after(step)]
+        return StepAccount(list(self._list_command(step)), during, result)
 
     def _list_command(self, step: Step) -> Iterator[Block]:
         # In another course, the command would need that course's folder on the reader's machine.
@@ -124,13 +125,15 @@ class ExampleSource(Source):
             yield Listing("output", shorten_output(output, MAX_OUTPUT_LINES), caption)
 
     def _list_delay(self, step: Step) -> Iterator[Block]:
-        """Yield a warning if a command's effect comes late. The console waits for it, but a reader would not."""
+        """Yield a warning if a command's effect comes late. The console waits for it, but a reader would not.
+
+        The warning has no number, because that may be the answer to a prediction.
+        """
         run = self.runs.get(step.id)
         if run is None or step.kind.is_setup or not step.kind.target.command:
             return
-        delay = run.ended - run.at - run.seconds
-        if delay >= MIN_DELAY_SECONDS:
-            yield build_remark(f"Wait before you continue. In the recording, the effect took {delay:.0f} s.")
+        if run.ended - run.at - run.seconds >= MIN_DELAY_SECONDS:
+            yield build_remark("The effect is not immediate, so wait before you continue.")
 
     def get_estimate(self, step: str, question: EstimateStep) -> EstimateOutcome:
         """Return the value that the example measured for an estimate."""

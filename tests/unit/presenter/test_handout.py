@@ -95,8 +95,9 @@ def test_value_that_can_differ_is_explained():
 
 
 def test_reader_is_warned_of_a_late_effect():
-    assert "Wait before you continue" in find_section(participants("11"), COURSE.step("replicas-pgha2-start"))
-    assert "Wait before you continue" not in participants("7")
+    section = find_section(participants("11"), COURSE.step("replicas-pgha2-start"))
+    assert "wait before you continue" in section.partition("<details")[0]
+    assert "wait before you continue" not in participants("7")
 
 
 def test_task_after_a_failure_names_no_node_and_has_no_map():
