@@ -4,7 +4,7 @@ from pghalab.course.handout.example_source import ExampleSource
 from pghalab.course.handout.walk import build_chapter
 from pghalab.course.steps import AS_POSTGRES
 from pghalab.text import format_count
-from tests.support.course.markdown_writer import join_blocks, write_chapter_body, write_heading, write_line
+from tests.support.course.markdown_writer import join_blocks, write_blocks, write_heading, write_line, write_steps
 from tests.support.course.shipped import shipped_course, shipped_recording
 from tests.support.paths import ROOT
 
@@ -126,9 +126,10 @@ def format_lesson(chapter, previous, following):
         GENERATED,
         write_heading(1, [f"{lesson.number} ", *chapter.title]),
         navigation,
+        write_blocks(chapter.intro),
         START.format(minutes=format_count(lesson.minutes, "minute"), number=lesson.number),
         OWN_SHELLS.format(switch=AS_POSTGRES) if is_typeable(lesson) else "",
-        write_chapter_body(chapter),
+        write_steps(chapter),
         "---",
         navigation,
         f"{write_line(chapter.credit).removesuffix('.')}. This page is generated from [the lesson's source]({source}).",

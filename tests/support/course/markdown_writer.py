@@ -13,9 +13,9 @@ LINE_START = re.compile(r"^(\d*)((?<!\d)[#+=-]|(?<=\d)[.)])", re.MULTILINE)
 """The mark of a heading or a list at the start of a line."""
 
 
-def write_chapter_body(chapter):
-    """Return the introduction, the steps and the conclusion of a chapter."""
-    parts = [write_blocks(chapter.intro), *map(write_section, chapter.sections)]
+def write_steps(chapter):
+    """Return the steps and the conclusion of a chapter."""
+    parts = list(map(write_section, chapter.sections))
     if chapter.summary is not None:
         parts.append(write_summary(chapter.summary))
     return join_blocks(parts)
