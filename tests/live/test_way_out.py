@@ -12,6 +12,7 @@ from pghalab.lab.settings import save_settings
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from tests.support.live.course_lab import PGHALAB, CourseLab
 from tests.support.live.wrecks import Wreck, wreck_and_follow
+from tests.support.waiting import until
 
 ETCD_DATA = "/pgha/data/etcd"
 WRECKS = (
@@ -42,6 +43,21 @@ async def test_deleted_leader_leads_back_to_the_lesson(make_settings, engine, mo
     follower = await wreck_and_follow(lab, Wreck("replicas-pgha2-empty", "pgha1", f"rm -rf {PGDATA}/"), 6)
     assert any("Start over? pghalab restores the lab as it was" in text for text in follower.seen)
     assert follower.repaired_after is not None
+
+
+async def test_preparation_names_the_deleted_data(make_settings, engine):
+    """The leader's data is deleted before any step of lesson 11 has run."""
+    lab = CourseLab(await make_settings(5), engine)
+    save_settings(lab.settings)
+    lab.pghalab("goto", "replicas")
+    leader = engine.client.containers.get(lab.settings.container_names[0])
+    assert leader.exec_run(["rm", "-rf", PGDATA], user="postgres").exit_code == 0
+    await until(lambda: leader.exec_run(["pgrep", "-x", "postgres"]).exit_code == 1, 90)
+    failed = subprocess.run([*PGHALAB, "--lab", lab.name, "goto", "replicas"], capture_output=True, text=True)
+    print(failed.stdout, failed.stderr)
+    assert failed.returncode == 1 and "The cluster is not ready. etcd remembers a cluster" in failed.stdout
+    assert "keeps logging: waiting for leader to bootstrap" in failed.stdout
+    assert "Nothing has changed" not in failed.stdout and "goto --start-over replicas" in failed.stdout
 
 
 def test_goto_prints_the_command_that_builds_a_new_cluster(cluster, engine):

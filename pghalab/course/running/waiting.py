@@ -37,6 +37,8 @@ _STOPPED: Final = ("etcd-ended", "patroni-ended")
 _PERMANENT_IN_ETCD: Final = ("etcd-ended", "etcd-stranger", "etcd-no-space", "disk-full", "node-empty")
 _PERMANENT_IN_PATRONI: Final = ("patroni-ended", "patroni-yaml-cluster", "watchdog-missing")
 """These mistakes, and those in `_PERMANENT_IN_ETCD`, persist until the user acts. Others can be transient."""
+_PROOF_BY_MISTAKE: Final = {"cluster-data-lost": "waiting for leader to bootstrap"}
+"""Patroni keeps running with these mistakes, and may still recover. Each is permanent once it repeats this line."""
 _WITH_PATRONI: Final = ("leader", "replicas", "cluster", "free")
 _STOPPED_AGAIN: Final = "Starting it has not helped. The end of its log in /var/log/{} shows why."
 FIXED_BY_REBUILD: Final = (
@@ -159,6 +161,16 @@ def select_permanent(
     return tuple(cause for cause in lab.diagnoses if any(explains(cause, mistake) for mistake in lasting))
 
 
+async def _find_proven_cause(runner: Runner, lab: LabDiagnosis) -> Diagnosis | None:
+    """Return a cause that a repeated log line proves to be permanent, with that line as its evidence; else None."""
+    for cause in lab.diagnoses:
+        if proof := _PROOF_BY_MISTAKE.get(cause.name):
+            quotes = [quote for quote in await runner.quote_stuck_programs() if proof in quote]
+            if quotes:
+                return replace(cause, evidence=(*cause.evidence, *quotes))
+    return None
+
+
 async def wait_for_precondition(
     runner: Runner, condition: ClusterPrecondition, patience: float, report: ReportText
 ) -> UnmetPrecondition | None:
@@ -203,7 +215,10 @@ async def _poll_precondition(
             deadline = Deadline(patience, runner.lab.speed)
             diagnosed = time.monotonic()
         elif is_due:
-            causes = select_permanent(await runner.diagnose_lab(), condition, servers)
+            lab = await runner.diagnose_lab()
+            if condition in _WITH_PATRONI and (proven := await _find_proven_cause(runner, lab)):
+                return UnmetPrecondition(missing, (proven,))
+            causes = select_permanent(lab, condition, servers)
             # A process that was just started may not be listed yet, so only a second sight counts.
             seen = {(cause.name, cause.nodes) for cause in earlier}
             if confirmed := tuple(cause for cause in causes if (cause.name, cause.nodes) in seen):

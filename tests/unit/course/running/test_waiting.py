@@ -20,12 +20,17 @@ from pghalab.lab.types import Output, ProgressLine
 from tests.support.course.preparation import prepare
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import runner_on
+from tests.support.fake_lab.files import put_logs
+from tests.support.fake_lab.node import format_log_line
 from tests.support.fake_lab.sources import cluster_of_three
 from tests.support.waiting import until
 
 COURSE = shipped_course()
 ENDED = Diagnosis("etcd-ended", "etcd is not running on pgha5.", START_AGAIN, ("pgha5",), explains=NO_ETCD[1:])
 DAMAGED = Diagnosis("etcd-damaged", "Its data is damaged.", "See lesson 16.", ("pgha5",), explains=NO_ETCD)
+DATA_LOST = Diagnosis("cluster-data-lost", "No server has its data.", "Start over.")
+WAITING = "waiting for leader to bootstrap"
+RESTORING = "bootstrap (without leader) in progress"
 
 
 def found(cause, *effects):
@@ -66,6 +71,40 @@ async def test_service_that_was_not_listed_yet_is_no_cause(runner):
     runner.find_missing = AsyncMock(side_effect=["no leader", "no leader", ""])
     runner.diagnose_lab = AsyncMock(side_effect=[found(ENDED), LabDiagnosis(())])
     assert await wait_for_precondition(runner, "cluster", 3600.0, print) is None
+
+
+def log(lab, lines):
+    put_logs(lab.nodes["pgha1"], "patroni", (0, "".join(map(format_log_line, lines))))
+
+
+async def test_lost_data_ends_the_preparation_with_patronis_line(runner, lab):
+    log(lab, [WAITING, WAITING])
+    runner.find_missing = AsyncMock(return_value="the cluster has no leader")
+    runner.diagnose_lab = AsyncMock(return_value=found(DATA_LOST))
+    async with asyncio.timeout(30):
+        ready, ran, lines = await prepare(runner, "replicas")
+    assert (ready, ran) == (False, [])
+    assert lines[-1].splitlines() == [
+        "The cluster is not ready. No server has its data.",
+        "  Patroni on pgha1 keeps logging: waiting for leader to bootstrap",
+        "  Start over.",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("condition", "lines", "diagnosis"),
+    [
+        pytest.param("leader", [WAITING], found(DATA_LOST), id="not-repeated"),
+        pytest.param("leader", [RESTORING, RESTORING], found(DATA_LOST), id="another-line"),
+        pytest.param("leader", [WAITING, WAITING], LabDiagnosis(()), id="no-diagnosis"),
+        pytest.param("etcd", [WAITING, WAITING], found(DATA_LOST), id="needs-no-data"),
+    ],
+)
+async def test_wait_continues_unless_lost_data_blocks_it(runner, lab, condition, lines, diagnosis):
+    log(lab, lines)
+    runner.find_missing = AsyncMock(side_effect=["not ready", "not ready", "not ready", ""])
+    runner.diagnose_lab = AsyncMock(return_value=diagnosis)
+    assert await wait_for_precondition(runner, condition, 3600.0, print) is None
 
 
 def test_only_lasting_mistakes_of_the_condition_count():
