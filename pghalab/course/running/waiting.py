@@ -37,8 +37,8 @@ _STOPPED: Final = ("etcd-ended", "patroni-ended")
 _PERMANENT_IN_ETCD: Final = ("etcd-ended", "etcd-stranger", "etcd-no-space", "disk-full", "node-empty")
 _PERMANENT_IN_PATRONI: Final = ("patroni-ended", "patroni-yaml-cluster", "watchdog-missing")
 """These mistakes, and those in `_PERMANENT_IN_ETCD`, persist until the user acts. Others can be transient."""
-_PROOF_BY_MISTAKE: Final = {"cluster-data-lost": "waiting for leader to bootstrap"}
-"""Patroni keeps running with these mistakes, and may still recover. Each is permanent once it repeats this line."""
+_WAITING_FOR_DATA: Final = "waiting for leader to bootstrap"
+"""Patroni repeats this line if it has neither data nor a way to restore it."""
 _WITH_PATRONI: Final = ("leader", "replicas", "cluster", "free")
 _STOPPED_AGAIN: Final = "Starting it has not helped. The end of its log in /var/log/{} shows why."
 FIXED_BY_REBUILD: Final = (
@@ -161,14 +161,13 @@ def select_permanent(
     return tuple(cause for cause in lab.diagnoses if any(explains(cause, mistake) for mistake in lasting))
 
 
-async def _find_proven_cause(runner: Runner, lab: LabDiagnosis) -> Diagnosis | None:
-    """Return a cause that a repeated log line proves to be permanent, with that line as its evidence; else None."""
-    for cause in lab.diagnoses:
-        if proof := _PROOF_BY_MISTAKE.get(cause.name):
-            quotes = [quote for quote in await runner.quote_stuck_programs() if proof in quote]
-            if quotes:
-                return replace(cause, evidence=(*cause.evidence, *quotes))
-    return None
+async def _confirm_lost_data(runner: Runner, lab: LabDiagnosis) -> Diagnosis | None:
+    """Return the diagnosis that the cluster's data is lost, if Patroni's log shows that it is not being restored."""
+    cause = next((cause for cause in lab.diagnoses if cause.name == "cluster-data-lost"), None)
+    if cause is None:
+        return None
+    quotes = [quote for quote in await runner.quote_stuck_programs() if _WAITING_FOR_DATA in quote]
+    return replace(cause, evidence=(*cause.evidence, *quotes)) if quotes else None
 
 
 async def wait_for_precondition(
@@ -216,8 +215,8 @@ async def _poll_precondition(
             diagnosed = time.monotonic()
         elif is_due:
             lab = await runner.diagnose_lab()
-            if condition in _WITH_PATRONI and (proven := await _find_proven_cause(runner, lab)):
-                return UnmetPrecondition(missing, (proven,))
+            if condition in _WITH_PATRONI and (lost_data := await _confirm_lost_data(runner, lab)):
+                return UnmetPrecondition(missing, (lost_data,))
             causes = select_permanent(lab, condition, servers)
             # A process that was just started may not be listed yet, so only a second sight counts.
             seen = {(cause.name, cause.nodes) for cause in earlier}
