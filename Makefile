@@ -90,4 +90,4 @@ lock:
 	uv run --no-project --python '>=3.11' scripts/wheel_tags.py
 
 clean:
-	rm -rf .venv build dist .mypy_cache .ruff_cache .pytest_cache .import_linter_cache mutants mutants.log
+	rm -rf .venv build dist .mypy_cache .ruff_cache .pytest_cache .import_linter_cache .hypothesis mutants mutants.log
