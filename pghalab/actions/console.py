@@ -49,7 +49,7 @@ KEY_CONTEXTS: dict[str, KeyContext] = {
         "A lesson",
         ("app",),
         (
-            Action("onward", "enter", "onward", "Continue"),
+            Action("onward", "enter", "continue", "Continue"),
             Action("stop", "x,f8", "stop", "Stop"),
             Action("hint", "h,f4", "hint", "Hint"),
             Action("shell", "s,f3", "shell", "Shell"),

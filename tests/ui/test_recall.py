@@ -159,7 +159,7 @@ async def test_enter_that_is_typed_ahead_does_not_run_a_hidden_command(known):
     async with known.app.run_test(size=(120, 40)) as pilot:
         screen = await at_page(known, pilot, "pgha1")
         screen.action_next_step()
-        screen.action_onward()
+        screen.action_continue()
         await at_page(known, pilot, "pgha2")
         assert not known.app.session.task_runner.runs
 

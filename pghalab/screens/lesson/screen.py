@@ -466,7 +466,7 @@ class LessonScreen(PaneScreen):
 
     # The step's command
 
-    def action_onward(self) -> None:
+    def action_continue(self) -> None:
         """Run the step, or continue to the next page."""
         self.step_controller.advance()
 
