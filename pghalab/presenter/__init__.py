@@ -1,7 +1,11 @@
 """Present lessons to an audience: the order of steps, simulated typing, and the presenter's notes.
 
-Start with `presentation.py`, the state machine, which `step_player.py` helps to type and run each step. `status.py`
-turns its state into one immutable value for the notes, which the presenter reads in a second terminal. `screens/` draws
-the projector, the terminal that the audience sees, and `audience/` serves the web page for their browsers. Only
-`screens/` may import Textual or the console's screens and widgets.
+Start with `position.py`, whose table has the states of a talk. `transitions.py` changes the position, and
+`presentation.py` connects it to the keys, the time and the lab. Everything that is drawn comes from the snapshot in
+`status.py`: `slide.py` is the audience's view of it, and `notes.py` is the presenter's. `screens/` draws them, and
+`audience/` serves the web page. Only `screens/` may import Textual or the console's screens and widgets.
+
+The *projector* is the terminal that the audience sees. A *page* is a step that the audience sees, and a *setup step* is
+a script that pghalab runs between two pages. On a *detour*, the presenter shows another lesson and then returns. The
+*recap* at the end lists each lesson's rule to remember.
 """

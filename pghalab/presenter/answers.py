@@ -1,19 +1,16 @@
-"""When a presentation reveals the answer to a prediction.
+"""When a presentation reveals the answer to a question.
 
-A prediction is a question to the audience about the result of a later step, its experiment. The answer stays hidden
-until the experiment has shown that result.
+Only the pages of the current presentation count. The lab's saved progress may show a step as done, because the
+presenter has rehearsed the talk on the same lab.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from pghalab.course.models import Step
 from pghalab.course.predictions import describe_experiment, find_experiment
+from pghalab.course.steps import QuestionStep
 from pghalab.presenter.playlist import Playlist
-
-if TYPE_CHECKING:
-    from pghalab.presenter.presentation import Presentation
+from pghalab.presenter.position import Position
 
 
 def find_presented_experiment(playlist: Playlist, asked: Step) -> Step | None:
@@ -22,28 +19,33 @@ def find_presented_experiment(playlist: Playlist, asked: Step) -> Step | None:
     return experiment if experiment is not None and playlist.is_page(experiment) else None
 
 
-def describe_withheld_answer(presentation: Presentation, asked: Step) -> str:
-    """Return the placeholder for the hidden answer to a prediction; empty once its experiment is over or skipped.
+def is_answer_revealed(position: Position, asked: Step) -> bool:
+    """Return whether the audience has seen the answer to a question.
 
-    Only the current presentation counts. The lab's saved progress may show the experiment as done, because the
-    presenter has rehearsed the talk on the same lab.
+    It appears when the vote is closed. For a prediction, it appears with the result of the experiment, or else on the
+    lesson's last page.
     """
-    experiment = find_presented_experiment(presentation.playlist, asked)
+    lesson = position.playlist.course.lesson_of(asked.id)
+    if not isinstance(asked.kind, QuestionStep) or lesson not in position.playlist.lessons:
+        return False
+    experiment = find_presented_experiment(position.playlist, asked)
     if experiment is None:
-        return ""
-    position = presentation.playlist.steps.index(experiment)
-    has_result = presentation.phase == "seen" or presentation.has_ended
-    if presentation.index > position or (presentation.index == position and has_result):
-        return ""
-    return presentation.session.state.text(describe_experiment(experiment))
+        return position.has_shown(asked, "result", since=asked)
+    return position.has_shown(experiment, "result", since=asked) or position.has_finished(lesson, since=asked)
 
 
-def list_untested_questions(presentation: Presentation, last_page: Step) -> list[Step]:
+def describe_withheld_answer(position: Position, asked: Step) -> str:
+    """Return the placeholder for the answer to a prediction; empty for other steps, and once it is revealed."""
+    experiment = find_presented_experiment(position.playlist, asked)
+    return "" if experiment is None or is_answer_revealed(position, asked) else describe_experiment(experiment)
+
+
+def list_untested_questions(position: Position, last_page: Step) -> list[Step]:
     """Return the predictions of a lesson that the audience has made, and whose experiment failed or was skipped."""
-    history = presentation.history
     untested = []
-    for asked in presentation.playlist.course.lesson_of(last_page.id).steps:
-        experiment = find_presented_experiment(presentation.playlist, asked)
-        if experiment is not None and history.has_shown(asked, "say") and not history.has_shown(experiment, "seen"):
+    for asked in position.playlist.course.lesson_of(last_page.id).steps:
+        experiment = find_presented_experiment(position.playlist, asked)
+        is_tested = experiment is None or position.has_shown(experiment, "result", since=asked)
+        if not is_tested and position.has_shown(asked, "text"):
             untested.append(asked)
     return untested

@@ -19,9 +19,9 @@ class Confirmation:
 class Confirmations:
     """Asks one question at a time. The presenter can answer on the projector or in the notes' terminal."""
 
-    def __init__(self, show: Callable[[Confirmation | None], object]) -> None:
-        """`show` is called with each question, and with None when the question is closed."""
-        self._show = show
+    def __init__(self, on_change: Callable[[], object]) -> None:
+        """`on_change` is called when a question is opened or closed."""
+        self._on_change = on_change
         self._then: Callable[[bool], object] | None = None
         self.current: Confirmation | None = None
         self.is_armed = False
@@ -35,7 +35,7 @@ class Confirmations:
         self.answer(False)
         self.current = confirmation
         self._then = then
-        self._show(confirmation)
+        self._on_change()
 
     async def wait_for_answer(self, confirmation: Confirmation) -> bool:
         """Open a question, and return the answer."""
@@ -54,14 +54,14 @@ class Confirmations:
         if then is not None:
             then(yes)
 
-    def press(self, order: str) -> None:
-        """Answer with a command that the notes' terminal has sent: `next` is no, and `back` twice is yes."""
-        if order == "next":
+    def press(self, key: str) -> None:
+        """Answer with a key of the notes' terminal: `next` is no, and `back` twice is yes."""
+        if key == "next":
             self.answer(False)
-        elif order == "back" and self.is_armed:
+        elif key == "back" and self.is_armed:
             self.answer(True)
         else:
-            self.is_armed = order == "back"
+            self.is_armed = key == "back"
 
     def close(self) -> None:
         """Close the open question without an answer."""
@@ -69,4 +69,4 @@ class Confirmations:
             self.current = None
             self._then = None
             self.is_armed = False
-            self._show(None)
+            self._on_change()

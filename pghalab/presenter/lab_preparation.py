@@ -1,10 +1,6 @@
-"""Prepare the lab for a step of a presentation.
+"""Prepare or repair the lab for a step of a presentation, in the background.
 
-Preparing starts stopped services and runs the earlier steps that the step depends on. It runs in the background as a
-lab command: a task that acts on the whole lab, such as saving a snapshot.
-
-A lesson is unfinished until its last step has reverted its changes. A step's command is entered when the presentation
-presses Enter after typing it in a shell.
+Preparing starts stopped services, and runs the earlier steps that the step depends on.
 """
 
 from __future__ import annotations
@@ -23,6 +19,8 @@ from pghalab.course.running.in_place_repair import repair_in_place, repeats_fail
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import DeclinedError, LabError, Report
 from pghalab.presenter.confirmation import Confirmation, Confirmations
+from pghalab.presenter.pages import is_typed
+from pghalab.presenter.position import Phase
 from pghalab.presenter.rollback import describe_rollback, is_past_start, roll_back
 from pghalab.session.backend import Backend
 from pghalab.session.events import LabCommandFinished, RunFinished, SessionEvent
@@ -38,39 +36,33 @@ REPEAT_FAILURE = Confirmation(
     "Repeat the failure",
 )
 NOT_REPEATED = "The lesson's failure was not repeated, so the lab does not fit this step."
-Callback = Callable[[], object]
-FailureCallback = Callable[[str], object]
+UNKNOWN_RESULT = (
+    "The last presentation ended while this step's command was running, so its result is unknown. "
+    "Check the cluster. Press `a` to run the command again."
+)
+OnEnd = Callable[[Phase, str], object]
+"""Gets the phase in which the step can be shown, with the problem if that is one of `STOPS`."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Request:
-    """A lab command, with its callbacks for success and failure."""
-
     start: Callable[[], bool]
-    then: Callback
-    on_failure: FailureCallback
+    on_end: OnEnd
 
 
 class LabPreparation:
-    """Runs one lab command at a time, and calls back when it has succeeded. A second one waits for the first."""
+    """Runs one lab command at a time, and calls back at its end. A second one waits, and replaces that callback."""
 
-    def __init__(
-        self,
-        session: Session,
-        confirmations: Confirmations,
-        on_failure: FailureCallback,
-        on_repair: Callable[[str], object],
-    ) -> None:
-        """`on_failure` is called with the reason if a command fails or cannot start.
-
-        `on_repair` is called with the reason for a repair, before the repair begins.
-        """
+    def __init__(self, session: Session, confirmations: Confirmations, on_change: Callable[[], object]) -> None:
+        """`on_change` is called when a repair begins."""
         self._session = session
         self._confirmations = confirmations
-        self._on_failure = on_failure
-        self._on_repair = on_repair
-        self.has_result = False
-        """The prepared step's command was entered earlier and has succeeded, so its result can be shown at once."""
+        self._on_change = on_change
+        self.repair_reason = ""
+        """Why the last command has repaired the cluster; empty if it has not."""
+        self.has_snapshot = False
+        self._phase: Phase = "text"
+        """The phase that the running command reports if it succeeds."""
         self._running: _Request | None = None
         self._waiting: _Request | None = None
 
@@ -82,18 +74,18 @@ class LabPreparation:
     def prepare(
         self,
         step: Step,
-        then: Callback,
+        on_end: OnEnd,
         *,
         first: LabCommand | None = None,
-        on_failure: FailureCallback | None = None,
         keeps_failure: bool = False,
         entered: float = 0.0,
+        saves: bool = False,
     ) -> None:
-        """Start stopped services, end the unfinished lesson and run the missing steps before a step; then call `then`.
+        """Start stopped services, end the unfinished lesson and run the missing steps before a step.
 
-        The lab command `first` runs before all that, and `on_failure` replaces the constructor's callback. With
-        `keeps_failure`, a failure that the lesson has caused on purpose is not repaired. `entered` is when an
-        interrupted presentation entered the step's command, as `time.time`, or 0 if it did not.
+        The lab command `first` runs before all that. With `keeps_failure`, a failure that the lesson has caused on
+        purpose is not repaired. `entered` is when an interrupted presentation entered the step's command, as
+        `time.time`, or 0 if it did not. With `saves`, the first preparation that succeeds ends with a snapshot.
         """
 
         async def command(backend: Backend, report: Report) -> None:
@@ -103,12 +95,19 @@ class LabPreparation:
             is_done = bool(entered) and await _finish_interrupted_step(runner, step, max(0.0, time.time() - entered))
             # If the step is done, prepare for the next one, so that a failure it has caused counts as intended.
             goal = _find_following(runner, step) if is_done else step
-            await prepare_lab(runner, goal.id, report, announce_repair=self._on_repair, keeps_failure=keeps_failure)
-            self.has_result = is_done
+            await prepare_lab(runner, goal.id, report, announce_repair=self._announce, keeps_failure=keeps_failure)
+            if is_done:
+                self._phase = "result"
+            elif entered and is_typed(step) and not _has_lasting_effect(step):
+                self._phase = "failed"
 
-        self._begin(
-            _Request(partial(self._start, "Prepare the lab", step, command), then, on_failure or self._on_failure)
-        )
+        def end(phase: Phase, problem: str) -> None:
+            if saves and not problem and not self.has_snapshot:
+                self._save(on_end)
+            else:
+                on_end(phase, problem)
+
+        self._begin(_Request(partial(self._start, "Prepare the lab", step, command), end))
 
     def offer_rollback(self, lesson: Lesson) -> LabCommand:
         """Return a lab command that offers to roll the lab back to the start of a lesson, if the lab is past it."""
@@ -121,7 +120,7 @@ class LabPreparation:
 
         return command
 
-    def repair(self, step: Step, then: Callback, on_failure: FailureCallback, *, has_run: bool, is_done: bool) -> None:
+    def repair(self, step: Step, on_end: OnEnd, *, has_run: bool, is_done: bool) -> None:
         """Repair the lab without repeating steps, by starting stopped services and ending maintenance mode.
 
         If that is not enough, prepare the lab for the step, but ask before the lesson's deliberate failure is caused
@@ -140,20 +139,20 @@ class LabPreparation:
         async def repair(runner: Runner, report: Report) -> None:
             changes = await repair_in_place(runner, step, lambda line: report(f"{line}\n"), has_run=has_run)
             if changes:
-                self._on_repair(" ".join(changes))
-            if has_run and not is_done:
-                # If the repair changed nothing, the checks have already timed out, so do not wait again.
-                self.has_result = await _finish_interrupted_step(runner, step, 0.0 if changes else step.max_wait())
-                if self.has_result:
-                    return
+                self._announce(" ".join(changes))
+            # If the repair changed nothing, the checks have already timed out, so do not wait again.
+            waited = 0.0 if changes else step.max_wait()
+            if has_run and not is_done and await _finish_interrupted_step(runner, step, waited):
+                self._phase = "result"
+                return
             goal = _find_following(runner, step) if is_done else step
             is_repeated = (has_run and not is_done and step.disrupts) or await repeats_failure(runner, goal)
             if is_repeated and not await self._confirmations.wait_for_answer(REPEAT_FAILURE):
                 raise DeclinedError(NOT_REPEATED)
-            await prepare_lab(runner, goal.id, report, announce_repair=self._on_repair)
-            self.has_result = is_done
+            await prepare_lab(runner, goal.id, report, announce_repair=self._announce)
+            self._phase = "result" if is_done else "text"
 
-        self._begin(_Request(partial(self._start, "Repair the lab", step, command), then, on_failure))
+        self._begin(_Request(partial(self._start, "Repair the lab", step, command), on_end))
 
     async def _offer_start_over(self, backend: Backend, step: Step, failure: LabError, report: Report) -> None:
         """After a failed repair, replace the lab's data and prepare it for the step. Raises `failure` after a no."""
@@ -166,23 +165,28 @@ class LabPreparation:
         question = f"The repair has failed. {problem}\n\nStart over? {plan.describe(state.text)}"
         if not await self._confirmations.wait_for_answer(Confirmation(question, "Start over")):
             raise failure
-        self._on_repair(f"Lesson {lesson.number} starts over.")
+        self._announce(f"Lesson {lesson.number} starts over.")
         await self._session.replace_data(backend, plan, report)
         await prepare_lab(backend.runner, step.id, report)
 
+    def _announce(self, repair_reason: str) -> None:
+        self.repair_reason = repair_reason
+        self._on_change()
+
     def _start(self, title: str, step: Step, command: LabCommand) -> bool:
-        self.has_result = False
         self._session.progress_actions.work_on(step.id)
         return self._session.task_runner.run_lab_command(title, command)
 
-    def save(self, then: Callback) -> None:
-        """Save a snapshot of the lab, replacing that of an earlier presentation; then call `then`."""
-        start = partial(self._session.snapshot_controller.save, SNAPSHOT, replace_existing=True)
-        self._begin(_Request(start, then, self._on_failure))
+    def _save(self, on_end: OnEnd) -> None:
+        def end(phase: Phase, problem: str) -> None:
+            self.has_snapshot = not problem
+            on_end(phase, problem)
 
-    def restore(self, then: Callback) -> None:
-        """Restore the snapshot that `save` has saved."""
-        self._begin(_Request(partial(self._session.snapshot_controller.restore, SNAPSHOT), then, self._on_failure))
+        self._begin(_Request(partial(self._session.snapshot_controller.save, SNAPSHOT, replace_existing=True), end))
+
+    def restore(self, on_end: OnEnd) -> None:
+        """Restore the snapshot that `prepare` has saved."""
+        self._begin(_Request(partial(self._session.snapshot_controller.restore, SNAPSHOT), on_end))
 
     def stop(self) -> None:
         """Stop the running lab command, without calling its callbacks."""
@@ -199,6 +203,8 @@ class LabPreparation:
             return
         refusal = task_runner.refusal()
         self._running = request
+        self._phase = "text"
+        self.repair_reason = ""
         if refusal or not request.start():
             self._end(refusal or "This is not possible now.")
 
@@ -226,13 +232,12 @@ class LabPreparation:
         self._running = None
         if request is None:
             return
-        if waiting is None and reason:
-            request.on_failure(reason)
-        elif waiting is None:
-            request.then()
-        elif reason:
+        if reason:
             self._waiting = None
-            waiting.on_failure(reason)
+            self.repair_reason = ""
+            (waiting or request).on_end("unprepared", reason)
+        elif waiting is None:
+            request.on_end(self._phase, UNKNOWN_RESULT if self._phase == "failed" else "")
         else:
             self._begin_waiting()
 
@@ -243,11 +248,15 @@ def _find_following(runner: Runner, step: Step) -> Step:
     return steps[min(steps.index(step) + 1, len(steps) - 1)]
 
 
+def _has_lasting_effect(step: Step) -> bool:
+    """Return whether the checks can tell without a step's output that its command has run."""
+    return bool(step.checks) and (step.disrupts or not step.reads_output)
+
+
 async def _finish_interrupted_step(runner: Runner, step: Step, waited: float) -> bool:
     """Wait for the checks of a step whose command was entered `waited` seconds ago, and return whether they pass."""
     lesson = runner.course.lesson_of(step.id)
-    has_effect = bool(step.checks) and (step.disrupts or not step.reads_output)
-    if not has_effect or not can_continue(runner.progress, runner.course, lesson):
+    if not _has_lasting_effect(step) or not can_continue(runner.progress, runner.course, lesson):
         return False
     output = runner.get_output(step.id) or ""
     async with aclosing(runner.judge(step.id, None, output, waited=waited)) as events:

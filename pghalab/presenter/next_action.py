@@ -2,72 +2,69 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-from pghalab.course.models import Step
 from pghalab.course.steps import QuestionStep, WaitStep
+from pghalab.presenter import transitions
 from pghalab.presenter.answers import describe_withheld_answer
 from pghalab.presenter.pages import is_report_only_setup_step, is_typed
 from pghalab.presenter.playlist import can_skip_run
+from pghalab.presenter.position import Position
+from pghalab.presenter.slide import Slide
 
-if TYPE_CHECKING:
-    from pghalab.presenter.presentation import Presentation
 
-
-def describe_next_action(presentation: Presentation) -> str:
-    """Return what the Continue key does in the presentation's current state, such as `run the command`."""
-    step = presentation.step
-    if presentation.confirmations.current is not None:
+def describe_next_action(slide: Slide) -> str:
+    """Return what the Continue key does now, such as `run the command`."""
+    position = slide.position
+    switches = slide.status.switches
+    if slide.status.confirmation is not None:
         return "answer no"
-    if presentation.black or presentation.cluster:
+    if switches.black or switches.cluster:
         return "show the step again"
-    if presentation.own_shell:
+    if switches.own_shell:
         return "nothing until you leave the shell"
-    if presentation.history.back is not None:
+    if position.earlier is not None:
         return "next page"
-    match presentation.phase:
+    match position.phase:
         case "title":
             return "begin the presentation"
-        case "say" if presentation.detour is not None and step.kind.acts:
-            return "prepare the lab for this lesson, and begin the step"
-        case "say" | "typing" | "ready" if presentation.player.preparing and not presentation.player.is_typing:
+        case "preparing":
+            return "nothing until the lab is ready"
+        case "text" | "typing" | "ready" if slide.is_busy:
             return "nothing until the step is ready"
-        case "say" if presentation.is_in_setup_step:
-            return "run the setup for the page on the screen"
-        case "say" if describe_withheld_answer(presentation, step):
-            return "close the vote; the answer waits for the experiment"
-        case "say":
-            if not step.kind.acts:
-                return "reveal the answer" if isinstance(step.kind, QuestionStep) else _describe_next_step(presentation)
-            status = presentation.session.state.statuses[step.id]
-            if can_skip_run(step, status):
-                return "show that the step is already done"
-            return _describe_beginning(step)
+        case "text":
+            return _describe_beginning(slide)
         case "typing":
             return "type the rest at once"
         case "ready":
             return "run the command"
-        case "running" if presentation.is_in_setup_step:
-            return "nothing until the setup ends"
         case "running":
-            return "nothing until the command ends"
-        case "seen":
-            return _describe_next_step(presentation)
-        case "stopped" if presentation.is_preparing:
+            return "nothing until the setup ends" if position.is_in_setup_step else "nothing until the command ends"
+        case "result":
+            return _describe_advance(position)
+        case "unprepared":
             return "show the step, although the lab is not ready"
-        case "stopped":
-            return f"{_describe_next_step(presentation)}, although this one failed"
-        case "moving":
-            return "nothing until the lab is ready"
+        case "refused" | "failed":
+            return f"{_describe_advance(position)}, although this one failed"
         case "recap":
-            return "next page" if presentation.recap_index + 1 < len(presentation.recap) else "end the presentation"
-        case "over":
+            return "next page" if position.recap_page + 1 < len(slide.recap) else "end the presentation"
+        case "ended":
             return "nothing: the presentation is over"
 
 
-def _describe_beginning(step: Step) -> str:
+def _describe_beginning(slide: Slide) -> str:
+    position = slide.position
+    step = position.step
+    if describe_withheld_answer(position, step):
+        return "close the vote; the answer waits for the experiment"
+    if not step.kind.acts:
+        return "reveal the answer" if isinstance(step.kind, QuestionStep) else _describe_advance(position)
+    if position.is_detour:
+        return "prepare the lab for this lesson, and begin the step"
+    if position.is_in_setup_step:
+        return "run the setup for the page on the screen"
     if step.kind.exercise:
         return "show the solution"
+    if position.rerun == "no" and can_skip_run(step, slide.session.state.statuses[step.id]):
+        return "show that the step is already done"
     if is_typed(step):
         return "type the command"
     if isinstance(step.kind, WaitStep):
@@ -75,7 +72,9 @@ def _describe_beginning(step: Step) -> str:
     return "show the result" if is_report_only_setup_step(step) else "prepare the step"
 
 
-def _describe_next_step(presentation: Presentation) -> str:
-    if presentation.playlist.find_page(presentation.index + 1):
+def _describe_advance(position: Position) -> str:
+    if transitions.is_resumption_due(position):
+        return "return to your page"
+    if position.playlist.find_page(position.index + 1):
         return "next step"
-    return "show the rules to remember" if presentation.recap else "end the presentation"
+    return "show the rules to remember" if position.has_recap else "end the presentation"

@@ -1,60 +1,30 @@
-"""The status of a presentation, as the presenter's notes show it in a second terminal.
-
-A page is a step that the audience sees; setup steps are the scripts that pghalab runs between pages. A goal is the
-author's sentence that labels some checks of a step. On a detour, the presenter shows another lesson and then returns.
-The recap at the end lists each lesson's rule to remember.
-"""
+"""The presenter's notes, which `pghalab notes` shows in a second terminal."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Literal
 
-from pghalab.cluster.tables import Line, fit_line, format_cell, measure_line
-from pghalab.cluster.write_status import describe_writes
 from pghalab.codec import STORED_NAME
 from pghalab.course.asides import split_text
-from pghalab.course.goals import list_goals
-from pghalab.course.models import Lesson, Step
-from pghalab.course.progress.step_status import StepStatus
-from pghalab.course.steps import EstimateStep, QuestionStep
-from pghalab.presenter.answers import describe_withheld_answer
+from pghalab.course.models import Step
+from pghalab.course.steps import QuestionStep
 from pghalab.presenter.confirmation import Confirmation
 from pghalab.presenter.findings import FindingStatus
 from pghalab.presenter.next_action import describe_next_action
+from pghalab.presenter.opening import describe_readiness
+from pghalab.presenter.position import STOPS, Phase, Position
 from pghalab.presenter.recap import format_title
-from pghalab.presenter.shown_cluster import hide_bootstrap_alarms, hide_countdown
+from pghalab.presenter.shown_cluster import cluster_line
+from pghalab.presenter.slide import Slide
+from pghalab.presenter.status import CommandStatus, GoalStatus, WaitStatus
 from pghalab.presenter.time_slot import Omission, suggest_omissions
-from pghalab.presenter.waits import WaitStatus, find_wait
 from pghalab.presenter.warnings import list_warnings
-from pghalab.session.events import SessionEvent
-from pghalab.text import format_count
+from pghalab.session.session import Session
 
-if TYPE_CHECKING:
-    from pghalab.presenter.presentation import Presentation
-    from pghalab.session.session import Session
-    from pghalab.session.state import SessionState
-
-Phase = Literal["title", "say", "typing", "ready", "running", "seen", "stopped", "moving", "recap", "over"]
-"""What the audience sees of a step, in this order.
-
-- `title`: the title page, before the first step.
-- `say`: its title and text, or the question with its choices; `typing`: the command being typed; `ready`: the complete
-  command; `running`: its output; `seen`: the result, or the answer.
-- `stopped`: a problem; the presenter decides how to continue.
-- `moving`: missing steps are running, or a snapshot is being restored.
-- `recap`: the lessons' rules to remember, after the last step; `over`: the presentation is over.
-"""
-
-
-@dataclass(frozen=True, slots=True)
-class CommandStatus:
-    """The command of a presented step, with the user and the node that run it."""
-
-    step: str
-    who: str
-    """`postgres@pgha1` or `root on every node`; empty for actions on the lab itself."""
-    text: str
+TITLE_PAGE = "Title page"
+MAX_COMMANDS = 100
+MAX_COMMAND_CHARACTERS = 1_000
+"""Maximum characters of an earlier command."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,14 +37,6 @@ class CheckStatus:
     """False if the check could not run."""
     actual: str = field(metadata={STORED_NAME: "saw"})
     node: str = ""
-
-
-@dataclass(frozen=True, slots=True)
-class GoalStatus:
-    """A goal of a step, with this lab's node names filled in."""
-
-    text: str
-    reached: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,8 +65,8 @@ class SlotStatus:
 
 
 @dataclass(frozen=True, slots=True)
-class PresentationStatus:
-    """The status of a presentation at one moment."""
+class PresenterNotes:
+    """The content of the notes at one moment."""
 
     lesson: str
     """The id of the lesson."""
@@ -176,158 +138,105 @@ class PresentationStatus:
     """The step's command did not run, because its goals were already reached."""
 
 
-@dataclass(frozen=True, slots=True)
-class PresentationChanged(SessionEvent):
-    """The status of the presentation changed; published every second while time passes."""
+def build_notes(slide: Slide) -> PresenterNotes:
+    """Return the notes for the page on the projector."""
+    notes = _build_step_notes(slide)
+    position = slide.position
+    if position.earlier is not None:
+        capture = slide.capture()
+        return replace(
+            notes, looking=slide.step.id, command=None, checks=(), goals=capture.goals, is_left_out=capture.is_left_out
+        )
+    if position.phase == "title":
+        hint = "The clock starts with the first page."
+        return replace(notes, title=TITLE_PAGE, notes=hint, command=None, question=None, goals=(), next_command=None)
+    if not slide.rules:
+        return notes
+    rules = "\n\n".join(f"{rule.lesson}: {rule.text}" for rule in slide.rules)
+    if position.phase != "recap":
+        # The presenter still needs the state of the setup step.
+        return replace(notes, notes=rules)
+    title = format_title(position.recap_page, len(slide.recap))
+    return replace(notes, title=title, notes=rules, command=None, question=None, estimates=0, checks=(), goals=())
 
-    status: PresentationStatus
 
-
-TITLE_PAGE = "Title page"
-LEFT_OUT = "Not run, because its goal was already reached."
-MAX_COMMANDS = 100
-MAX_COMMAND_CHARACTERS = 1_000
-"""Maximum characters of an earlier command."""
-
-
-def build_status(presentation: Presentation) -> PresentationStatus:
-    """Return the presentation's current status."""
-    session = presentation.session
-    playlist = presentation.playlist
-    step = presentation.step
-    state = session.state
-    lesson = playlist.course.lesson_of(step.id)
-    next_step = playlist.find_page(presentation.index + 1)
-    page = presentation.history.page
-    results = state.statuses[step.id].results if _shows_checks(presentation) else ()
-    checks = tuple(
-        CheckStatus(state.text(result.check), result.ok, result.known, result.actual, result.node or "")
-        for result in results
-    )
-    commands = tuple(
-        CommandStatus(command.step, command.who, command.text[:MAX_COMMAND_CHARACTERS])
-        for command in presentation.player.commands[-MAX_COMMANDS:]
-    )
-    elapsed = float(int(presentation.elapsed))
+def _build_step_notes(slide: Slide) -> PresenterNotes:
+    session = slide.session
+    state = slide.state
+    status = slide.status
+    switches = status.switches
+    position = status.position
+    step = position.step if position.earlier is None else position.earlier.step
+    lesson = state.course.lesson_of(step.id)
+    next_step = position.playlist.find_page(0 if position.phase == "title" else position.index + 1)
     # A detour is not a part of the plan.
-    place = presentation.detour or presentation
-    remaining = 0.0 if presentation.has_ended else place.playlist.planned_seconds_from(place.index)
-    status = PresentationStatus(
-        lesson=lesson.id,
+    planned = position.main
+    plan = planned.playlist.planned_seconds_from
+    elapsed = 0.0 if planned.phase == "title" else float(status.seconds)
+    remaining = 0.0 if position.has_ended else plan(planned.index)
+    commands = status.player.commands[-MAX_COMMANDS:]
+    return PresenterNotes(
+        lesson=position.lesson.id,
         number=lesson.number,
         lesson_title=state.text(lesson.title),
-        step=step.id,
+        step=position.step.id,
         title=state.text(step.title),
         at=lesson.get_page_number(step),
         of=len(lesson.pages),
-        phase=presentation.phase,
-        does=describe_next_action(presentation),
+        phase=position.phase,
+        does=describe_next_action(slide),
         command=_build_command(session, step),
         next_step=next_step.id if next_step is not None else "",
-        next_title=state.text(next_step.title) if next_step is not None else "",
+        next_title=session.state.text(next_step.title) if next_step is not None else "",
         next_command=_build_command(session, next_step) if next_step is not None else None,
         elapsed=elapsed,
-        planned=place.playlist.planned_seconds_from(0),
+        planned=plan(0),
         remaining=remaining,
-        for_step=place.playlist.planned_seconds_from(place.index)
-        - place.playlist.planned_seconds_from(place.index + 1),
-        headline=cluster_line(session),
-        checks=checks,
-        warnings=list_warnings(presentation, next_step),
+        for_step=plan(planned.index) - plan(planned.index + 1),
+        headline=cluster_line(session.state),
+        checks=_list_checks(slide),
+        warnings=list_warnings(slide, next_step),
         notes=state.text(_join_notes(step)),
-        commands=commands,
-        question=_build_question(presentation, step, presentation.phase),
-        looking=page[0].id if page is not None else "",
-        paused=presentation.paused,
-        black=presentation.black,
-        own_shell=presentation.own_shell,
-        auto=presentation.auto,
-        speed=presentation.typing_speed.speed,
-        estimates=len(presentation.estimates.get(step.id, ())),
+        commands=tuple(replace(command, text=command.text[:MAX_COMMAND_CHARACTERS]) for command in commands),
+        question=_build_question(slide, step),
+        paused=switches.paused,
+        black=switches.black,
+        own_shell=switches.own_shell,
+        auto=switches.auto,
+        speed=switches.typing_speed.speed,
+        estimates=len(status.estimates_by_step.get(step.id, ())),
         viewers=state.viewers,
         page_address=state.page_address,
-        goals=list_shown_goals(presentation, step),
-        slot=_build_slot(presentation, elapsed + remaining),
-        wait=find_wait(presentation),
-        readiness=_describe_readiness(presentation),
-        findings=presentation.findings.current,
-        confirmation=presentation.confirmations.current,
-        detour=_describe_detour(presentation),
-        is_left_out=presentation.phase == "seen" and step.id in presentation.player.left_out_steps,
-    )
-    if page is not None:
-        return _show_earlier_page(status, presentation, *page)
-    if presentation.phase == "title":
-        return _show_title_page(status, presentation)
-    return _add_recap(status, presentation)
-
-
-def _show_title_page(status: PresentationStatus, presentation: Presentation) -> PresentationStatus:
-    """Return the status for the title page, with the first page as the next step."""
-    first = presentation.playlist.find_page(0) or presentation.step
-    return replace(
-        status,
-        title=TITLE_PAGE,
-        notes="The clock starts with the first page.",
-        command=None,
-        question=None,
-        goals=(),
-        next_step=first.id,
-        next_title=presentation.session.state.text(first.title),
-        next_command=None,
+        goals=slide.list_goals(step),
+        slot=_build_slot(session, planned, elapsed + remaining),
+        wait=status.wait,
+        readiness=describe_readiness(session, position),
+        findings=status.findings,
+        confirmation=status.confirmation,
+        detour=_describe_origin(position.active) if position.is_detour else "",
+        is_left_out=position.phase == "result" and step.id in status.player.left_out_steps,
     )
 
 
-def _show_earlier_page(
-    status: PresentationStatus, presentation: Presentation, step: Step, phase: Phase
-) -> PresentationStatus:
-    """Return the status with the position, notes and goals of `step`, an earlier page that is being shown again."""
-    state = presentation.shown_state
-    moment = presentation.history.moment
-    lesson = presentation.playlist.course.lesson_of(step.id)
-    return replace(
-        status,
-        number=lesson.number,
-        lesson_title=state.text(lesson.title),
-        title=state.text(step.title),
-        at=lesson.get_page_number(step),
-        of=len(lesson.pages),
-        notes=state.text(_join_notes(step)),
-        command=None,
-        question=_build_question(presentation, step, phase),
-        estimates=len(presentation.estimates.get(step.id, ())),
-        checks=(),
-        goals=list_shown_goals(presentation, step) if moment is None else moment.goals,
-        is_left_out=moment is not None and moment.is_left_out,
+def _list_checks(slide: Slide) -> tuple[CheckStatus, ...]:
+    """Return the results of the current step's checks; none before it has run, because they are expected to fail."""
+    state = slide.session.state
+    step = slide.position.step
+    if not slide.position.has_run or state.hides_checks(step):
+        return ()
+    return tuple(
+        CheckStatus(state.text(result.check), result.ok, result.known, result.actual, result.node or "")
+        for result in state.statuses[step.id].results
     )
 
 
-def _describe_readiness(presentation: Presentation) -> str:
-    if presentation.opening is not None:
-        return presentation.opening.describe()
-    return "✓ These lessons need no lab." if presentation.phase == "title" else ""
-
-
-def _describe_detour(presentation: Presentation) -> str:
-    detour = presentation.detour
-    if detour is None:
-        return ""
-    if detour.phase == "title":
+def _describe_origin(origin: Position) -> str:
+    if origin.phase == "title":
         return "the title page"
-    return f"lesson {detour.lesson.number}, step {detour.lesson.get_page_number(detour.step)}"
-
-
-def _add_recap(status: PresentationStatus, presentation: Presentation) -> PresentationStatus:
-    """Return the status with the recap that the projector shows at the end, in place of the last step."""
-    rules = presentation.shown_rules
-    if not rules:
-        return status
-    notes = "\n\n".join(f"{rule.lesson}: {rule.text}" for rule in rules)
-    if presentation.phase != "recap":
-        # The presenter still needs the state of the setup step.
-        return replace(status, notes=notes)
-    title = format_title(presentation.recap_index, len(presentation.recap))
-    return replace(status, title=title, notes=notes, command=None, question=None, estimates=0, checks=(), goals=())
+    place = f"lesson {origin.lesson.number}, step {origin.lesson.get_page_number(origin.step)}"
+    if origin.phase == "running":
+        return f"{place}, which is still running"
+    return f"{place}, which has stopped" if origin.phase in STOPS else place
 
 
 def _join_notes(step: Step) -> str:
@@ -338,113 +247,15 @@ def _join_notes(step: Step) -> str:
     return "\n\n".join(filter(None, paragraphs))
 
 
-def _build_slot(presentation: Presentation, needed_seconds: float) -> SlotStatus | None:
-    place = presentation.detour or presentation
-    playlist = place.playlist
+def _build_slot(session: Session, position: Position, needed_seconds: float) -> SlotStatus | None:
+    playlist = position.playlist
     if playlist.slot_minutes is None:
         return None
     seconds = 60 * playlist.slot_minutes
     spare = round(seconds - needed_seconds)
-    text = presentation.session.state.text
-    omissions = suggest_omissions(playlist, place.index, -spare)
+    text = session.state.text
+    omissions = suggest_omissions(playlist, position.index, -spare)
     return SlotStatus(seconds, spare, tuple(replace(omission, title=text(omission.title)) for omission in omissions))
-
-
-def _shows_checks(presentation: Presentation) -> bool:
-    """Return whether the presenter's notes show the results of the current step's checks.
-
-    They do not before the step has run, because its checks are then expected to fail.
-    """
-    return presentation.has_run and not presentation.session.state.hides_checks(presentation.step)
-
-
-def list_shown_goals(presentation: Presentation, step: Step) -> tuple[GoalStatus, ...]:
-    """Return the goals of a step, and whether each is reached.
-
-    A goal of the current step only counts as reached once the presenter has run the step, even if it was done before.
-    """
-    session = presentation.session
-    status = session.state.statuses[step.id]
-    run = session.task_runner.runs.get(step.id)
-    if presentation.history.page == (step, "ready") or (step is presentation.page and presentation.is_in_setup_step):
-        status = StepStatus()
-    elif step is presentation.step and presentation.phase in ("seen", "recap", "over"):
-        status = StepStatus("done")
-    elif step is presentation.step:
-        has_run = presentation.has_run
-        if has_run and run is not None and run.active:
-            status = StepStatus(results=run.results)
-        elif status.done or not has_run:
-            status = StepStatus()
-    return tuple(GoalStatus(session.state.text(goal.text), goal.reached) for goal in list_goals(step, status))
-
-
-def describe_setup_step(presentation: Presentation) -> str:
-    """Return the line of progress of the current step; empty unless it is a setup step."""
-    if not presentation.is_in_setup_step or presentation.is_preparing or presentation.phase == "moving":
-        return ""
-    title = presentation.session.state.text(presentation.step.title)
-    match presentation.phase:
-        case "say" if not presentation.player.preparing:
-            return f"○ First: {title}"
-        case "seen":
-            return f"✓ {title}"
-        case "stopped":
-            return f"◇ {title}: not done"
-        case _:
-            return f"◐ {title}…"
-
-
-def describe_vote(presentation: Presentation) -> str:
-    """Return where the audience can answer the open question, and how many have; empty if they cannot."""
-    step = presentation.step
-    address = presentation.session.state.page_address
-    if not address or presentation.phase != "say":
-        return ""
-    if isinstance(step.kind, QuestionStep):
-        return f"Vote at {address} · {format_count(sum(presentation.votes), 'vote')}"
-    if isinstance(step.kind, EstimateStep):
-        return f"Answer at {address} · {format_count(len(presentation.estimates.get(step.id, ())), 'estimate')}"
-    return ""
-
-
-def cannot_write(state: SessionState) -> bool:
-    """Return whether the cluster exists and rejects the writes of the sample workload."""
-    status = describe_writes(hide_bootstrap_alarms(state.cluster))
-    return status is not None and status.tone == "bad"
-
-
-def cluster_line(session: Session) -> str:
-    """Return the cluster's state in one line, without problems of the presenter's machine: the audience sees it too."""
-    state = session.state
-    line = state.headline(_describe_lab_error(state), cluster=hide_bootstrap_alarms(state.cluster))
-    return "".join(map(format_cell, line))
-
-
-def fit_bottom_line(
-    state: SessionState, lesson: Lesson, step: Step, width: int, *, has_countdown: bool = True
-) -> tuple[str, Line]:
-    """Return the position in the lesson and the cluster's state, which together have at most `width` columns.
-
-    The lesson's title is dropped if a problem of the cluster would not fit. The whole position is dropped if the
-    cluster's state would still be cut off. `has_countdown` includes the seconds until the leader key expires.
-    """
-    cluster = hide_bootstrap_alarms(state.cluster)
-    if not has_countdown:
-        cluster = hide_countdown(cluster)
-    line = state.headline(_describe_lab_error(state), has_name=False, cluster=cluster)
-    position = f"{lesson.get_page_number(step)}/{len(lesson.pages)}"
-    place = f"{state.text(lesson.title)} · {position}"
-    fitted = fit_line(line, width - len(place))
-    is_cut = measure_line(fitted) > width - len(place)
-    if is_cut or any(cell.tone in ("warn", "bad") and cell not in fitted for cell in line):
-        place = position
-        fitted = fit_line(line, width - len(place))
-    return (place, fitted) if measure_line(fitted) <= width - len(place) else ("", fit_line(line, width))
-
-
-def _describe_lab_error(state: SessionState) -> str:
-    return "lab not reachable" if state.lab_error is not None else ""
 
 
 def _build_command(session: Session, step: Step) -> CommandStatus | None:
@@ -457,14 +268,12 @@ def _build_command(session: Session, step: Step) -> CommandStatus | None:
     return None if card is None else CommandStatus(step.id, command.who, command.text or card.text)
 
 
-def _build_question(presentation: Presentation, step: Step, phase: Phase) -> QuestionStatus | None:
+def _build_question(slide: Slide, step: Step) -> QuestionStatus | None:
     kind = step.kind
-    text = presentation.shown_state.text
     if not isinstance(kind, QuestionStep):
         return None
-    revealed = phase not in ("moving", "say") and not describe_withheld_answer(presentation, step)
+    text = slide.state.text
     choices = tuple(map(text, kind.choices))
     explain = tuple(map(text, kind.explain))
-    return QuestionStatus(
-        text(kind.text), choices, kind.right, explain, revealed, presentation.votes_by_step.get(step.id, ())
-    )
+    votes = slide.status.votes_by_step.get(step.id, ())
+    return QuestionStatus(text(kind.text), choices, kind.right, explain, slide.shows_answer, votes)

@@ -1,16 +1,13 @@
-"""The title page of a talk, and the preparation of the lab that runs in the background while it is shown.
-
-Preparing brings the lab into the state that the first lesson with a command needs.
-"""
+"""The title page of a talk, and the preparation of the lab that runs in the background while it is shown."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Literal
 
 from pghalab.course.models import Step
 from pghalab.presenter.playlist import Playlist
+from pghalab.presenter.position import Position
 from pghalab.session.session import Session
 
 MAX_LISTED_LESSONS = 12
@@ -36,43 +33,18 @@ def build_title_page(playlist: Playlist, text: Callable[[str], str]) -> TitlePag
     return TitlePage(definition.title or titles[0], tuple(titles), playlist.credits)
 
 
-class BackgroundPreparation:
-    """The state of the background preparation, which starts with the title page.
-
-    It continues while the presenter shows lessons that have no command.
-    """
-
-    def __init__(self, step: Step, session: Session, on_end: Callable[[], object]) -> None:
-        """`step` is the first step of the first lesson with a command."""
-        self.step = step
-        self._session = session
-        self._on_end = on_end
-        self.state: Literal["preparing", "ready", "failed"] = "preparing"
-        self.problem = ""
-        """Why the preparation has failed."""
-
-    def succeed(self) -> None:
-        """Note that the lab is prepared, and save the snapshot before the lesson."""
-        self.state = "ready"
-        self._session.auto_snapshots.save_in_background(self.step.id)
-        self._on_end()
-
-    def fail(self, reason: str) -> None:
-        """Note why the lab is not prepared. The presenter can still show the lessons before the step."""
-        self.state = "failed"
-        self.problem = reason
-        self._on_end()
-
-    def describe(self) -> str:
-        """Return the progress or the result of the preparation, for the presenter's notes."""
-        session = self._session
-        number = session.state.course.lesson_of(self.step.id).number
-        if self.state == "preparing":
-            return session.task_runner.activity() or session.task_runner.lab_wait.describe()
-        if self.state == "failed":
-            return f"✗ The lab is not ready for lesson {number}. Press `m` to try again."
-        saving = session.auto_snapshots.saving
-        return f"✓ The lab is ready for lesson {number}." if saving is None else saving.describe()
+def describe_readiness(session: Session, position: Position) -> str:
+    """Return the progress or the result of the preparation in the background, for the presenter's notes."""
+    opening = position.opening
+    if opening is None:
+        return "✓ These lessons need no lab." if position.phase == "title" else ""
+    number = session.state.course.lesson_of(opening.step.id).number
+    if opening.state == "preparing":
+        return session.task_runner.activity() or session.task_runner.lab_wait.describe()
+    if opening.state == "failed":
+        return f"✗ The lab is not ready for lesson {number}. Press `m` to try again."
+    saving = session.auto_snapshots.saving
+    return f"✓ The lab is ready for lesson {number}." if saving is None else saving.describe()
 
 
 def find_opening_step(playlist: Playlist) -> Step | None:

@@ -1,8 +1,4 @@
-"""The steps that a presentation shows, with their planned time.
-
-A page is a step that the audience sees. The other steps are setup steps without text: scripts that pghalab runs between
-the pages.
-"""
+"""The steps that a presentation shows, with their planned time."""
 
 from __future__ import annotations
 
@@ -128,8 +124,11 @@ class Playlist:
         previous, current = (self.course.lesson_of(step.id) for step in self.steps[at - 1 : at + 1])
         return self.course.lessons.index(current) - self.course.lessons.index(previous) in (0, 1)
 
-    def with_lesson(self, lesson: Lesson) -> Playlist:
-        """Return a playlist with one more lesson, after the last one with a lower number."""
+    def including(self, step: Step) -> Playlist:
+        """Return a playlist that has the lesson of a step. A new lesson follows the last one with a lower number."""
+        lesson = self.course.lesson_of(step.id)
+        if lesson in self.lessons:
+            return self
         at = max((at for at, other in enumerate(self.lessons, 1) if other.number < lesson.number), default=0)
         return replace(self, lessons=(*self.lessons[:at], lesson, *self.lessons[at:]))
 

@@ -1,8 +1,6 @@
 """Find out whether the lab is past the start of a lesson, as after a rehearsal, and return it there.
 
-The lab is the set of containers (nodes) on which the cluster runs. The building lessons are the consecutive lessons in
-which the user sets that cluster up. Other lessons revert their changes in their last step, and are unfinished until
-then.
+The building lessons set the cluster up. Other lessons revert their changes in their last step.
 """
 
 from __future__ import annotations

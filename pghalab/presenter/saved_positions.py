@@ -7,14 +7,17 @@ from __future__ import annotations
 
 import json
 import logging
+import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from pghalab import __version__
 from pghalab.codec import from_json, to_json
-from pghalab.course.models import Lesson
+from pghalab.course.models import Lesson, Step
 from pghalab.lab.host.files import UnusableFile, read_json, write_atomic
+from pghalab.presenter.playlist import Playlist
+from pghalab.presenter.position import Position
 
 NAME = "presentations.json"
 VERSION = 1
@@ -33,6 +36,19 @@ class SavedPosition:
     """When the step's command was entered, as `time.time`; 0 if it was not."""
 
 
+def to_saved_position(position: Position, first: Step, elapsed: float) -> SavedPosition | None:
+    """Return where the next presentation continues: at the current step, or after it once its result was shown.
+
+    Return None if that is the `first` step of the talk, or if no page is left.
+    """
+    playlist = position.playlist
+    index = position.first_unseen_index
+    entered = time.time() if position.phase == "running" else 0.0
+    if playlist.find_page(index) is None or (playlist.steps[index] is first and not entered):
+        return None
+    return SavedPosition(playlist.steps[index].id, elapsed, entered)
+
+
 class SavedPositions:
     """The saved position of each presentation, keyed by its list of lessons; changes are written at once."""
 
@@ -44,6 +60,16 @@ class SavedPositions:
     def get(self, lessons: Sequence[Lesson]) -> SavedPosition | None:
         """Return where a presentation of exactly these lessons continues; None for the beginning."""
         return self._places.get(_key(lessons))
+
+    def find_resumable(self, playlist: Playlist, last_step: str) -> SavedPosition | None:
+        """Return where a playlist continues, if that step still exists. `last_step` is the step opened last."""
+        saved = self.get(playlist.lessons)
+        if saved is None or not playlist.course.to_current_ids([saved.step]):
+            return None
+        step = playlist.course.step(saved.step)
+        is_presented = playlist.has_optional or not step.optional
+        # After other work on the lab, the checks could pass for another reason.
+        return saved if step.id == last_step and is_presented else replace(saved, entered=0.0)
 
     def set(self, lessons: Sequence[Lesson], place: SavedPosition | None) -> None:
         """Save where the presentation of these lessons continues; None for the beginning."""

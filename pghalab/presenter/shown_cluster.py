@@ -2,38 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
+from dataclasses import replace
 
 from pghalab.cluster.models import ClusterState
-from pghalab.session.steps.story_visibility import is_failure_under_way
-
-if TYPE_CHECKING:
-    from pghalab.presenter.presentation import Presentation
-
-
-@dataclass(frozen=True, slots=True)
-class ShownCluster:
-    """The cluster's state for the page on the projector.
-
-    `has_story` is whether to show the story, the narrated log of Patroni's decisions during a failure.
-    """
-
-    cluster: ClusterState
-    has_story: bool
-
-
-def find_shown_cluster(presentation: Presentation) -> ShownCluster | None:
-    """Return the cluster's present state or, if the presenter has gone back to an earlier page, its state then.
-
-    Return None for a page from before this presentation's start, for which no state was captured.
-    """
-    history = presentation.history
-    if history.back is not None and not presentation.cluster and not presentation.own_shell:
-        return None if history.moment is None else ShownCluster(history.moment.cluster, history.moment.has_story)
-    state = presentation.session.state
-    cluster = hide_bootstrap_alarms(state.cluster)
-    return ShownCluster(cluster, is_failure_under_way(state, cluster))
+from pghalab.cluster.tables import Line, fit_line, format_cell, measure_line
+from pghalab.cluster.write_status import describe_writes
+from pghalab.course.models import Lesson, Step
+from pghalab.session.state import SessionState
 
 
 def is_bootstrapping(cluster: ClusterState) -> bool:
@@ -74,3 +49,41 @@ def hide_countdown(cluster: ClusterState) -> ClusterState:
     if view is None or view.lease_left is None:
         return cluster
     return replace(cluster, patroni=replace(cluster.patroni, value=replace(view, lease_left=None)))
+
+
+def cannot_write(state: SessionState) -> bool:
+    """Return whether the cluster exists and rejects the writes of the sample workload."""
+    status = describe_writes(hide_bootstrap_alarms(state.cluster))
+    return status is not None and status.tone == "bad"
+
+
+def cluster_line(state: SessionState) -> str:
+    """Return the cluster's state in one line, without problems of the presenter's machine: the audience sees it too."""
+    line = state.headline(_describe_lab_error(state), cluster=hide_bootstrap_alarms(state.cluster))
+    return "".join(map(format_cell, line))
+
+
+def fit_bottom_line(
+    state: SessionState, lesson: Lesson, step: Step, width: int, *, has_countdown: bool = True
+) -> tuple[str, Line]:
+    """Return the position in the lesson and the cluster's state, which together have at most `width` columns.
+
+    The lesson's title is dropped if a problem of the cluster would not fit. The whole position is dropped if the
+    cluster's state would still be cut off. `has_countdown` includes the seconds until the leader key expires.
+    """
+    cluster = hide_bootstrap_alarms(state.cluster)
+    if not has_countdown:
+        cluster = hide_countdown(cluster)
+    line = state.headline(_describe_lab_error(state), has_name=False, cluster=cluster)
+    position = f"{lesson.get_page_number(step)}/{len(lesson.pages)}"
+    place = f"{state.text(lesson.title)} · {position}"
+    fitted = fit_line(line, width - len(place))
+    is_cut = measure_line(fitted) > width - len(place)
+    if is_cut or any(cell.tone in ("warn", "bad") and cell not in fitted for cell in line):
+        place = position
+        fitted = fit_line(line, width - len(place))
+    return (place, fitted) if measure_line(fitted) <= width - len(place) else ("", fit_line(line, width))
+
+
+def _describe_lab_error(state: SessionState) -> str:
+    return "lab not reachable" if state.lab_error is not None else ""

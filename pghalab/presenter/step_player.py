@@ -1,98 +1,36 @@
 """Type, run and evaluate one step of a presentation.
 
-The command is typed into a real shell on the projector. The console, pghalab's terminal app, tracks it like a command
-that a learner has typed, and runs the step's checks afterwards.
-
-Checks are tests of the live cluster. A step's phase is what the audience sees of it, such as `typing` or `running`.
-Normal speed is the typing speed before the presenter's speed setting is applied.
+The command is typed into a real shell on the projector. The console tracks it like a command that a learner has typed,
+and runs the step's checks afterwards. Normal speed is the typing speed before the presenter's setting is applied.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
 from random import Random
-from typing import Protocol
 
 from pghalab.course.command_lines import split_commands
+from pghalab.course.events import SUCCESSFUL
 from pghalab.course.models import Step
-from pghalab.course.run import Run
 from pghalab.course.running.needed_commands import keep_needed_commands
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.slow_machine import MEASURE_EVERY_SECONDS
 from pghalab.course.steps import ActionStep, CommandTarget
 from pghalab.lab.speed import SLOW_TIMEOUT_FACTOR, SpeedMeter
-from pghalab.lab.types import ContainerState, LabError, User
+from pghalab.lab.types import ContainerState, LabError
 from pghalab.lab.wait import Wait
-from pghalab.presenter.confirmation import Confirmation
 from pghalab.presenter.pages import is_report_only_setup_step, is_typed, runs_at_once
-from pghalab.presenter.status import CommandStatus, Phase
+from pghalab.presenter.position import Phase
+from pghalab.presenter.projector import PresentedShell, Projector
+from pghalab.presenter.status import CommandStatus, CommandWithOutput, PlayerStatus
 from pghalab.presenter.typing_simulator import TypingSimulator, TypingSpeed, simulate_delays
+from pghalab.session.events import ClusterUpdated, CommandTyped, RunFinished, SessionEvent
 from pghalab.session.session import Session
 from pghalab.session.shells.command_tracker import EFFECT_SECONDS
 from pghalab.session.state import SessionState
 from pghalab.session.task_runner import BackgroundTasks
-
-
-class Projector(Protocol):
-    """The audience's screen, and the shell that is currently shown on it."""
-
-    @property
-    def pages(self) -> int:
-        """The number of pages of the current content."""
-
-    def next_page(self) -> bool:
-        """Show the next page; return False on the last one."""
-
-    def previous_page(self) -> bool:
-        """Show the previous page; return False on the first one."""
-
-    def show_confirmation(self, confirmation: Confirmation | None) -> None:
-        """Show a question for the presenter, or for None remove it."""
-
-    async def open_shell(self, node: str, user: User) -> None:
-        """Show a shell at its prompt, with the environment that a step needs.
-
-        There is no timeout while the shell's connection is alive; raises LabError.
-        """
-
-    def fit_command(self, command: str) -> str:
-        """Return a command with line breaks between words, so that the terminal does not wrap it inside a word."""
-
-    def type_text(self, text: str) -> None:
-        """Type at the prompt; a newline does not run the command."""
-
-    def press_enter(self) -> None:
-        """Run the typed command."""
-
-    def clear_input(self) -> None:
-        """Delete typed text that was not entered."""
-
-    @property
-    def prompts(self) -> int:
-        """How many prompts the shell has shown, so an increase means that a command has ended.
-
-        A prompt does not count while the shell still has input to process.
-        """
-
-    @property
-    def problem(self) -> str:
-        """Why nothing can be typed into the shell; empty if it can."""
-
-    @property
-    def untracked_reason(self) -> str:
-        """Why the console cannot track the shell's commands and their results; empty if it can."""
-
-
-@dataclass(frozen=True, slots=True)
-class CommandWithOutput:
-    """One of a step's commands, with what it has printed."""
-
-    command: str
-    output: str
-
 
 _DOWN: tuple[ContainerState, ...] = ("exited", "absent")
 
@@ -131,16 +69,16 @@ class EnteredCommand:
     """A command that the presentation has entered. The console decides whether it succeeded, as for every command."""
 
     def __init__(
-        self, step: Step, session: Session, board: Projector, clock: Callable[[], float], following: Sequence[str]
+        self, step: Step, session: Session, shell: PresentedShell, clock: Callable[[], float], following: Sequence[str]
     ) -> None:
         """`following` are the step's other commands. Each is entered when the one before it has ended."""
         self._following = list(following)
         self._step = step
         self._session = session
-        self._board = board
+        self._shell = shell
         self._clock = clock
         self._entered = clock()
-        self._prompts = board.prompts
+        self._prompts = shell.prompts
         self._ended: float | None = None
         self._last_run = session.task_runner.runs.get(step.id)
         self.is_slow = False
@@ -153,9 +91,9 @@ class EnteredCommand:
 
     def press_enter(self) -> None:
         """Run the command at the prompt."""
-        self._prompts = self._board.prompts
+        self._prompts = self._shell.prompts
         self._session.command_tracker.unfinished_step = self._step.id if self._following else ""
-        self._board.press_enter()
+        self._shell.press_enter(self._step.expect)
 
     def drop_following(self) -> None:
         """Enter no more commands."""
@@ -169,8 +107,8 @@ class EnteredCommand:
         """
         if self._session.command_tracker.unfinished_step != self._step.id:
             self._following.clear()
-        if self._following and self._board.prompts > self._prompts and not self._board.problem:
-            self._board.type_text(self._board.fit_command(self._following.pop(0)))
+        if self._following and self._shell.prompts > self._prompts and not self._shell.problem:
+            self._shell.type_text(self._shell.fit_command(self._following.pop(0)))
             self.press_enter()
 
     def find_problem(self) -> str:
@@ -180,51 +118,44 @@ class EnteredCommand:
             limit *= SLOW_TIMEOUT_FACTOR
         is_late = self._clock() - self._entered > limit
         if self._ended is None:
-            if problem := self._board.problem:
+            if problem := self._shell.problem:
                 return problem
-            if self._board.prompts > self._prompts or (is_late and self._board.untracked_reason):
+            if self._shell.prompts > self._prompts or (is_late and self._shell.untracked_reason):
                 self._ended = self._clock()
             return f"The command had not ended after {limit:.0f} s." if is_late and self._ended is None else ""
         is_judged = self._session.task_runner.runs.get(self._step.id) is not self._last_run
         waited = self._clock() - self._ended
-        if not is_judged and (self._board.untracked_reason or waited > EFFECT_SECONDS):
+        if not is_judged and (self._shell.untracked_reason or waited > EFFECT_SECONDS):
             # The console has not recognised the command, so only the step's checks can tell.
             self._session.command_tracker.judge_untracked_command(self._step)
         return ""
 
 
 class StepPlayer:
-    """Plays one step at a time.
-
-    `on_phase` is called with each phase that the step reaches, `on_stop` with the reason why it cannot continue.
-    """
+    """Plays one step at a time. `on_phase` gets each phase that it reaches, with the problem if it has stopped."""
 
     def __init__(
         self,
         session: Session,
-        board: Projector,
-        on_phase: Callable[[Phase], object],
-        on_stop: Callable[[str], object],
+        projector: Projector,
+        on_phase: Callable[[Phase, str], object],
         clock: Callable[[], float],
         random: Random,
     ) -> None:
         self._session = session
-        self._board = board
+        self._projector = projector
+        self._shell = projector.shell
         self._on_phase = on_phase
-        self._on_stop = on_stop
         self._clock = clock
         self._random = random
         self._background = BackgroundTasks(session.bus)
-        self.commands: list[CommandStatus] = []
-        """The commands entered so far."""
-        self.transcripts: dict[str, list[CommandWithOutput]] = {}
-        """The commands of each step's last run, by step id."""
-        self.left_out_steps: set[str] = set()
-        """The steps whose command did not run, because the cluster did not need it."""
+        self._lost_nodes = LostNodes(session.state)
+        self._commands: list[CommandStatus] = []
+        self._transcripts: dict[str, tuple[CommandWithOutput, ...]] = {}
+        self._left_out_steps: set[str] = set()
         self.wait = Wait("", clock)
         """What the step is waiting for while it is prepared or running."""
-        self.text = ""
-        """The step's command text, without the commands that the cluster's current state makes unnecessary."""
+        self._text = ""
         self._following: list[str] = []
         """The step's commands after the typed one."""
         self._has_unsent_text = False
@@ -232,23 +163,37 @@ class StepPlayer:
         self._task: asyncio.Task[None] | None = None
         self._typing: TypingSimulator | None = None
         self._entered: EnteredCommand | None = None
+        self._running: Step | None = None
+
+    @property
+    def status(self) -> PlayerStatus:
+        """A snapshot of the commands."""
+        return PlayerStatus(
+            commands=tuple(self._commands),
+            transcripts=dict(self._transcripts),
+            left_out_steps=frozenset(self._left_out_steps),
+            text=self._text,
+            is_busy=self.is_busy and not self.is_typing,
+            has_following=bool(self._following),
+            untracked_reason=self._shell.untracked_reason,
+        )
 
     def close(self) -> None:
         """Cancel everything."""
+        self.leave()
         self._background.cancel()
-        self._session.command_tracker.unfinished_step = ""
 
     def forget_commands(self) -> None:
         """Forget the commands entered so far."""
-        self.commands.clear()
-        self.transcripts.clear()
-        self.left_out_steps.clear()
+        self._commands.clear()
+        self._transcripts.clear()
+        self._left_out_steps.clear()
 
     # Preparing
 
     @property
-    def preparing(self) -> bool:
-        """The step is still being prepared, or its command is about to be entered."""
+    def is_busy(self) -> bool:
+        """The step is being checked before its command is typed or entered."""
         return self._task is not None and not self._task.done()
 
     def begin(self, step: Step, typing_speed: TypingSpeed, *, again: bool = False, printed: bool = False) -> None:
@@ -257,6 +202,7 @@ class StepPlayer:
         The step's checks on the live cluster decide whether it is done, not the saved progress. A step whose purpose is
         its output runs even then, unless `printed` is set because the audience has just seen that output.
         """
+        self.leave()
         self._spawn(lambda: self._prepare(step, typing_speed, again, printed))
 
     def enter(self, step: Step) -> None:
@@ -268,7 +214,7 @@ class StepPlayer:
             try:
                 await work()
             except LabError as error:
-                self._on_stop(str(error))
+                self._end("refused", str(error))
 
         self.wait = Wait("Checking the cluster", self._clock)
         self._task = self._background.spawn(guarded(), "a presented step")
@@ -278,42 +224,42 @@ class StepPlayer:
         if not again and await self._is_done(step, printed):
             if not printed:
                 self._note_left_out(step)
-            self._on_phase("seen")
+            self._end("result")
             return
         if is_typed(step):
-            self._on_phase("typing")
+            self._on_phase("typing", "")
         await session.auto_snapshots.wait()
         runner = self._require_runner()
         target = await self._fetch_needed_target(runner, step)
         if refusal := await runner.find_refusal(step.id):
             raise LabError(refusal)
         self._following = []
-        self.text = _typed(step, target.command)
-        if is_typed(step) and not self.text:
+        self._text = _typed(step, target.command)
+        if is_typed(step) and not self._text:
             # No command is needed, but the checks may still have to wait for the effect of an earlier one.
             await self._enter(step)
         elif is_typed(step):
             self.wait.title = f"Waiting for a prompt on {target.node}"
-            await self._board.open_shell(target.node, target.user)
+            await self._projector.open_shell(step, target.node, target.user)
             # The shell of a recording plays only a step's whole command, as it was recorded.
             is_recorded = bool(self._session.state.recorded)
-            is_whole = is_recorded or self._board.untracked_reason
-            commands = [self.text] if is_whole else split_commands(self.text)
+            is_whole = is_recorded or self._shell.untracked_reason
+            commands = [self._text] if is_whole else split_commands(self._text)
             first, *self._following = commands
             if not is_recorded:
-                first = self._board.fit_command(first)
+                first = self._shell.fit_command(first)
             self._typing = TypingSimulator(first, simulate_delays(first, typing_speed.jitter, self._random))
-            self._on_phase("typing")
+            self._on_phase("typing", "")
         elif runs_at_once(step):
             await self._enter(step)
         else:
-            self._on_phase("ready")
+            self._on_phase("ready", "")
 
     def _note_left_out(self, step: Step) -> None:
         """Record that a step's command was left out as unnecessary, unless this presentation has already run it."""
-        has_run = any(command.step == step.id for command in self.commands) and step.id not in self.left_out_steps
+        has_run = any(command.step == step.id for command in self._commands) and step.id not in self._left_out_steps
         if step.kind.target.command and not step.kind.is_setup and not has_run:
-            self.left_out_steps.add(step.id)
+            self._left_out_steps.add(step.id)
 
     def _require_runner(self) -> Runner:
         """Return the `Runner` of the lab's steps; raises LabError if the lab is not open, or is read-only."""
@@ -334,6 +280,9 @@ class StepPlayer:
         state = self._session.state
         if state.backend is None or not step.checks or is_report_only_setup_step(step):
             return False
+        if step.kind.exercise and not printed:
+            # The cluster may be down until the solution runs, and checks of a cluster that is down are slow.
+            return False
         results = (await state.backend.runner.evaluate(step.id)).results
         return bool(results) and all(result.ok for result in results) and (printed or not step.reads_output)
 
@@ -344,30 +293,32 @@ class StepPlayer:
         if refusal := await runner.find_refusal(step.id):
             raise LabError(refusal)
         target = await self._fetch_needed_target(runner, step)
-        if _typed(step, target.command) != self.text:
+        if _typed(step, target.command) != self._text:
             raise LabError(
                 "The cluster has changed since the command was typed.", fix="Press `a` to run the step again."
             )
-        if is_typed(step) and self.text:
-            if problem := self._board.problem:
+        if is_typed(step) and self._text:
+            if problem := self._shell.problem:
                 raise LabError(problem)
             runner.repeat(step.id)
             session.command_tracker.expect(step.id, target)
-            self._entered = EnteredCommand(step, session, self._board, self._clock, self._following)
+            self._entered = EnteredCommand(step, session, self._shell, self._clock, self._following)
             self._entered.press_enter()
             self._background.spawn(self._measure_speed(self._entered, runner.lab.speed), "measuring the speed")
             self._has_unsent_text = False
         elif not session.task_runner.run_step(step.id, RunOptions(again=True)):
             raise LabError(session.task_runner.refusal())
-        self.transcripts[step.id] = []
-        if self.text:
-            self.left_out_steps.discard(step.id)
+        self._transcripts[step.id] = ()
+        if self._text:
+            self._left_out_steps.discard(step.id)
         else:
             self._note_left_out(step)
         description = step.kind.card.text if step.kind.card is not None else ""
-        self.commands.append(CommandStatus(step.id, target.who if target.command else "", self.text or description))
+        self._commands.append(CommandStatus(step.id, target.who if target.command else "", self._text or description))
         self.wait.title = "Running the command" if self._entered is not None else "Running the step"
-        self._on_phase("running")
+        self._running = step
+        self._lost_nodes.begin()
+        self._on_phase("running", "")
 
     # Running
 
@@ -384,11 +335,6 @@ class StepPlayer:
     def is_typing(self) -> bool:
         """Characters remain to be typed."""
         return self._typing is not None
-
-    @property
-    def has_following(self) -> bool:
-        """The step has more commands than the typed one."""
-        return bool(self._following)
 
     @property
     def seconds_left(self) -> float | None:
@@ -408,10 +354,10 @@ class StepPlayer:
     def _type(self, text: str) -> None:
         if text:
             self._has_unsent_text = True
-            self._board.type_text(text)
+            self._shell.type_text(text)
         if self._typing is not None and not self._typing.left:
             self._typing = None
-            self._on_phase("ready")
+            self._on_phase("ready", "")
 
     @property
     def awaits_outcome(self) -> bool:
@@ -427,35 +373,60 @@ class StepPlayer:
             return
         self._entered.enter_next()
         if problem := self._entered.find_problem():
-            if not self._board.problem:
-                self._board.clear_input()
-            self._on_stop(problem)
+            if not self._shell.problem:
+                self._shell.clear_input()
+            self._end("failed", problem)
 
-    def note_output(self, run: Run) -> None:
-        """Add a command that was entered for the running step to the step's transcript, with its output."""
-        if self._entered is not None and run.step in self.transcripts:
-            self.transcripts[run.step].append(CommandWithOutput(run.command, run.output))
+    def handle(self, event: SessionEvent) -> None:
+        """Follow the running step: collect its output, and end it with its run."""
+        step = self._running
+        if step is None:
+            return
+        match event:
+            case RunFinished(step.id, outcome) if outcome in SUCCESSFUL:
+                self._end("result")
+            case RunFinished(step.id, outcome):
+                run = self._session.task_runner.runs.get(step.id)
+                reason = run.reason if run is not None else ""
+                self._end("failed", self._shell.problem or reason or f"The step was {outcome}.")
+            case CommandTyped(typed) if self._entered is not None and typed.step == step.id:
+                self._transcripts[step.id] += (CommandWithOutput(typed.command, typed.output),)
+            case ClusterUpdated() if reason := self._lost_nodes.reason(step):
+                # Stop now instead of waiting until the checks time out.
+                self.stop_run()
+                self._end("failed", reason)
+            case _:
+                pass
+
+    def stop_run(self) -> None:
+        """Stop the step if the console runs it. A command in a shell continues."""
+        if self._running is not None and self._session.state.running_step == self._running.id:
+            self._session.task_runner.stop()
 
     def yield_shell(self) -> None:
         """Leave the rest of a running step to the presenter, who may interrupt its command or type another one."""
         if self._entered is not None:
             self._entered.drop_following()
 
-    def end(self) -> None:
-        """Cancel the step; typed text stays in the shell."""
+    def _end(self, phase: Phase, problem: str = "") -> None:
+        self._cancel()
+        self._on_phase(phase, problem)
+
+    def _cancel(self) -> None:
         if self._task is not None and self._task is not asyncio.current_task():
             self._task.cancel()
         self._task = None
         self._typing = None
         self._entered = None
+        self._running = None
         self._session.command_tracker.unfinished_step = ""
 
     def leave(self) -> None:
         """Cancel the step and delete typed text that was not entered."""
-        self.end()
+        self._cancel()
         if self._has_unsent_text:
             self._has_unsent_text = False
-            self._board.clear_input()
+            self._shell.clear_input()
 
 
 def _typed(step: Step, command: str) -> str:

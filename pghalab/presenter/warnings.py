@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection
-from typing import TYPE_CHECKING
 
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.alerts import find_alerts
@@ -13,10 +12,11 @@ from pghalab.course.running.in_place_repair import asks_for_pause
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.templating import find_placeholders
 from pghalab.presenter.shown_cluster import hide_bootstrap_alarms
+from pghalab.presenter.slide import Slide
+from pghalab.presenter.status import PresentationStatus
 
-if TYPE_CHECKING:
-    from pghalab.presenter.presentation import Presentation
-
+CONTINUED = "Continued where the last presentation of these lessons ended. You can restart it."
+AWAY = "“What if?” is on the projector. Leave it there to continue."
 PAUSED = "The cluster is in maintenance mode, which this lesson did not ask for. Press `m` to run `patronictl resume`."
 _LEADER_MENTION = re.compile(
     r"\|\s*(?P<row>[\w-]+)\s*\|[^|\n]*\|\s*Leader\s*\|"
@@ -31,19 +31,21 @@ _CONDITIONAL = re.compile(
 _SENTENCE = re.compile(r"(?<=[.:;?])\s")
 
 
-def list_warnings(presentation: Presentation, following: Step | None) -> tuple[str, ...]:
+def list_warnings(slide: Slide, following: Step | None) -> tuple[str, ...]:
     """Return the warnings for the presenter.
 
     They name why the presentation has stopped, problems of the cluster, and steps whose text names the wrong leader.
     The console's own warnings and errors, which are kept off the projector, come last.
     """
-    session = presentation.session
-    state = session.state
-    warnings = [presentation.stop_reason] if presentation.stop_reason else []
-    opening = presentation.opening
+    state = slide.session.state
+    status = slide.status
+    position = status.position
+    active = position.active
+    warnings = [active.problem] if active.problem else []
+    opening = position.opening
     if opening is not None and opening.problem:
         warnings.append(opening.problem)
-    if repair := describe_repair(presentation):
+    if repair := describe_repair(status):
         warnings.append(repair)
     if state.lab_error is not None:
         warnings.append(str(state.lab_error))
@@ -52,27 +54,30 @@ def list_warnings(presentation: Presentation, following: Step | None) -> tuple[s
     alerts = () if is_building else find_alerts(hide_bootstrap_alarms(state.cluster))
     # Lessons cause lesser problems on purpose; a node that is down is always worth a warning.
     warnings += [alert.text for alert in alerts if alert.severity == "critical" or alert.kind == AlertKind.NODE_DOWN]
-    if reason := presentation.board.untracked_reason:
+    if reason := status.player.untracked_reason:
         warnings.append(f"Cannot follow commands: {reason}. Only the checks show their results.")
     patroni = state.cluster.patroni.value
     backend = state.backend
     leader = patroni.leader if patroni is not None else None
-    lab_step = presentation.step if presentation.detour is None else presentation.detour.step
-    if patroni is not None and patroni.paused and not state.recorded and not asks_for_pause(state.course, lab_step):
+    if patroni is not None and patroni.paused and not state.recorded and not asks_for_pause(state.course, active.step):
         warnings.append(PAUSED)
-    not_run = presentation.phase in ("say", "moving")
-    for label, step in (("this step", presentation.step if not_run else None), ("the next step", following)):
+    not_run = position.phase in ("text", "preparing")
+    for label, step in (("this step", position.step if not_run else None), ("the next step", following)):
         if step is not None and backend is not None:
             warnings += find_text_mismatches(label, step, leader=leader, nodes=backend.lab.nodes, text=state.text)
-    return tuple(dict.fromkeys([*warnings, *presentation.notices.current]))
+    if position.is_continued and position.is_step_open:
+        warnings.append(CONTINUED)
+    if status.switches.is_away:
+        warnings.append(AWAY)
+    return tuple(dict.fromkeys([*warnings, *status.notices]))
 
 
-def describe_repair(presentation: Presentation) -> str:
+def describe_repair(status: PresentationStatus) -> str:
     """Return a message that the cluster is being repaired, or was repaired, for the current step; empty if not."""
-    if not presentation.repair_reason:
+    if not status.repair_reason:
         return ""
-    if presentation.is_preparing or presentation.opening is not None:
-        return f"Repairing the cluster first. {presentation.repair_reason}"
+    if status.position.phase == "preparing" or status.position.opening is not None:
+        return f"Repairing the cluster first. {status.repair_reason}"
     return "The cluster was repaired, and set up for this step."
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+from dataclasses import replace
 
 import pytest
 from textual.widgets import Static
@@ -13,9 +14,11 @@ from pghalab.course.progress.progress import Progress
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.settings import save_settings
 from pghalab.presenter.audience.entries import build_entry
+from pghalab.presenter.notes import build_notes
 from pghalab.presenter.playlist import create_playlist
+from pghalab.presenter.position import Position
 from pghalab.presenter.presentation import Presentation
-from pghalab.presenter.status import build_status
+from pghalab.presenter.slide import Slide
 from pghalab.theme import state_symbol
 from pghalab.widgets.lesson.checks import ChecksView
 from pghalab.widgets.lesson.step_card import StepCard
@@ -39,7 +42,7 @@ class Readers:
         self.session = app.session
         self.moments = 0
         course = app.session.state.course
-        self.notes = Presentation(app.session, create_playlist(course, ()), FakeBoard(app.session))
+        self.presentation = Presentation(app.session, create_playlist(course, ()), FakeBoard(app.session))
 
     @property
     def outline(self):
@@ -66,8 +69,9 @@ class Readers:
         running = card.startswith("◐") or (run is not None and (run.active or run.awaits_effect))
         checks = self.text(ChecksView.__name__).split("\n")[0]
         entry = build_entry(state, step, run, self.session.get_command(step), None, hides_failures=False)
-        self.notes.index = self.notes.playlist.steps.index(step)
-        notes = build_status(self.notes).checks
+        playlist = self.presentation.position.playlist
+        position = Position(playlist, playlist.steps.index(step), "result")
+        notes = build_notes(Slide(self.session, replace(self.presentation.status, position=position))).checks
         seen = f"{step.id}: {title!r}, outline {row!r}, card {card!r}, {checks!r}, page {entry.checks}, notes {notes}"
 
         assert STATES[row.split()[1 if "▸" in row else 0]] == shown, seen

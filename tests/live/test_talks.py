@@ -70,10 +70,10 @@ async def vote(speaker, lab):
             current = page.locator("article[aria-current]")
             await expect(current).to_contain_text("Jorge Torralba")
             projector.screen.until(lambda screen: url in screen, "the address on the title page")
-            await speaker.present_until("failover-question", "say")
+            await speaker.present_until("failover-question", "text")
             await current.locator(".question button").nth(1).click()
             await projector.until(lambda now: now.question.votes == (0, 1, 0), KEY_SECONDS)
-            await speaker.present_until("failover-measure", "seen")
+            await speaker.present_until("failover-measure", "result")
             await expect(current).to_contain_text("longest gap")
     finally:
         await page_process.stop()
@@ -83,7 +83,7 @@ async def forget_pause(speaker):
     """Pause Patroni in the presenter's shell, so that the old leader cannot return, and repair that."""
     projector = speaker.projector
     screen = projector.screen
-    await speaker.present_until("failover-list", "seen")
+    await speaker.present_until("failover-list", "result")
     screen.press("s")
     screen.until(lambda text: ":~$" in text and "patronictl" not in text, "the presenter's shell")
     screen.press("patronictl pause\r")
@@ -93,7 +93,7 @@ async def forget_pause(speaker):
     speaker.click(await speaker.present_until("failover-return", "ready"))
     await projector.until(lambda now: any("patronictl" in finding.fix for finding in now.findings), MAX_STEP_SECONDS)
     screen.press("m")
-    status = await projector.until(lambda now: now.phase == "seen" or now.confirmation, MAX_STEP_SECONDS)
+    status = await projector.until(lambda now: now.phase == "result" or now.confirmation, MAX_STEP_SECONDS)
     assert (status.step, status.confirmation) == ("failover-return", None)
     assert [command.step for command in status.commands].count("failover-kill") == 1
 
@@ -118,7 +118,7 @@ async def take_detour(speaker):
 async def turn_back(speaker):
     """Go back until the old leader is dead again, although it has returned."""
     screen = speaker.projector.screen
-    await speaker.present_until("failover-compare", "say")
+    await speaker.present_until("failover-compare", "text")
     pages = []
     for _ in range(10):
         shown = screen.screen

@@ -6,6 +6,7 @@ from playwright.async_api import expect
 
 from pghalab.lab.host.paths import lab_folder
 from pghalab.presenter.playlist import create_playlist
+from pghalab.presenter.position import STOPS
 from pghalab.presenter.screens.notes import NotesApp
 from tests.bench.console import open_console
 from tests.recorders.drawing import open_browser, shrink, to_png
@@ -28,12 +29,12 @@ SECONDS = 300.0
 async def continue_to(presentation, step, phase):
     """Continue a presentation until a step is in this phase; raises RecordingFailed if it ends before."""
     async with asyncio.timeout(SECONDS):
-        while (presentation.step.id, presentation.phase) != (step, phase):
-            if presentation.phase in ("stopped", "over"):
-                raise RecordingFailed(f"The presentation has not reached {step}. {presentation.stop_reason}")
+        while (presentation.position.step.id, presentation.position.phase) != (step, phase):
+            if presentation.position.phase in (*STOPS, "ended"):
+                raise RecordingFailed(f"The presentation has not reached {step}. {presentation.position.problem}")
             # Earlier pictures have begun the lesson, so the presentation offers to go back. Their shop can stay open.
             presentation.confirmations.answer(False)
-            presentation.next()
+            presentation.press("next")
             await asyncio.sleep(0.2)
 
 
@@ -78,10 +79,10 @@ async def take_presentation(lab):
         app.present(playlist, start=playlist.steps[0])
         await until(lambda: app.presentation is not None)
         presentation = app.presentation
-        await continue_to(presentation, "first-estimate", "say")
+        await continue_to(presentation, "first-estimate", "text")
         url, *_ = await app.page_process.start("127.0.0.1")
         pages = [await send_estimate(browser, url, estimate) for estimate in ESTIMATES]
-        await until(lambda: len(presentation.estimates.get("first-estimate", ())) == len(ESTIMATES))
+        await until(lambda: len(presentation.status.estimates_by_step.get("first-estimate", ())) == len(ESTIMATES))
         await continue_to(presentation, "first-kill", "running")
         state = app.session.state
         await until(
@@ -89,9 +90,9 @@ async def take_presentation(lab):
         )
         await see(app, "expires in", "key was still valid", seconds=MAX_WAIT_SECONDS)
         projector = export_screen(app, lab, "pghalab demo")
-        notes = await take_notes(lab, presentation.step.title)
-        await continue_to(presentation, "first-measure", "seen")
+        notes = await take_notes(lab, presentation.position.step.title)
+        await continue_to(presentation, "first-measure", "result")
         phone = await take_page(pages[0])
         await app.page_process.stop()
-        await continue_to(presentation, "first-onward", "say")
+        await continue_to(presentation, "first-onward", "text")
     return {"projector.png": await to_png(projector), "notes.png": await to_png(notes), "phone.png": shrink(phone)}

@@ -84,17 +84,17 @@ async def test_recorded_figures_are_not_the_learners():
 async def test_instructor_presents_a_lesson():
     async with open_console() as (app, pilot):
         app.present(Playlist(app.state.course, (LESSON,)), TypingSpeed(instant=True))
-        await until(pilot, lambda: app.presentation is not None and app.presentation.phase == "say")
+        await until(pilot, lambda: app.presentation is not None and app.presentation.position.phase == "text")
         presentation = app.presentation
 
         def is_busy():
-            return presentation.phase in ("typing", "running", "moving")
+            return presentation.position.phase in ("typing", "running", "preparing")
 
         for step in LESSON.steps:
-            await press_until(pilot, "pagedown", lambda step=step: presentation.step.id == step.id, is_busy)
+            await press_until(pilot, "pagedown", lambda step=step: presentation.position.step.id == step.id, is_busy)
             await until(pilot, lambda step=step: step.title in text(app))
-        await press_until(pilot, "pagedown", lambda: presentation.phase == "over", is_busy)
+        await press_until(pilot, "pagedown", lambda: presentation.position.phase == "ended", is_busy)
         await until(pilot, lambda: "Thank you" in text(app))
-        typed = [command.step for command in presentation.player.commands]
+        typed = [command.step for command in presentation.player.status.commands]
         assert list(dict.fromkeys(typed)) == [step.id for step in LESSON.steps if step.kind.acts]
         assert {app.state.steps[step.id] for step in LESSON.steps} == {"done"}

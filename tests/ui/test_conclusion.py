@@ -128,7 +128,7 @@ async def test_lesson_without_rule_and_link_has_no_frame(create_experiment_conso
 async def test_projector_shows_vote_experiment_answer_conclusion_and_rules(create_experiment_console, size):
     async with presentation(create_experiment_console(), size) as tester:
         for _ in ("rehearsal", "talk"):
-            await tester.wait_for("say", "own/predict")
+            await tester.wait_for("text", "own/predict")
             tester.show.session.bus.publish(VotesCounted("own/predict", (7, 2)))
             await tester.press("pagedown")
             await tester.wait_for_text(NOTED, "█ 7")
@@ -137,7 +137,7 @@ async def test_projector_shows_vote_experiment_answer_conclusion_and_rules(creat
             await tester.wait_for("ready", "own/measure")
             await tester.press("pagedown")
             await tester.wait_for_text("How long will it take?", "7 × A moment.", "✓   2 × Half a minute.", ANSWER)
-            while tester.show.step.id == "own/measure":
+            while tester.show.position.step.id == "own/measure":
                 await tester.press("pagedown")
             await tester.until(lambda: has_whole_frame(tester.text) and FIGURE in tester.text)
             await tester.press("pagedown")
@@ -175,14 +175,14 @@ async def test_rules_of_many_lessons_have_pages_that_fit(create_experiment_conso
         lesson = f"---\nid: l{number}\ntitle: Lesson {number}\nremember: {rule}\n---\n## Read\n\nText.\n"
         (console.lessons / f"{number:02}-l.md").write_text(lesson)
     async with presentation(console, SMALL) as tester:
-        await tester.wait_for("say")
-        while tester.show.phase != "recap":
-            tester.show.skip()
-        pages = len(tester.show.recap)
+        await tester.wait_for("text")
+        while tester.show.position.phase != "recap":
+            tester.show.press("skip")
+        pages = len(tester.show.slide.recap)
         seen = ""
         for page in range(1, pages + 1):
             await tester.wait_for_text(f"What to remember · {page} of {pages}")
-            assert tester.screen.page.pages == 1
+            assert tester.screen.projector.page.pages == 1
             seen += " ".join(tester.text.split())
             await tester.press("pagedown")
         assert [rule for rule in rules if rule not in seen] == []
@@ -193,4 +193,4 @@ async def test_rules_of_many_lessons_have_pages_that_fit(create_experiment_conso
 async def test_automatic_presentation_passes_the_rules(create_experiment_console, loop):
     async with presentation(create_experiment_console(), SMALL, TypingSpeed(speed=8.0), auto=True, loop=loop) as tester:
         await tester.wait_for("recap")
-        await tester.wait_for("say" if loop else "over")
+        await tester.wait_for("text" if loop else "ended")

@@ -5,7 +5,6 @@ import json
 from pghalab.presenter.audience.entries import RECAP
 from pghalab.presenter.audience.feed import PageFeed
 from pghalab.presenter.audience.page_state import AudiencePageState
-from pghalab.presenter.status import build_status
 from tests.support.fake_lab.experiment_lesson import ANSWER, NOTED, RULE, URL
 from tests.support.ui.presentation import presentation
 
@@ -22,28 +21,28 @@ def read_stream(feed):
 async def test_page_gets_the_answer_with_the_experiment(create_experiment_console):
     async with presentation(create_experiment_console()) as tester:
         feed = PageFeed(tester.show.session)
-        feed.presentation = tester.show
-        await tester.wait_for("say", "own/predict")
-        assert build_status(tester.show).does.startswith("close the vote")
+        feed.follow(tester.show.status)
+        await tester.wait_for("text", "own/predict")
+        assert tester.show.notes.does.startswith("close the vote")
         await tester.press("pagedown")
-        await tester.wait_for("seen")
+        await tester.wait_for("result")
         assert json.dumps(NOTED) in read_stream(feed)
-        assert not build_status(tester.show).question.revealed
+        assert not tester.show.notes.question.revealed
         await tester.press("pagedown")
         await tester.wait_for("ready", "own/measure")
         assert ANSWER not in read_stream(feed) and feed._entries["own/predict"].question.right is None
         await tester.press("pagedown")
-        await tester.wait_for("seen", "own/measure")
+        await tester.wait_for("result", "own/measure")
         assert RULE not in read_stream(feed)
         (prediction,) = feed._entries["own/measure"].predictions
         assert (prediction.question.right, prediction.explanation) == (1, ANSWER)
         assert feed._entries["own/predict"].question.right == 1
         await tester.press("pagedown")
-        await tester.wait_for("say", "own/crash-at-work")
+        await tester.wait_for("text", "own/crash-at-work")
         assert all(text in read_stream(feed) for text in (RULE, URL, "27.2 s outage"))
         await tester.press("pagedown")
         await tester.wait_for("recap")
         feed.update()
         assert feed._status.current == RECAP and RULE in feed._entries[RECAP].text
-        status = build_status(tester.show)
+        status = tester.show.notes
         assert (status.title, status.notes) == ("What to remember", f"A crash: {RULE}")

@@ -1,14 +1,14 @@
 """Every diagram of the built-in course is whole and aligned in the console and on the projector."""
 
 import asyncio
+from dataclasses import replace
 
 import pytest
 
 from pghalab.course.diagrams import MAX_COLUMNS, MAX_ROWS, find_diagrams
 from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.course.templating import LabNames
-from pghalab.presenter.history import PresentationHistory
-from pghalab.presenter.page_capture import capture_page
+from pghalab.presenter.position import Page
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from pghalab.session.steps.step_watcher import StepWatcher
 from pghalab.widgets.lesson.compact_text import CompactText
@@ -72,19 +72,18 @@ async def scroll_to_diagram(pilot, rows):
 
 async def turn_to_diagram(tester, step, phase, rows):
     """Turn the pages of a step on the projector until one has the whole diagram."""
-    screen = tester.screen
+    projector = tester.screen.projector
     # As an earlier page, the step is shown without being run.
-    history = tester.show.history = PresentationHistory()
-    history.at(step, phase)
-    history.store_capture(capture_page(tester.show, step))
-    history.back = 0
-    screen.draw()
+    page = Page(0, step, phase)
+    tester.show.position = replace(tester.show.position, pages=(page,), earlier=page)
+    tester.show.tick()
+    projector.draw()
 
     def is_shown():
         if shows_diagram(tester.text, rows):
             return True
-        if screen.page.drawn == screen._page_key and not screen.next_page():
-            screen.page.turn(-screen.page.pages)
+        if projector._is_drawn(tester.show.slide) and not projector.next_page():
+            projector.page.turn(-projector.page.pages)
         return False
 
     await tester.until(is_shown)
@@ -106,7 +105,7 @@ async def test_diagrams_of_the_course_are_whole_at_80x24(folder, prefix):
         # At the start of a lesson, the finished steps would cause the offer to go back.
         tester = await present(console, pilot, start=console.app.session.state.course.steps[1])
         for place in places:
-            phase = "seen" if place.is_after else "say"
+            phase = "result" if place.is_after else "text"
             await turn_to_diagram(tester, place.step, phase, adapt(place.diagram, prefix))
 
 
@@ -138,9 +137,9 @@ async def test_projector_shows_a_diagram_whole_or_not_at_all(folder, tmp_path, s
     async with console.app.run_test(size=size) as pilot:
         tester = await present(console, pilot)
         await tester.wait_for_text("Paragraph 0.", "leader key")
-        await tester.until(lambda: tester.screen.page.pages > 1 and "row 0" not in tester.text)
+        await tester.until(lambda: tester.screen.projector.page.pages > 1 and "row 0" not in tester.text)
         pages = [tester.text]
-        while tester.screen.next_page():
+        while tester.screen.projector.next_page():
             await pilot.pause()
             pages.append(tester.text)
     assert any(shows_diagram(page, LARGEST) for page in pages)

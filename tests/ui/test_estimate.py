@@ -157,6 +157,6 @@ async def test_projector_shows_the_estimates_of_the_audience(console, folder, tm
         await tester.press("pagedown")
         await tester.wait_for("ready", "one-crash")
         await tester.press("pagedown")
-        await tester.wait_for("seen")
+        await tester.wait_for("result")
         await tester.wait_for_text(*draw_number("703", 2), "Only pgha1 had them.")
         await tester.wait_for_text("Your estimates: 0 rows  100 rows ×2   703 rows   5000 rows")

@@ -123,7 +123,7 @@ def test_audience_sees_a_command(console, snap_compare, monkeypatch):
         tester = await present(console, pilot)
         await tester.type_command()
         await tester.press("pagedown")
-        await tester.wait_for("seen")
+        await tester.wait_for("result")
         await tester.wait_for_text("1 of 1 passed")
         console.feed(views.etcd())
         await tester.wait_for_text("IS LEADER")

@@ -10,7 +10,7 @@ from pghalab.app import PghalabApp
 from pghalab.classroom.screens.participant import ParticipantApp
 from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.presenter import play_process
-from pghalab.presenter.presentation import AWAY
+from pghalab.presenter.warnings import AWAY
 from pghalab.screens.next_app import OpenPlayground
 from pghalab.suggested_commands import NIGHT_LAB
 from tests.support.ui.console import Console, opened, until
@@ -67,15 +67,15 @@ async def test_presentation_stays_at_its_page(console, monkeypatch):
     replace_child(monkeypatch, WAITS_FOR_THE_END)
     async with console.app.run_test() as pilot:
         tester = await present(console, pilot)
-        await tester.wait_for("say")
-        step = tester.show.step
+        await tester.wait_for("text")
+        step = tester.show.position.step
         await pilot.press("i")
-        await tester.until(lambda: AWAY in tester.show.warnings)
-        assert tester.show.is_suspended
-        console.app.notes_server._run_command({"do": "skip"})
+        await tester.until(lambda: AWAY in tester.show.notes.warnings)
+        assert tester.show.switches.stop_time
+        console.app.notes_server._press({"do": "skip"})
         await console.app.play_process.stop()
-        await tester.until(lambda: not tester.show.is_suspended)
-        assert tester.show.step is step
+        await tester.until(lambda: not tester.show.switches.stop_time)
+        assert tester.show.position.step is step
         assert not tester.show.notices.current
 
 
@@ -87,5 +87,5 @@ async def test_error_is_only_in_the_notes(console, monkeypatch, code, message):
     async with console.app.run_test() as pilot:
         tester = await present(console, pilot)
         await pilot.press("i")
-        await tester.until(lambda: message in "".join(tester.show.warnings))
+        await tester.until(lambda: message in "".join(tester.show.notes.warnings))
         assert message not in tester.text

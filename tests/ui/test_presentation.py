@@ -49,27 +49,27 @@ START = "nohup etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-st
 
 async def test_keys_of_a_remote_are_enough(console):
     async with presentation(console, (80, 24)) as tester:
-        await tester.wait_for("say", "first-read")
+        await tester.wait_for("text", "first-read")
         await tester.wait_for_text("First things", "What is read")
         assert tester.text.splitlines()[-1].startswith(" First things · 1/3")
         assert "First things · 1 of 2" in tester.text and "1  First things" not in tester.text
         await tester.type_command()
         await tester.wait_for_text("etcd runs as a background process", START[:46])
         await tester.press("b")
-        assert tester.show.black and not tester.text.strip()
+        assert tester.show.switches.black and not tester.text.strip()
         await tester.press("b", "pageup")
         await tester.wait_for_text("Five members of etcd are started.")
         await tester.press("escape")
         await tester.wait_for_text(START[:46])
         await tester.press("pagedown")
-        await tester.wait_for("seen")
+        await tester.wait_for("result")
         await tester.wait_for_text("started", "1 of 1 pass", "etcd is running")
         (entered,) = tester.shell.entered
         assert entered.replace("\\\n", "") == START and console.runner.ran == []
         # The start button of a remote, which sends F5 and then Escape, runs nothing.
         await tester.press("f5", "escape", "f5")
         await tester.until(lambda: console.app.screen is tester.screen)
-        assert tester.show.phase == "seen"
+        assert tester.show.position.phase == "result"
         await tester.wait_for_text("The process goes on after the command has ended.")
         # One key never ends the presentation.
         for keys in (["pagedown"], ["pageup", "pagedown"], ["escape"]):
@@ -98,7 +98,7 @@ async def test_audience_sees_neither_problems_nor_private_data(console, monkeypa
         await tester.press("right")
         await tester.wait_for_text("•••", " on ")
         console.app.notify("/home/ada-lovelace cannot be written", severity="error", markup=False)
-        await tester.wait_for("stopped")
+        await tester.wait_for("failed")
         await tester.wait_for_text("◇")
         assert (
             tester.screen.query_one("#strip").styles.background != tester.screen.query_one("#title").styles.background
@@ -108,8 +108,8 @@ async def test_audience_sees_neither_problems_nor_private_data(console, monkeypa
         for text in (PASSWORD, PASSWORD[:8], PASSWORD[-8:], "ada-lovelace", "analytical-engine", "notrunning", "✗"):
             assert text not in flat
         assert not console.app._notifications
-        assert "/home/ada-lovelace cannot be written" in tester.show.warnings
-        assert any("etcd is not running" in warning for warning in tester.show.warnings)
+        assert "/home/ada-lovelace cannot be written" in tester.show.notes.warnings
+        assert any("etcd is not running" in warning for warning in tester.show.notes.warnings)
         await tester.press("w")
         await tester.wait_for_text("etcd is not running")
 
@@ -123,7 +123,7 @@ async def test_refused_command_is_not_shown(console, monkeypatch):
         await tester.wait_for_text("etcd --config-file")
         monkeypatch.setattr(console.runner, "find_refusal", refuse)
         await tester.press("pagedown")
-        await tester.wait_for("stopped")
+        await tester.wait_for("refused")
         await tester.until(lambda: "etcd --config-file" not in tester.text)
         monkeypatch.undo()
 
@@ -136,10 +136,10 @@ async def test_shell_is_awaited_while_its_node_is_connected(console, monkeypatch
         await tester.skip_to("second-start")
         await tester.press("space")
         await tester.wait_for_text("◐ Waiting for a prompt on pgha1 · ")
-        assert tester.show.phase == "typing"
+        assert tester.show.position.phase == "typing"
         node.shells[-1].end(0)
-        await tester.wait_for("stopped")
-        assert "the shell has ended" in tester.show.warnings[0]
+        await tester.wait_for("refused")
+        assert "the shell has ended" in tester.show.notes.warnings[0]
 
 
 async def test_presenter_types_in_a_shell_of_their_own(console):
@@ -152,10 +152,12 @@ async def test_presenter_types_in_a_shell_of_their_own(console):
         await tester.until(lambda: isinstance(console.app.focused, TerminalView) and tester.shell is not demonstrated)
         await tester.press("l", "s", "b", "space", "pagedown")
         await tester.until(lambda: tester.shell.typed.startswith(b"lsb "))
-        assert tester.show.own_shell and not tester.show.black and tester.show.phase == "typing"
+        assert (
+            tester.show.switches.own_shell and not tester.show.switches.black and tester.show.position.phase == "typing"
+        )
         assert "] leaves the shell" in tester.text.splitlines()[-1]
         await tester.press("ctrl+right_square_bracket")
-        await tester.until(lambda: not tester.show.own_shell and console.app.focused is None)
+        await tester.until(lambda: not tester.show.switches.own_shell and console.app.focused is None)
         await tester.press("right")
         await tester.wait_for("ready")
         assert demonstrated.line.decode() == START
@@ -164,7 +166,7 @@ async def test_presenter_types_in_a_shell_of_their_own(console):
         await tester.press("enter")
         await tester.until(lambda: console.app.session.state.steps["second-start"] == "done")
         await tester.press("f12")
-        await tester.wait_for("seen")
+        await tester.wait_for("result")
 
 
 async def test_text_for_a_shell_that_is_still_opening_runs_no_step(console, monkeypatch):
@@ -173,11 +175,15 @@ async def test_text_for_a_shell_that_is_still_opening_runs_no_step(console, monk
 
     async with presentation(console) as tester:
         await tester.type_command()
-        monkeypatch.setattr(tester.screen.shells, "open", never_open)
+        monkeypatch.setattr(tester.screen.projector.shell, "open", never_open)
         await tester.press("s")
-        await tester.until(lambda: tester.show.own_shell)
+        await tester.until(lambda: tester.show.switches.own_shell)
         await tester.press(*"pmSR")
-        assert (tester.show.step.id, tester.show.phase, tester.show.paused) == ("second-start", "ready", False)
+        assert (tester.show.position.step.id, tester.show.position.phase, tester.show.switches.paused) == (
+            "second-start",
+            "ready",
+            False,
+        )
 
 
 async def test_any_key_types_the_next_character(console):
@@ -187,7 +193,7 @@ async def test_any_key_types_the_next_character(console):
         await tester.until(lambda: tester.show.player.is_typing)
         await tester.press(*"absqS w")
         await tester.until(lambda: tester.shell.typed.endswith(b"nohup e"))
-        assert tester.show.phase == "typing" and not tester.show.black
+        assert tester.show.position.phase == "typing" and not tester.show.switches.black
         await tester.press("pagedown")
         await tester.wait_for("ready")
         assert tester.shell.line.decode() == START
@@ -195,7 +201,7 @@ async def test_any_key_types_the_next_character(console):
 
 async def test_keys_for_panes_lessons_and_questions(console):
     async with presentation(console, (80, 24)) as tester:
-        await tester.wait_for("say")
+        await tester.wait_for("text")
         await tester.press("L", "D", "T", "B", "exclamation_mark", "ctrl+p", "tab", "H")
         assert console.app.screen is tester.screen and console.app.focused is None, "keys of the console are disabled"
         await tester.press("c")
@@ -214,7 +220,7 @@ async def test_keys_for_panes_lessons_and_questions(console):
         await tester.skip_to("first-question")
         await tester.wait_for_text("How many members survive two failures?", "a  three", "c  four")
         console.app.session.bus.publish(VotesCounted("first-question", (1, 3, 0)))
-        await tester.until(lambda: tester.show.votes == (1, 3, 0))
+        await tester.until(lambda: tester.show.notes.question.votes == (1, 3, 0))
         assert "█" not in tester.text and "Five members have" not in tester.text, "votes would influence the others"
         await tester.press("right")
         await tester.wait_for_text(
@@ -223,7 +229,7 @@ async def test_keys_for_panes_lessons_and_questions(console):
         await tester.press("j")
         await tester.until(lambda: isinstance(console.app.screen, Choose))
         await tester.press("down", "enter")
-        await tester.wait_for("say", "second-start")
+        await tester.wait_for("text", "second-start")
 
 
 @pytest.mark.parametrize(("size", "beside"), [((120, 40), False), ((200, 50), True)])
@@ -233,11 +239,11 @@ async def test_named_pane_is_shown_with_its_step(console, size, beside):
         await tester.wait_for_text(START[:46], "[5] etcd", "members 5, majority 3")
         assert "[6] Patroni" not in tester.text and "hidden" not in tester.text
         pane = tester.screen.query_one("#etcd").region
-        shells = tester.screen.shells.region
+        shells = tester.screen.projector.shell.region
         assert pane.x >= shells.right if beside else pane.y >= shells.bottom
         assert shells.width >= 80 and shells.height >= 3, "room for the command"
         await tester.press("right")
-        await tester.wait_for("seen")
+        await tester.wait_for("result")
         await tester.wait_for_text("The process goes on after the command has ended.", "[5] etcd")
         # The keys for panes still fill the screen.
         await tester.press("6")
@@ -260,7 +266,7 @@ async def test_explanation_keeps_the_output(console, monkeypatch):
     async with presentation(console) as tester:
         await tester.type_command()
         await tester.press("right")
-        await tester.wait_for("seen")
+        await tester.wait_for("result")
         await tester.press("right")
         await tester.wait_for_text("The process goes on", *(f"line {number} of" for number in range(1, 13)))
         await tester.pilot.resize_terminal(80, 22)
@@ -327,12 +333,12 @@ async def test_audience_reads_why_the_cluster_is_repaired(console, monkeypatch):
 @pytest.mark.parametrize(("size", "box"), [((80, 24), 23), ((120, 34), 32)])
 async def test_failure_has_a_large_map_with_its_command_and_goal(shop, size, box):
     async with presentation(shop, size) as tester:
-        await tester.wait_for("say")
+        await tester.wait_for("text")
         await tester.press("right")
         await tester.wait_for("ready", "kill")
         await tester.wait_for_text("Kill it", "Watch the map.", "│ pgha1 ", "start haproxy", "○ Another server leads")
         await tester.press("right")
-        await tester.wait_for("seen")
+        await tester.wait_for("result")
         line = tester.screen.query_one("#cluster")
         assert not line.has_class("-alarm")
         shop.feed(views.nodes(), views.etcd(), views.patroni(), views.writes(1))
@@ -346,10 +352,10 @@ async def test_failure_has_a_large_map_with_its_command_and_goal(shop, size, box
 
 async def test_failed_setup_step_is_readable_on_the_next_page(shop):
     async with presentation(shop, (80, 24)) as tester:
-        await tester.wait_for("say")
+        await tester.wait_for("text")
         shop.lab.nodes["pgha4"].script = lambda *_: [Output("stderr", "no room\n"), CommandResult("exited", 1, 0.1)]
         await tester.press("right")
-        await tester.wait_for("stopped")
+        await tester.wait_for("failed")
         await tester.wait_for_text("Kill it", "◇ Open the shop: not done", "no room")
 
 
@@ -379,7 +385,7 @@ async def test_recorded_run_is_marked(console, tmp_path, monkeypatch):
         await tester.press("r")
         await tester.wait_for_text("RECORDED 2023-11-14", "PostgreSQL 17.5", "of another day", START[:46])
         tester.shell.finish()
-        await tester.wait_for("seen")
+        await tester.wait_for("result")
         await tester.wait_for_text("started", "1 of 1 pass")
         assert "RECORDED" not in tester.text and "of another day" not in tester.text
 
@@ -390,7 +396,7 @@ async def test_automatic_presentation_closes_its_console(console):
     settings.write_text('[demo]\nspeed = 2\nbackground = "light"\n')
     async with presentation(console, auto=True, alone=True) as tester:
         assert console.app.theme == "pghalab-room-light" and console.app.presenter_settings.typing_speed.speed == 2.0
-        await tester.wait_for("over")
+        await tester.wait_for("ended")
         await tester.wait_for_text("Thank you", "Jorge Torralba")
         await tester.press("pagedown", "pagedown")
         await tester.wait_for_text("Thank you")
@@ -409,8 +415,8 @@ async def test_lesson_is_presented_from_the_current_step(console, monkeypatch):
         await pilot.press("v")
         await until(pilot, lambda: isinstance(console.app.screen, PresentationScreen))
         screen = console.app.screen
-        await until(pilot, lambda: screen.presentation.phase == "say")
-        assert screen.presentation.step.id == "second-edit"
+        await until(pilot, lambda: screen.presentation.position.phase == "text")
+        assert screen.presentation.position.step.id == "second-edit"
         await pilot.press("S", "escape")
         await until(pilot, lambda: isinstance(console.app.screen, Confirm))
         await pilot.press("y")
@@ -425,28 +431,31 @@ async def test_presentation_follows_the_size(console):
         await tester.skip_to("first-table")
         page = tester.screen.query_one(AudiencePage)
         await tester.pilot.resize_terminal(80, 16)
-        await tester.until(lambda: page.max_scroll_y > 0 and tester.screen.pages > 1)
+        await tester.until(lambda: page.max_scroll_y > 0 and tester.screen.projector.pages > 1)
         await tester.press("right")
         await tester.until(lambda: page.scroll_y > 0)
-        assert tester.show.step.id == "first-table", "a long page is read a screenful at a time"
+        assert tester.show.position.step.id == "first-table", "a long page is read a screenful at a time"
         await tester.type_command()
         for size in ((30, 8), (10, 3), (120, 40)):
             await tester.pilot.resize_terminal(*size)
             await tester.until(partial(lambda columns: tester.shell.sizes[-1][0] <= columns, size[0]))
-            small = any(f"has {size[0]}x{size[1]}" in warning for warning in tester.show.warnings)
+            small = any(f"has {size[0]}x{size[1]}" in warning for warning in tester.show.notes.warnings)
             assert small == (size != (120, 40)), "the warning ends with the problem"
         await tester.wait_for_text(START[:46])
         await tester.press("right")
-        await tester.wait_for("seen")
+        await tester.wait_for("result")
 
 
 async def test_key_does_not_skip_a_page_that_is_not_drawn_yet(console):
     async with presentation(console, tempo=TypingSpeed()) as tester:
         await tester.wait_for_text("What is read")
-        tester.show.next()
-        following = tester.show.step
-        tester.show.next()
-        assert (tester.show.step, tester.show.phase) == (following, "say") and following.id != "first-read"
+        tester.show.press("next")
+        following = tester.show.position.step
+        tester.show.press("next")
+        assert (tester.show.position.step, tester.show.position.phase) == (
+            following,
+            "text",
+        ) and following.id != "first-read"
 
 
 async def test_list_of_lessons_opens_on_the_current_one(console):
@@ -483,7 +492,7 @@ async def test_preparation_shows_its_last_line_until_it_is_stopped(console, monk
         await tester.until(lambda: re.search(r"· [1-9]\d* s · Waiting for the cluster: it has no leader", tester.text))
         await tester.press("S")
         await tester.wait_for_text("The cluster is not ready yet.")
-        assert "Preparing" not in tester.text and "Press L" not in " ".join(tester.show.warnings)
+        assert "Preparing" not in tester.text and "Press L" not in " ".join(tester.show.notes.warnings)
 
 
 async def test_first_command_shows_the_snapshot_that_it_waits_for(console, monkeypatch):
@@ -556,7 +565,7 @@ async def test_title_page_has_the_lessons_the_credit_and_the_address(console, si
 
 async def test_remote_answers_a_question_with_two_keys(console):
     async with presentation(console, (80, 24)) as tester:
-        await tester.wait_for("say")
+        await tester.wait_for("text")
         answers = []
         for keys in (["pagedown"], ["pageup", "pagedown"], ["pageup", "pageup"], []):
             tester.show.confirmations.ask(Confirmation("Go back to that start?", "Go back"), answers.append)
@@ -565,7 +574,7 @@ async def test_remote_answers_a_question_with_two_keys(console):
             if not keys:
                 tester.show.confirmations.press("next")
             await tester.until(lambda: console.app.screen is tester.screen and not tester.show.confirmations.current)
-        assert answers == [False, False, True, False] and tester.show.step.id == "first-read"
+        assert answers == [False, False, True, False] and tester.show.position.step.id == "first-read"
 
 
 def record_map_heights(screen, monkeypatch):
@@ -591,17 +600,17 @@ async def test_map_keeps_its_place_during_a_failure_and_on_earlier_pages(shop, t
         return [(row, line.index("╭")) for row, line in enumerate(tester.text.splitlines()) if "╭" in line]
 
     async with presentation(shop, size) as tester:
-        await tester.wait_for("say")
+        await tester.wait_for("text")
         await tester.press("right")
         await tester.wait_for("ready", "kill")
         await tester.wait_for_text("Watch the map.", "│ pgha1 ")
         await tester.pilot.pause()
         before = find_frames()
         # As after a long question.
-        tester.screen.page.preferred_rows = tester.screen.page.least_rows = size[1]
+        tester.screen.projector.page.preferred_rows = tester.screen.projector.page.least_rows = size[1]
         heights = record_map_heights(tester.screen, monkeypatch)
         await tester.press("right")
-        await tester.wait_for("seen")
+        await tester.wait_for("result")
         shop.feed(views.patroni(leader="pgha2"), views.writes(1), views.event("pgha1 has lost the key", good=False))
         await tester.wait_for_text("✓ Another server leads", "cannot write")
         await tester.until(lambda: find_frames() == before)
@@ -618,12 +627,12 @@ async def test_each_output_is_below_its_command(shop, tmp_path, monkeypatch):
     obeys = BashTerminal.obeys
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: obeys(line) or f"{line[5:].upper()}\n"))
     async with presentation(shop, (80, 24)) as tester:
-        await tester.wait_for("say")
+        await tester.wait_for("text")
         await tester.press("right")
         await tester.wait_for("ready", "kill")
         await tester.press("right")
         await tester.wait_for_text("✓ Another server leads")
-        await tester.until(lambda: tester.screen.content == "result" and "it is gone" in tester.text)
+        await tester.until(lambda: tester.show.slide.content == "result" and "it is gone" in tester.text)
         lines = [line.split("$ ")[-1].strip() for line in tester.text.splitlines()]
         start = lines.index("echo one")
         assert lines[start : start + 6] == ["echo one", "ONE", "echo two", "TWO", "start haproxy", "it is gone"]
@@ -632,7 +641,7 @@ async def test_each_output_is_below_its_command(shop, tmp_path, monkeypatch):
 async def test_command_that_did_not_run_is_marked(shop):
     shop.lab.nodes["pgha2"].processes["haproxy"] = "postgres"
     async with presentation(shop, (80, 24)) as tester:
-        await tester.wait_for("say")
+        await tester.wait_for("text")
         await tester.press("right")
         await tester.wait_for_text("Not run, because its goal was already reached.", "start haproxy")
         await tester.press("a")

@@ -12,10 +12,12 @@ from pghalab.lab.host import json_lines
 from pghalab.lab.host.paths import user_settings_file
 from pghalab.presenter.confirmation import Confirmation
 from pghalab.presenter.findings import FindingStatus
-from pghalab.presenter.notes_server import REMOTE_COMMANDS, NotesUpdate
+from pghalab.presenter.notes import CheckStatus, QuestionStatus, SlotStatus
+from pghalab.presenter.notes_server import NotesUpdate
 from pghalab.presenter.screens import notes
 from pghalab.presenter.screens.notes import NO_PRESENTATION, NotesApp
-from pghalab.presenter.status import CheckStatus, CommandStatus, QuestionStatus, SlotStatus
+from pghalab.presenter.status import CommandStatus
+from pghalab.presenter.switches import KEYS
 from pghalab.presenter.time_slot import Omission
 from pghalab.presenter.waits import WaitStatus
 from tests.support.session.notes_host import notes_host
@@ -66,19 +68,19 @@ async def test_notes_show_the_step_and_control_the_presentation(folder):
             "back": ("left", "pageup"),
             "pause": ("p",),
             "again": ("x",),
-            "mend": ("m",),
+            "repair": ("m",),
             "skip": ("S",),
-            "darken": ("b", "full_stop"),
-            "panes": ("c",),
+            "black": ("b", "full_stop"),
+            "cluster": ("c",),
             "faster": ("plus",),
             "slower": ("minus",),
             "recorded": ("r",),
             "restart": ("R",),
         }
-        assert set(keys) == set(REMOTE_COMMANDS)
+        assert set(keys) == set(KEYS)
         for pressed in keys.values():
             await pilot.press(*pressed)
-        orders = [REMOTE_COMMANDS[order] for order, pressed in keys.items() for _ in pressed]
+        orders = [order for order, pressed in keys.items() for _ in pressed]
         await until(pilot, lambda: len(host.presentation.done) == len(orders))
         assert host.presentation.done == orders
         long = replace(STATUS, notes="\n\n".join(f"Say: {number}" for number in range(40)))
@@ -198,7 +200,7 @@ async def test_small_terminal_shows_the_wait_its_key_and_the_lesson_to_leave_out
 
 
 def test_unusual_states_are_beside_the_clock():
-    odd = replace(STATUS, phase="stopped", looking="x", paused=True, black=True, own_shell=True, auto=True, speed=1.25)
+    odd = replace(STATUS, phase="failed", looking="x", paused=True, black=True, own_shell=True, auto=True, speed=1.25)
     said = "  ".join(one.plain for one in notes.render_indicators(odd))
     assert said == ("STOPPED  ◂ showing an earlier step  ‖ paused  ■ black screen  your own shell  ▸ automatic  1.2×")
     assert [one.plain for one in notes.render_indicators(STATUS)] == ["the command has not run yet"]
@@ -222,7 +224,7 @@ async def test_notes_that_close_ignore_their_console(folder):
     async with reading(folder) as (app, _):
         screen = app.screen
         await app._shutdown()
-        screen._receive(NotesUpdate("away", STATUS))
+        screen._receive(NotesUpdate("offline", STATUS))
 
 
 async def test_notes_show_the_finding_the_detour_and_the_open_question(folder):
@@ -238,8 +240,3 @@ async def test_notes_show_the_finding_the_detour_and_the_open_question(folder):
         await until(pilot, lambda: "Doctor: The cluster is paused.\n  Run patronictl resume\n  m repairs" in shown(app))
         for words in (status.readiness, "returns to lesson 15, step 6", "Go back to that start?", "twice: Go back"):
             assert words in shown(app)
-        answers = []
-        host.presentation.confirmations.ask(status.confirmation, answers.append)
-        await pilot.press("S", "pageup", "pageup")
-        await until(pilot, lambda: answers == [True])
-        assert host.presentation.done == [], "no key reaches the presentation behind the question"

@@ -40,7 +40,7 @@ async def test_map_has_its_boxes_while_the_cluster_changes(crash, size):
 
 async def test_view_of_the_whole_cluster_has_the_boxes_and_both_tables(crash):
     async with presentation(crash, (100, 28)) as tester:
-        await tester.wait_for("say")
+        await tester.wait_for("text")
         await tester.press("c")
         await tester.wait_for_text("╭", "[6] Patroni", "pgha5:2379")
 
@@ -55,7 +55,7 @@ async def test_countdown_is_in_the_bottom_line_without_a_map(crash):
 @pytest.mark.parametrize("size", SIZES[:2], ids=str)
 async def test_one_key_shows_the_figures_with_the_guesses(crash, size):
     async with presentation(crash, size) as tester:
-        await tester.wait_for("say", "guess")
+        await tester.wait_for("text", "guess")
         tester.show.session.bus.publish(EstimatesReceived("guess", (5.0, 60.0)))
         await tester.skip_to("predict")
         tester.show.session.bus.publish(VotesCounted("predict", (7, 2)))
@@ -85,8 +85,8 @@ async def test_going_back_shows_each_page_again(crash, tmp_path):
             for page in way[1:]:
                 await tester.press(key)
                 await tester.wait_for_text(*page)
-                await tester.until(lambda: tester.show.phase in ("ready", "seen"))
-        assert tester.show.history.page is None and "pull" not in crash.ran
+                await tester.until(lambda: tester.show.position.phase in ("ready", "result"))
+        assert tester.show.position.earlier is None and "pull" not in crash.ran
 
 
 async def test_wide_table_is_cut_while_its_command_runs_and_afterwards(crash, tmp_path, monkeypatch):
@@ -120,13 +120,13 @@ async def test_disruption_without_a_text_is_announced_before_it_runs(crash):
     async with presentation(crash) as tester:
         await kill_leader(tester)
         await tester.press("pagedown")
-        await tester.wait_for("seen", "measure")
+        await tester.wait_for("result", "measure")
         await tester.press("pagedown")
         await tester.wait_for("ready", "cable")
         await tester.wait_for_text("Pull the cable", "○ The leader is cut off", "╭")
         assert "pull" not in crash.ran
         await tester.press("pagedown")
-        await tester.wait_for("seen", "cable")
+        await tester.wait_for("result", "cable")
         await tester.press("pagedown")
         await tester.wait_for_text("How long will it take?", "The lease had to expire.", *draw_number("27.2", 2))
 
@@ -135,7 +135,7 @@ async def test_step_without_a_text_that_is_only_opened_shows_its_work_and_waits(
     async with presentation(crash) as tester:
         await tester.skip_to("cable")
         await tester.wait_for_text("○ The leader is cut off")
-        assert tester.show.phase == "say" and not crash.ran
+        assert tester.show.position.phase == "text" and not crash.ran
 
 
 async def test_exercise_shows_its_task_and_then_its_solution(crash):
@@ -156,7 +156,7 @@ async def test_console_knows_the_presentation_that_the_user_has_quit(crash, step
         await tester.skip_to(step or "repair")
         if not step:
             await tester.press("S")
-            await tester.wait_for("over")
+            await tester.wait_for("ended")
     assert [lesson.id for lesson in crash.app.unfinished_lessons] == lessons
 
 

@@ -30,8 +30,8 @@ from pghalab.play.shop import WriterMeasurement
 from pghalab.presenter.audience.address import Address
 from pghalab.presenter.audience.entries import PageEntry
 from pghalab.presenter.audience.feed import Estimates, PageStatus, Votes
+from pghalab.presenter.notes import PresenterNotes
 from pghalab.presenter.saved_positions import SavedPosition
-from pghalab.presenter.status import PresentationStatus
 from tests.support.paths import ROOT
 
 RELEASED_KEYS = ROOT / "tests/unit/data/released_json_keys.txt"
@@ -80,7 +80,7 @@ FORMATS = {
     "lock-holder": ProcessIdentity,
     "night-result": NightResult,
     "presentation-position": SavedPosition,
-    "presentation-status": PresentationStatus,
+    "presentation-status": PresenterNotes,
     "progress": Record,
     "recording-header": RecordingHeader,
     "recording-run": Run,

@@ -7,7 +7,7 @@ from textual.app import App
 
 from pghalab.classroom.status.reporter import StatusReporter
 from pghalab.course.progress.course_progress import lesson_state
-from pghalab.presenter.status import fit_bottom_line
+from pghalab.presenter.shown_cluster import fit_bottom_line
 from pghalab.session.home.home_menu import HomeMenu
 from pghalab.session.state import SessionState
 from pghalab.widgets.outline import Outline

@@ -25,7 +25,7 @@ from pghalab.course.progress.lesson_progress import list_required_commands
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.lab.host.json_lines import JsonLines
 from pghalab.lab.types import LabError
-from pghalab.presenter.status import cluster_line
+from pghalab.presenter.shown_cluster import cluster_line
 from pghalab.session.events import HintShown, NoticePosted, RunFinished, SessionEvent, StepAttempted, StepOpened
 from pghalab.text import clean
 
@@ -234,7 +234,7 @@ class StatusReporter:
         state = self._session.state
         course = state.course
         step_id = state.current_step
-        headline = cluster_line(self._session)
+        headline = cluster_line(self._session.state)
         is_known = state.lab_error is None and state.cluster.nodes.value is not None
         health: Health = judge_health(state.cluster) if is_known else "unknown"
         if not step_id:

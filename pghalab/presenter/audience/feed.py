@@ -7,9 +7,6 @@ server. The page has an entry for each step, with that step's content.
 cluster and the current step, `{"entry": …}` for each step that changed, and `{"handout": …}` with the lessons to offer.
 Secrets are removed before anything is sent. It may send `{"votes": …}`, `{"estimates": …}`, `{"viewers": NUMBER}`
 and `{"address": URL}`.
-
-A goal is the author's sentence that labels some checks of a step. A prediction is a question whose answer a later step
-reveals. Setup steps, the scripts that pghalab runs for the user, normally get a line of progress and no entry.
 """
 
 from __future__ import annotations
@@ -47,8 +44,10 @@ from pghalab.presenter.audience.entries import (
 from pghalab.presenter.audience.page_map import PageMap, build_map
 from pghalab.presenter.audience.redaction import AudienceRedactor, machine_names
 from pghalab.presenter.opening import build_title_page
-from pghalab.presenter.shown_cluster import hide_bootstrap_alarms
-from pghalab.presenter.status import LEFT_OUT, cannot_write, describe_setup_step, list_shown_goals
+from pghalab.presenter.position import has_result_page
+from pghalab.presenter.shown_cluster import cannot_write, hide_bootstrap_alarms
+from pghalab.presenter.slide import Slide
+from pghalab.presenter.status import LEFT_OUT, PresentationChanged, PresentationStatus
 from pghalab.session.events import (
     EstimatesReceived,
     QuestionHidden,
@@ -63,7 +62,6 @@ from pghalab.session.steps.predictions import describe_hidden_answer
 from pghalab.session.steps.step_command import StepCommand
 
 if TYPE_CHECKING:
-    from pghalab.presenter.presentation import Presentation
     from pghalab.session.session import Session
 
 NAME = "viewers"
@@ -115,9 +113,8 @@ class ConnectedServer:
 
     address: str = ""
     viewers: int = 0
-    votes: tuple[int, ...] = ()
-    """For each option of the open question."""
-    estimates: tuple[float, ...] = ()
+    votes_by_step: dict[str, tuple[int, ...]] = field(default_factory=dict)
+    estimates_by_step: dict[str, tuple[float, ...]] = field(default_factory=dict)
 
 
 class PageFeed:
@@ -127,7 +124,7 @@ class PageFeed:
         self._session = session
         self._state = session.state
         self._tasks = session.task_runner
-        self.presentation: Presentation | None = None
+        self._slide: Slide | None = None
         """The running presentation, if any. The web page reveals nothing that the projector has not shown."""
         self._servers: dict[JsonLines, ConnectedServer] = {}
         self._status: PageStatus | None = None
@@ -135,6 +132,7 @@ class PageFeed:
         self._entries: dict[str, PageEntry] = {}
         """The built entries, redacted."""
         self._question: QuestionShown | None = None
+        self._polls_by_step: dict[str, QuestionShown] = {}
         self._votes: dict[str, tuple[int, ...]] = {}
         self._estimates: dict[str, tuple[float, ...]] = {}
         """The audience's estimates, by the step that asked for them."""
@@ -148,6 +146,10 @@ class PageFeed:
         self._lesson_ranks: dict[str, int] = {}
         """The order in which the lessons were first shown, which a route can change, by the lesson's id."""
         session.bus.listen(self._on_event)
+
+    def follow(self, status: PresentationStatus | None) -> None:
+        """Show a presentation in this status, or for None the learner's console."""
+        self._slide = None if status is None else Slide(self._session, status)
 
     async def serve_client(self, server: JsonLines) -> None:
         """Serve one `pghalab serve` until it disconnects; raises ValueError if it sends anything unexpected."""
@@ -207,25 +209,19 @@ class PageFeed:
         self._handout = HandoutOffer(
             str(self._state.course.folder.absolute()),
             tuple(dict.fromkeys([*self._handout.lessons, *ended])),
-            self.presentation is None or self.presentation.playlist.has_optional,
+            self._slide is None or self._slide.playlist.has_optional,
         )
         self._send({"handout": to_json(self._handout)})
 
     def _list_ended_lessons(self, current: str) -> list[Lesson]:
         """Return the lessons whose last page has shown its result; at the end of a presentation, all shown ones."""
-        presentation = self.presentation
         course = self._state.course
-        if presentation is None:
+        if self._slide is None:
             steps = map(course.step, course.to_current_ids([current]))
             return [course.lesson_of(step.id) for step in steps if find_due_conclusion(self._state, step) is not None]
-        if current == RECAP or presentation.has_ended:
-            return presentation.shown_lessons
-        ended = []
-        for lesson in presentation.shown_lessons:
-            last = presentation.playlist.list_pages(lesson)[-1]
-            if presentation.history.has_shown(last, "say" if isinstance(last.kind, ReadStep) else "seen"):
-                ended.append(lesson)
-        return ended
+        position = self._slide.position
+        has_ended = current == RECAP or position.has_ended
+        return [lesson for lesson in position.shown_lessons if has_ended or position.has_finished(lesson)]
 
     def _list_revealed_questions(self) -> list[str]:
         """Return the predictions whose entry still hides an answer that is known by now."""
@@ -235,8 +231,8 @@ class PageFeed:
 
     def _describe_withheld_answer(self, step: Step) -> str:
         """Return the text that replaces the answer to a question; empty if the audience may know it."""
-        if self.presentation is not None:
-            return describe_withheld_answer(self.presentation, step)
+        if self._slide is not None:
+            return self._state.text(describe_withheld_answer(self._slide.position, step))
         return describe_hidden_answer(self._state, step)
 
     def _build_status(self) -> PageStatus:
@@ -267,18 +263,18 @@ class PageFeed:
 
     def _find_current(self) -> str:
         """Return the id of the step on the presenter's screen; empty if there is none."""
-        presentation = self.presentation
-        if presentation is not None and presentation.phase == "title":
-            return TITLE_ENTRY
-        if presentation is not None and (presentation.shown_rules or (presentation.has_ended and presentation.recap)):
-            return RECAP
-        if presentation is None or presentation.playlist.is_page(presentation.step):
+        if self._slide is None:
             return self._state.shown
-        return presentation.page.id if presentation.page is not None and not presentation.is_preparing else ""
+        position = self._slide.position
+        if position.phase == "title":
+            return TITLE_ENTRY
+        if self._slide.rules or (position.has_ended and position.has_recap):
+            return RECAP
+        return position.page_step.id if position.page_step is not None and position.is_step_open else ""
 
     def _describe_setup_step(self) -> str:
-        if self.presentation is not None:
-            return describe_setup_step(self.presentation)
+        if self._slide is not None:
+            return self._slide.describe_setup_step()
         course = self._state.course
         running = self._state.running_step
         if not course.to_current_ids([running]) or is_page(course.step(running)):
@@ -296,10 +292,10 @@ class PageFeed:
 
     def _build(self, step_id: str) -> PageEntry | None:
         state = self._state
-        if step_id == RECAP and self.presentation is not None and self._find_current() == RECAP:
-            return build_recap_entry(chain.from_iterable(self.presentation.recap))
-        if step_id == TITLE_ENTRY and self.presentation is not None:
-            return build_title_entry(build_title_page(self.presentation.playlist, state.text))
+        if step_id == RECAP and self._slide is not None and self._find_current() == RECAP:
+            return build_recap_entry(chain.from_iterable(self._slide.recap))
+        if step_id == TITLE_ENTRY and self._slide is not None:
+            return build_title_entry(build_title_page(self._slide.playlist, state.text))
         try:
             step = state.course.step(step_id)
         except KeyError:
@@ -312,11 +308,11 @@ class PageFeed:
         command = StepCommand() if hidden else self._session.get_command(step)
         lesson = state.course.lesson_of(step.id)
         position = self._rank(lesson) * len(state.course.steps) + lesson.steps.index(step)
-        is_presented = self.presentation is not None
+        is_presented = self._slide is not None
         entry = build_entry(state, step, run, command, running, hides_failures=is_presented, position=position)
-        if self.presentation is not None and (goals := list_shown_goals(self.presentation, step)):
+        if self._slide is not None and (goals := self._slide.list_goals(step)):
             entry = replace(entry, checks=tuple(goal_to_check(goal.text, reached=goal.reached) for goal in goals))
-        if self.presentation is not None and step_id in self.presentation.player.left_out_steps:
+        if self._slide is not None and step_id in self._slide.status.player.left_out_steps:
             entry = replace(entry, output="", status=LEFT_OUT)
         if self._question is not None and self._question.step == step_id:
             return open_question(entry, self._question.at)
@@ -343,21 +339,22 @@ class PageFeed:
 
     def _add_lesson_end(self, entry: PageEntry, step: Step) -> PageEntry:
         """Add the lesson's conclusion to the entry of its last step, once the presenter's screen shows it."""
-        presentation = self.presentation
-        if presentation is None:
+        if self._slide is None:
             return replace(entry, conclusion=find_due_conclusion(self._state, step))
         is_due = isinstance(step.kind, ReadStep) or self._shows_results(step)
-        if not is_due or not presentation.playlist.ends_lesson(step):
+        if not is_due or not self._slide.playlist.ends_lesson(step):
             return entry
-        entry = self._add_predictions(entry, list_untested_questions(presentation, step))
+        entry = self._add_predictions(entry, list_untested_questions(self._slide.position, step))
         return replace(entry, conclusion=read_conclusion(self._state, self._state.course.lesson_of(step.id)))
 
     def _shows_results(self, step: Step) -> bool:
         """Whether the audience may know the results: in a presentation not before the projector shows them."""
-        if self.presentation is not None and self.presentation.step.id == step.id:
-            return self.presentation.phase in ("seen", "recap", "over")
-        is_ahead = self.presentation is not None and step.id == self._find_current()
-        return self._state.is_done(step.id) and not is_ahead
+        if self._slide is None:
+            return self._state.is_done(step.id)
+        position = self._slide.position
+        if has_result_page(step):
+            return position.has_shown(step, "result", since=step)
+        return self._state.is_done(step.id) and step.id != self._find_current()
 
     def _send(self, message: dict[str, Any]) -> None:
         for server in self._servers:
@@ -390,9 +387,9 @@ class PageFeed:
         asked = self._question
         # Votes for an earlier question come too late.
         if asked is not None and asked.step == votes.step and len(asked.options) == len(votes.counts):
-            server.votes = votes.counts
-            by_option = zip(*(server.votes for server in self._servers.values() if server.votes), strict=True)
-            counts = tuple(map(sum, by_option))
+            server.votes_by_step[votes.step] = votes.counts
+            by_server = (server.votes_by_step.get(votes.step) for server in self._servers.values())
+            counts = tuple(map(sum, zip(*filter(None, by_server), strict=True)))
             self._votes[votes.step] = counts
             self._state.bus.publish(VotesCounted(votes.step, counts))
 
@@ -400,25 +397,18 @@ class PageFeed:
         if any(value < 0 for value in estimates.values):
             raise ValueError("a negative estimate")
         if self._question is not None and self._question.step == estimates.step and not self._question.options:
-            server.estimates = estimates.values
-            values = tuple(sorted(value for server in self._servers.values() for value in server.estimates))
+            server.estimates_by_step[estimates.step] = estimates.values
+            by_server = (server.estimates_by_step.get(estimates.step, ()) for server in self._servers.values())
+            values = tuple(sorted(chain.from_iterable(by_server)))
             self._estimates[estimates.step] = values
             self._state.bus.publish(EstimatesReceived(estimates.step, values))
 
     def _on_event(self, event: SessionEvent) -> None:
-        if self._state.shown:
-            # A server that starts later shows the earlier steps too.
-            self._changed.add(self._state.shown)
-            for shown in self._state.course.to_current_ids([self._state.shown]):
-                self._rank(self._state.course.lesson_of(shown))
         match event:
+            case PresentationChanged(status):
+                self.follow(status)
             case QuestionShown(step=step):
-                self._question = event
-                for server in self._servers.values():
-                    server.votes = ()
-                    server.estimates = ()
-                self._votes.pop(step, None)
-                self._estimates.pop(step, None)
+                self._open_poll(event)
                 self._changed.add(step)
             case QuestionHidden(step=step):
                 self._question = None
@@ -427,3 +417,19 @@ class PageFeed:
                 self._changed.add(step)
             case _:
                 pass
+        # A server that starts later shows the earlier steps too.
+        for shown in self._state.course.to_current_ids([self._find_current()]):
+            self._changed.add(shown)
+            self._rank(self._state.course.lesson_of(shown))
+
+    def _open_poll(self, poll: QuestionShown) -> None:
+        """Accept answers to a poll. One that was open before keeps its answers."""
+        self._question = poll
+        if self._polls_by_step.get(poll.step) == poll:
+            return
+        self._polls_by_step[poll.step] = poll
+        self._votes.pop(poll.step, None)
+        self._estimates.pop(poll.step, None)
+        for server in self._servers.values():
+            server.votes_by_step.pop(poll.step, None)
+            server.estimates_by_step.pop(poll.step, None)

@@ -28,24 +28,24 @@ class Ballot:
     def __init__(self) -> None:
         self.step = ""
         """The step whose question is open; empty if none is."""
-        self._asked: tuple[str, float] | None = None
-        """The question that was opened last."""
         self._question: PageQuestion | PageEstimate | None = None
         self._answers: dict[str, float] = {}
+        self._polls_by_step: dict[str, tuple[float, dict[str, float]]] = {}
+        """When each question was asked, and its answers by viewer."""
 
     def set_question(self, step: str, question: PageQuestion | PageEstimate | None) -> None:
         """Open a question, or close it.
 
-        The answers are kept while the console reconnects. A question that is asked again has a new `asked_at`, which
-        clears them.
+        The answers are kept while the console reconnects, and during a detour. A question that is asked again has a new
+        `asked_at`, which clears them.
         """
         if question is None or not question.open:
             if question is None or step == self.step:
                 self.step = ""
             return
-        if (asked := (step, question.asked_at)) != self._asked:
-            self._asked = asked
-            self._answers.clear()
+        asked_at, answers = self._polls_by_step.get(step, (None, {}))
+        self._answers = answers if asked_at == question.asked_at else {}
+        self._polls_by_step[step] = question.asked_at, self._answers
         self.step = step
         self._question = question
 

@@ -1,8 +1,4 @@
-"""The part of the console's app for presentations, their notes and the audience's page.
-
-The notes are the presenter's private view, which `pghalab notes` shows in a second terminal. The audience's page is a
-web page on which viewers follow the steps and vote. A separate process, `pghalab serve`, serves it.
-"""
+"""The part of the console's app for presentations, their notes and the audience's page."""
 
 from __future__ import annotations
 
@@ -103,17 +99,19 @@ class PresentingApp(BaseApp):
     async def action_present_play(self) -> None:
         """Suspend the presentation, and give the terminal to "What if?", the sandbox for injecting failures."""
         presentation = self.presentation
-        if presentation is None or presentation.is_away:
+        if presentation is None or presentation.switches.is_away:
             return
         # Until the child has set the terminal up, Ctrl+C is a signal for both processes.
         handler = signal.signal(signal.SIGINT, lambda *_: None)
+        presentation.set_switches(is_away=True)
         try:
-            with presentation.lend_projector(), self.suspend(), self.batch_update():
+            with self.suspend(), self.batch_update():
                 # The audience would see the presenter's earlier commands.
                 clear()
                 say("What if?")
                 await self.play_process.run(self.presenter_settings.background)
         finally:
+            presentation.set_switches(is_away=False)
             signal.signal(signal.SIGINT, handler)
 
     def present(
@@ -133,7 +131,7 @@ class PresentingApp(BaseApp):
         """
         self.presentation = presentation
         self.notes_server.set_presentation(presentation)
-        self.page_feed.presentation = presentation
+        self.page_feed.follow(None if presentation is None else presentation.status)
 
     def hide_private_data(self) -> list[str]:
         """Switch to the presentation's theme, and mask private data on the screen.

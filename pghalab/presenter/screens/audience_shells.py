@@ -11,6 +11,7 @@ from pghalab.course.command_lines import break_lines
 from pghalab.lab.types import LabError, Listener, User
 from pghalab.presenter.screens.redaction import OutputRedactor
 from pghalab.session.shells.open_shells import Shell
+from pghalab.widgets.lesson.output_layout import has_table
 from pghalab.widgets.shell.shell_pane import ShellPane
 from pghalab.widgets.shell.terminal import TerminalView
 
@@ -120,9 +121,9 @@ class AudienceShells(ShellPane):
         for piece in _PIECE.findall(text):
             view.send_input(piece.encode() if piece.isprintable() else view.terminal.encoder.paste(piece))
 
-    def enter(self, *, prints_table: bool) -> None:
-        """Press Enter. With `prints_table`, long lines are cut at the edge, because a wrapped table cannot be read."""
-        if prints_table and (view := self._views.get(self._presented_number)) is not None:
+    def press_enter(self, expected_output: str) -> None:
+        """Press Enter. If a table is expected, long lines are cut at the edge, because it cannot be read if wrapped."""
+        if has_table(expected_output) and (view := self._views.get(self._presented_number)) is not None:
             view.feed(_CUT_LINES)
         self._press(_ENTER)
 
@@ -145,6 +146,18 @@ class AudienceShells(ShellPane):
         """Why the shell cannot be used; empty if it can."""
         shell = self.presented_shell
         return "The shell was closed." if shell is None else shell.problem
+
+    @property
+    def prompts(self) -> int:
+        """The number of prompts that the shell has shown."""
+        shell = self.presented_shell
+        return 0 if shell is None else shell.prompts
+
+    @property
+    def untracked_reason(self) -> str:
+        """Why the shell's commands are not tracked; empty if they are."""
+        shell = self.presented_shell
+        return "" if shell is None else shell.untracked_reason
 
     # Controlled by the presenter
 

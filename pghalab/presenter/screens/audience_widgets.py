@@ -176,6 +176,7 @@ class AudiencePage(VerticalScroll, can_focus=False):
     is_measured = False
     """False while `preferred_rows` and `least_rows` still describe the previous content."""
     _shows_end = False
+    _opening_row = 0.0
 
     class Measured(Message):
         """Posted when the height that the content needs, `preferred_rows` or `least_rows`, has changed."""
@@ -186,13 +187,16 @@ class AudiencePage(VerticalScroll, can_focus=False):
         self._key = key
         return is_new
 
-    async def show(self, key: object, parts: Sequence[Widget], *, at_top: bool, from_end: bool) -> None:
-        """Show the first page of these widgets, or `from_end` the last one. They are centered unless `at_top`."""
+    async def show(
+        self, key: object, parts: Sequence[Widget], *, at_top: bool, from_end: bool, scroll_y: float
+    ) -> None:
+        """Show widgets from the row `scroll_y`, or `from_end` their last page. They are centered unless `at_top`."""
         await replace_children(self, lambda: parts)
         self.set_class(at_top, "-top")
         self.drawn = key
         self.is_measured = False
         self._shows_end = from_end
+        self._opening_row = scroll_y
         self.scroll_home(animate=False, immediate=True)
         self.call_after_refresh(self._fit_output)
 
@@ -219,6 +223,8 @@ class AudiencePage(VerticalScroll, can_focus=False):
             least += min(output.whole_rows, MIN_OUTPUT_ROWS) - output.outer_size.height
         if self._shows_end:
             self.scroll_end(animate=False, immediate=True)
+        elif self._opening_row:
+            self.scroll_to(y=self._opening_row, animate=False, immediate=True)
         self._hide_split_diagrams()
         if not self.is_measured or (preferred, least) != (self.preferred_rows, self.least_rows):
             self.is_measured = True
@@ -253,6 +259,7 @@ class AudiencePage(VerticalScroll, can_focus=False):
     def turn(self, by: int) -> bool:
         """Show the next page, or the previous one. Return False if there is none."""
         self._shows_end = False
+        self._opening_row = 0.0
         starts = self._page_starts
         number = bisect_left(starts, self.scroll_y) + by
         to = starts[min(max(0, number), len(starts) - 1)]

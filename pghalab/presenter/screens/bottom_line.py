@@ -10,9 +10,10 @@ from textual.containers import Horizontal
 from textual.widgets import Static
 
 from pghalab.cluster.tables import format_cell
-from pghalab.course.models import Step
-from pghalab.presenter.presentation import Presentation
-from pghalab.presenter.status import cannot_write, fit_bottom_line
+from pghalab.presenter.position import STOPS
+from pghalab.presenter.shown_cluster import cannot_write, fit_bottom_line
+from pghalab.presenter.slide import Slide
+from pghalab.presenter.status import PresentationStatus
 from pghalab.theme import ACCENT, line_content
 from pghalab.widgets.keys import format_keys
 from pghalab.widgets.text import plain
@@ -27,22 +28,22 @@ class BottomLine(Horizontal):
         yield Static("", id="cluster")
         yield Static("", id="sign")
 
-    def show(self, presentation: Presentation, step: Step, keys: Sequence[str], *, has_countdown: bool) -> None:
+    def show(self, slide: Slide, keys: Sequence[str], *, has_countdown: bool) -> None:
         """Show the line for the step on the screen, with the last `keys` that the presenter pressed."""
-        is_earlier = presentation.history.page is not None and not presentation.cluster
-        state = presentation.shown_state if is_earlier else presentation.session.state
-        stopped = presentation.phase == "stopped"
-        signs = " ".join([*keys, _render_indicators(presentation)])
-        if presentation.own_shell:
+        status = slide.status
+        is_earlier = status.position.earlier is not None and not status.switches.cluster
+        state = slide.state if is_earlier else slide.session.state
+        stopped = status.position.active.phase in STOPS
+        signs = " ".join([*keys, _render_indicators(status)])
+        if status.switches.own_shell:
             signs = f"{signs} {format_keys(self, '{shell.leave} leaves the shell')}".strip()
-        lesson = presentation.playlist.course.lesson_of(step.id)
         # Each of the three parts has a column of padding on both sides.
         width = self.screen.size.width - len(signs) - 6
-        place, cluster = fit_bottom_line(state, lesson, step, width, has_countdown=has_countdown)
-        shows_cluster = _shows_cluster(presentation)
+        place, cluster = fit_bottom_line(state, slide.lesson, slide.step, width, has_countdown=has_countdown)
+        shows_cluster = _shows_cluster(status)
         if not shows_cluster:
             cluster = ()
-        self.query_one("#place", Static).update(plain("" if presentation.phase == "title" else place))
+        self.query_one("#place", Static).update(plain("" if status.position.phase == "title" else place))
         is_alarm = shows_cluster and cannot_write(state)
         line = self.query_one("#cluster", Static)
         line.set_class(is_alarm, "-alarm")
@@ -55,34 +56,34 @@ class BottomLine(Horizontal):
         self.set_class(stopped, "-stopped")
 
 
-def _shows_cluster(presentation: Presentation) -> bool:
+def _shows_cluster(status: PresentationStatus) -> bool:
     """Return whether the line has the cluster's state. A cluster that is being built would alarm the audience."""
-    if presentation.cluster:
+    if status.switches.cluster:
         return True
-    if presentation.history.page is not None:
-        return presentation.history.moment is not None
-    return presentation.phase != "title" and presentation.opening is None
+    if status.position.earlier is not None:
+        return status.capture is not None
+    return status.position.phase != "title" and status.position.opening is None
 
 
-def _mark_earlier_page(presentation: Presentation) -> str:
+def _mark_earlier_page(status: PresentationStatus) -> str:
     """Return the mark that tells the audience that the page and its cluster are not the present ones."""
-    moment = presentation.history.moment
-    if presentation.cluster:
+    capture = status.capture
+    if status.switches.cluster:
         return "◂"
-    return "◂ EARLIER" if moment is None else f"◂ EARLIER {time.strftime('%H:%M', time.localtime(moment.at))}"
+    return "◂ EARLIER" if capture is None else f"◂ EARLIER {time.strftime('%H:%M', time.localtime(capture.at))}"
 
 
-def _render_indicators(presentation: Presentation) -> str:
+def _render_indicators(status: PresentationStatus) -> str:
     """Return the mark of an earlier page, and symbols that only the presenter understands."""
     signs = []
-    if presentation.phase == "stopped":
+    if status.position.active.phase in STOPS:
         signs.append("◇")
-    if presentation.history.page is not None:
-        signs.append(_mark_earlier_page(presentation))
-    if presentation.paused:
+    if status.position.earlier is not None:
+        signs.append(_mark_earlier_page(status))
+    if status.switches.paused:
         signs.append("‖")
-    elif presentation.auto:
+    elif status.switches.auto:
         signs.append("▸")
-    if presentation.by_keys:
+    if status.switches.by_keys:
         signs.append("⌨")
     return " ".join(signs)

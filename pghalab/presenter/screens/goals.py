@@ -1,7 +1,4 @@
-"""The goals of a step, as the projector and the notes show them.
-
-A goal is the author's sentence that labels some checks of a step. It is reached when those checks pass.
-"""
+"""The goals of a step, as the projector and the notes show them."""
 
 from __future__ import annotations
 

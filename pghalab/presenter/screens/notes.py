@@ -1,7 +1,6 @@
 """The app of `pghalab notes`, which shows the presenter's notes in a second terminal and controls the presentation.
 
-It receives each status from the presenting console. The plan is the lessons' planned duration, and the slot is the time
-that the presenter has. A goal is the author's sentence that labels some checks of a step.
+The plan is the lessons' planned duration, and the slot is the time that the presenter has.
 """
 
 from __future__ import annotations
@@ -22,9 +21,12 @@ from textual.widgets import Digits, Static
 from pghalab.cluster.tables import format_duration
 from pghalab.course.presenter_notes import LABEL
 from pghalab.presenter.findings import FindingStatus
+from pghalab.presenter.notes import CheckStatus, PresenterNotes, QuestionStatus, SlotStatus
 from pghalab.presenter.notes_server import NotesClient, NotesUpdate
+from pghalab.presenter.position import STOPS, Phase
 from pghalab.presenter.screens.goals import render_goals
-from pghalab.presenter.status import CheckStatus, CommandStatus, Phase, PresentationStatus, QuestionStatus, SlotStatus
+from pghalab.presenter.status import CommandStatus
+from pghalab.presenter.switches import Key
 from pghalab.screens.companion_app import CompanionApp
 from pghalab.suggested_commands import complete_commands
 from pghalab.text import format_count, join_words
@@ -39,39 +41,39 @@ MAX_CHECKS = 4
 _QUESTION = re.compile(r"[^?]*\?")
 _PHASES: dict[Phase, tuple[str, str]] = {
     "title": ("showing the title page", ""),
-    "say": ("showing the text", ""),
+    "text": ("showing the text", ""),
     "typing": ("typing the command", ""),
     "ready": ("the command has not run yet", ACCENT),
     "running": ("the step is running", ACCENT),
-    "seen": ("showing the result", OK),
-    "stopped": ("STOPPED", f"bold {BAD}"),
-    "moving": ("preparing the lab", ACCENT),
+    "result": ("showing the result", OK),
+    **dict.fromkeys(STOPS, ("STOPPED", f"bold {BAD}")),
+    "preparing": ("preparing the lab", ACCENT),
     "recap": ("showing the rules", OK),
-    "over": ("showing the last page", OK),
+    "ended": ("showing the last page", OK),
 }
 
 
-def render_position(status: PresentationStatus) -> Content:
+def render_position(notes: PresenterNotes) -> Content:
     """Return lesson, step and title."""
-    if status.phase == "title":
-        return plain(status.title, "bold")
-    location = f"{status.lesson_title} · step {status.at} of {status.of} · "
-    return Content.assemble(plain(location, QUIET), plain(status.title, "bold"))
+    if notes.phase == "title":
+        return plain(notes.title, "bold")
+    location = f"{notes.lesson_title} · step {notes.at} of {notes.of} · "
+    return Content.assemble(plain(location, QUIET), plain(notes.title, "bold"))
 
 
-def render_times(status: PresentationStatus) -> list[Content]:
+def render_times(notes: PresenterNotes) -> list[Content]:
     """Return the lines beside the clock: time left, comparison with the plan or the slot, and state."""
-    lines = _compare_with_plan(status) if status.slot is None else _compare_with_slot(status, status.slot)
-    return [*lines, Content("  ").join(render_indicators(status))]
+    lines = _compare_with_plan(notes) if notes.slot is None else _compare_with_slot(notes, notes.slot)
+    return [*lines, Content("  ").join(render_indicators(notes))]
 
 
-def _compare_with_slot(status: PresentationStatus, slot: SlotStatus) -> list[Content]:
-    left = slot.seconds - status.elapsed
+def _compare_with_slot(notes: PresenterNotes, slot: SlotStatus) -> list[Content]:
+    left = slot.seconds - notes.elapsed
     if left < 0:
         time = plain(f"{format_duration(-left)} over your {format_duration(slot.seconds)}", f"bold {BAD}")
     else:
         time = plain(f"{format_duration(left)} of your {format_duration(slot.seconds)} left")
-    rest = f"The rest is planned for {format_duration(status.remaining)}"
+    rest = f"The rest is planned for {format_duration(notes.remaining)}"
     if slot.spare_seconds >= 0:
         return [time, plain(f"{rest}, and fits", OK)]
     return [time, plain(f"{rest}: {format_duration(-slot.spare_seconds)} too long", f"bold {WARN}")]
@@ -87,59 +89,59 @@ def render_omissions(slot: SlotStatus | None) -> Content:
     return plain(f"To save {format_duration(saved)}{remark}, you could leave out {lessons}.", WARN)
 
 
-def _compare_with_plan(status: PresentationStatus) -> list[Content]:
-    begins = status.planned - status.remaining
-    if (behind := status.elapsed - begins - status.for_step) > 0:
+def _compare_with_plan(notes: PresenterNotes) -> list[Content]:
+    begins = notes.planned - notes.remaining
+    if (behind := notes.elapsed - begins - notes.for_step) > 0:
         fits = plain(
             f"{format_duration(behind)} behind the plan", f"bold {WARN}" if behind > LATE_AFTER_SECONDS else WARN
         )
-    elif status.elapsed < begins:
-        fits = plain(f"{format_duration(begins - status.elapsed)} ahead of the plan", OK)
+    elif notes.elapsed < begins:
+        fits = plain(f"{format_duration(begins - notes.elapsed)} ahead of the plan", OK)
     else:
         fits = plain("as planned", OK)
-    left = plain(f"{format_duration(status.remaining)} of {format_duration(status.planned)} left in the plan")
+    left = plain(f"{format_duration(notes.remaining)} of {format_duration(notes.planned)} left in the plan")
     return [left, fits]
 
 
-def render_indicators(status: PresentationStatus) -> list[Content]:
+def render_indicators(notes: PresenterNotes) -> list[Content]:
     """Return labels for the step's phase, such as `typing the command`, and for modes such as `paused`."""
-    label, style = _PHASES[status.phase]
-    if status.wait is not None and status.phase in ("say", "typing", "ready"):
+    label, style = _PHASES[notes.phase]
+    if notes.wait is not None and notes.phase in ("text", "typing", "ready"):
         label = "waiting"
     signs = [plain(label, style)]
-    if status.looking:
+    if notes.looking:
         signs.append(plain("◂ showing an earlier step", WARN))
-    if status.is_left_out:
+    if notes.is_left_out:
         signs.append(plain("the command was not needed", WARN))
-    if status.paused:
+    if notes.paused:
         signs.append(plain("‖ paused", f"bold {WARN}"))
-    if status.black:
+    if notes.black:
         signs.append(plain("■ black screen", f"bold {WARN}"))
-    if status.own_shell:
+    if notes.own_shell:
         signs.append(plain("your own shell", WARN))
-    if status.auto:
+    if notes.auto:
         signs.append(plain("▸ automatic", QUIET))
-    if status.page_address:
-        signs.append(plain(format_count(status.viewers, "viewer"), QUIET))
-    if status.speed != 1.0:
-        signs.append(plain(f"{status.speed:.2g}×", QUIET))
+    if notes.page_address:
+        signs.append(plain(format_count(notes.viewers, "viewer"), QUIET))
+    if notes.speed != 1.0:
+        signs.append(plain(f"{notes.speed:.2g}×", QUIET))
     return signs
 
 
-def render_notes(status: PresentationStatus) -> Content:
+def render_notes(notes: PresenterNotes) -> Content:
     """Return the presenter's notes for the step, below the audience's response if the step asks for one.
 
     For a multiple-choice question, that is the right answer with the votes. If the step asks the audience to estimate a
     number, it is the count of the estimates that have arrived.
     """
-    parts = [_render_answer(status.question)] if status.question is not None else []
-    if status.estimates:
-        parts.append(plain(f"Estimates from the audience: {status.estimates}", ACCENT))
-    parts += [_render_note(part) for part in status.notes.split("\n\n") if part.strip()]
+    parts = [_render_answer(notes.question)] if notes.question is not None else []
+    if notes.estimates:
+        parts.append(plain(f"Estimates from the audience: {notes.estimates}", ACCENT))
+    parts += [_render_note(part) for part in notes.notes.split("\n\n") if part.strip()]
     if not parts:
         parts = [plain("No notes for this step.", QUIET)]
-    if status.page_address:
-        parts.append(plain(f"Audience's page: {status.page_address}", QUIET))
+    if notes.page_address:
+        parts.append(plain(f"Audience's page: {notes.page_address}", QUIET))
     return Content("\n\n").join(parts)
 
 
@@ -154,24 +156,24 @@ def render_findings(findings: Iterable[FindingStatus], repair_key: str) -> Conte
     return Content("\n").join(lines)
 
 
-def render_confirmation(status: PresentationStatus, next_key: str, back_key: str) -> Content:
+def render_confirmation(notes: PresenterNotes, next_key: str, back_key: str) -> Content:
     """Return the yes/no dialog on the projector, with the keys that answer it here; empty if none is open."""
-    if status.confirmation is None:
+    if notes.confirmation is None:
         return Content("")
-    keys = f"{back_key} twice: {status.confirmation.yes} · {next_key}: No"
-    return Content.assemble(plain(status.confirmation.question, "bold"), "\n\n", plain(keys, f"bold {ACCENT}"))
+    keys = f"{back_key} twice: {notes.confirmation.yes} · {next_key}: No"
+    return Content.assemble(plain(notes.confirmation.question, "bold"), "\n\n", plain(keys, f"bold {ACCENT}"))
 
 
-def render_lab_state(status: PresentationStatus, return_key: str) -> Content:
+def render_lab_state(notes: PresenterNotes, return_key: str) -> Content:
     """Return whether the lab is ready for the first lesson with a command, and the key that ends a detour.
 
     In a detour, the presenter shows another lesson, and then returns to the same position in the talk.
     """
     lines = []
-    if status.readiness:
-        lines.append(paragraph(status.readiness).stylize(f"bold {OK}" if status.readiness.startswith("✓") else WARN))
-    if status.detour:
-        lines.append(plain(f"Detour. {return_key} on the projector returns to {status.detour}.", WARN))
+    if notes.readiness:
+        lines.append(paragraph(notes.readiness).stylize(f"bold {OK}" if notes.readiness.startswith("✓") else WARN))
+    if notes.detour:
+        lines.append(plain(f"Detour. {return_key} on the projector returns to {notes.detour}.", WARN))
     return Content("\n").join(lines)
 
 
@@ -208,10 +210,10 @@ def _letter(number: int) -> str:
     return chr(ord("a") + number % 26)
 
 
-def render_results(status: PresentationStatus) -> Content:
+def render_results(notes: PresenterNotes) -> Content:
     """Return the goals of the step. Its checks replace them if it has failed, or has no goals."""
-    has_failed = status.phase == "stopped" and not all(check.ok for check in status.checks)
-    return render_goals(status.goals) if status.goals and not has_failed else render_checks(status.checks)
+    has_failed = notes.phase in STOPS and not all(check.ok for check in notes.checks)
+    return render_goals(notes.goals) if notes.goals and not has_failed else render_checks(notes.checks)
 
 
 def render_checks(results: Iterable[CheckStatus]) -> Content:
@@ -235,28 +237,28 @@ def _list_checks(rows: list[CheckStatus]) -> str:
     return _join_lines("; ".join(dict.fromkeys(result.check for result in rows)))
 
 
-def render_next_action(status: PresentationStatus, key: str) -> Content:
+def render_next_action(notes: PresenterNotes, key: str) -> Content:
     """Return the effect of the Continue key, with the step's command."""
-    head = Content.assemble(plain(f"{key} ", f"bold {ACCENT}"), plain(status.does))
-    return _with_command(head, status.command)
+    head = Content.assemble(plain(f"{key} ", f"bold {ACCENT}"), plain(notes.does))
+    return _with_command(head, notes.command)
 
 
-def render_wait(status: PresentationStatus, skip_key: str, leave_key: str) -> Content:
+def render_wait(notes: PresenterNotes, skip_key: str, leave_key: str) -> Content:
     """Return what keeps the presentation from continuing, and the key that ends the wait; empty if nothing does."""
-    if status.own_shell:
+    if notes.own_shell:
         return plain(f"The shell on the projector gets the keys. {leave_key} there leaves it.", WARN)
-    if status.wait is None:
+    if notes.wait is None:
         return Content("")
     return Content.assemble(
-        plain(status.wait.text, WARN), "\n", plain(f"{skip_key} ", f"bold {ACCENT}"), plain(status.wait.skip_does)
+        plain(notes.wait.text, WARN), "\n", plain(f"{skip_key} ", f"bold {ACCENT}"), plain(notes.wait.skip_does)
     )
 
 
-def render_next_step(status: PresentationStatus) -> Content:
+def render_next_step(notes: PresenterNotes) -> Content:
     """Return the next step and its command."""
-    if not status.next_step:
+    if not notes.next_step:
         return plain("Then: nothing more, this is the last step.", QUIET)
-    return _with_command(plain(f"Then: {_join_lines(status.next_title)}", "bold"), status.next_command)
+    return _with_command(plain(f"Then: {_join_lines(notes.next_title)}", "bold"), notes.next_command)
 
 
 def _with_command(head: Content, command: CommandStatus | None) -> Content:
@@ -269,14 +271,14 @@ def _with_command(head: Content, command: CommandStatus | None) -> Content:
 def render_warnings(update: NotesUpdate, silent: int) -> Content:
     """Return the warnings, those about the console first; `silent` is the number of seconds since its last message."""
     lines = []
-    if update.console == "away":
+    if update.console == "offline":
         lines.append("Console closed. Resumes automatically.")
-    elif update.console == "strange":
+    elif update.console == "unreadable":
         lines.append("Cannot read the console's messages. Do both run the same version?")
     elif silent:
         lines.append(f"No response from the console for {silent} s.")
-    if update.status is not None:
-        lines += map(_join_lines, update.status.warnings)
+    if update.notes is not None:
+        lines += map(_join_lines, update.notes.warnings)
     return Content("\n").join(plain(f"! {line}", f"bold {WARN}") for line in lines)
 
 
@@ -321,7 +323,7 @@ class NotesScreen(Screen[None]):
             yield Static(plain(CONNECTING), id="words")
         yield Static("", id="checks", classes="row")
         yield Static("", id="wait", classes="row")
-        yield Static("", id="onward", classes="row")
+        yield Static("", id="next-action", classes="row")
         yield Static("", id="following", classes="row")
         yield KeyLine()
 
@@ -344,35 +346,35 @@ class NotesScreen(Screen[None]):
             self._show_update(update)
 
     def _show_update(self, update: NotesUpdate) -> None:
-        status = update.status
-        self.query_one("#notes").set_class(update.console != "shows", "away")
+        notes = update.notes
+        self.query_one("#notes").set_class(update.console != "presenting", "offline")
         self._warn()
-        if status is None:
+        if notes is None:
             self._show_part(
                 "words", plain(complete_commands(NO_PRESENTATION) if update.console == "idle" else CONNECTING)
             )
-            for name in ("times", "omissions", "cluster", "lab", "checks", "wait", "onward", "following"):
+            for name in ("times", "omissions", "cluster", "lab", "checks", "wait", "next-action", "following"):
                 self._show_part(name, Content(""))
             self._show_part("place", plain(f"lab {self.lab}", QUIET))
             self._step = ""
         else:
-            self._show(status)
+            self._show(notes)
 
-    def _show(self, status: PresentationStatus) -> None:
-        self.query_one("#elapsed", Digits).update(format_duration(status.elapsed))
-        self._show_part("place", render_position(status))
-        self._show_part("times", Content("\n").join(render_times(status)))
-        self._show_part("omissions", render_omissions(status.slot))
-        self._show_part("cluster", plain(status.headline, QUIET))
-        self._show_part("lab", render_lab_state(status, key(self, "demo.out")))
-        confirmation = render_confirmation(status, key(self, "notes.next"), key(self, "notes.back"))
-        parts = (confirmation, render_findings(status.findings, key(self, "notes.mend")), render_notes(status))
+    def _show(self, notes: PresenterNotes) -> None:
+        self.query_one("#elapsed", Digits).update(format_duration(notes.elapsed))
+        self._show_part("place", render_position(notes))
+        self._show_part("times", Content("\n").join(render_times(notes)))
+        self._show_part("omissions", render_omissions(notes.slot))
+        self._show_part("cluster", plain(notes.headline, QUIET))
+        self._show_part("lab", render_lab_state(notes, key(self, "demo.out")))
+        confirmation = render_confirmation(notes, key(self, "notes.next"), key(self, "notes.back"))
+        parts = (confirmation, render_findings(notes.findings, key(self, "notes.mend")), render_notes(notes))
         self._show_part("words", Content("\n\n").join(part for part in parts if part.plain))
-        self._show_part("checks", render_results(status))
-        self._show_part("wait", render_wait(status, key(self, "notes.skip"), key(self, "shell.leave")))
-        self._show_part("onward", render_next_action(status, key(self, "notes.next")))
-        self._show_part("following", render_next_step(status))
-        if (step := status.looking or status.step) != self._step:
+        self._show_part("checks", render_results(notes))
+        self._show_part("wait", render_wait(notes, key(self, "notes.skip"), key(self, "shell.leave")))
+        self._show_part("next-action", render_next_action(notes, key(self, "notes.next")))
+        self._show_part("following", render_next_step(notes))
+        if (step := notes.looking or notes.step) != self._step:
             self._step = step
             self.query_one("#notes", VerticalScroll).scroll_home(animate=False)
 
@@ -380,7 +382,7 @@ class NotesScreen(Screen[None]):
         if self._last_update is None:
             return
         silent = monotonic() - self._last_message_at
-        quiet = self._last_update.console == "shows" and silent > MAX_SILENCE_SECONDS
+        quiet = self._last_update.console == "presenting" and silent > MAX_SILENCE_SECONDS
         self._show_part("warnings", render_warnings(self._last_update, int(silent) if quiet else 0))
 
     def _show_part(self, name: str, content: Content) -> None:
@@ -388,11 +390,11 @@ class NotesScreen(Screen[None]):
         widget.update(content)
         widget.display = name in ("times", "words") or bool(content.plain)
 
-    def action_order(self, order: str) -> None:
-        """Send the command named `order` to the presenting console, or report why that is not possible."""
+    def action_press(self, pressed: Key) -> None:
+        """Send a key to the presenting console, or report why that is not possible."""
         if self._last_update is None or self._last_update.console == "idle":
             self.notify("No presentation is running.", markup=False, timeout=3)
-        elif not self._client.order(order):
+        elif not self._client.press(pressed):
             self.notify("The console is closed. The key had no effect.", severity="warning", markup=False, timeout=3)
 
     def action_scroll(self, by: int) -> None:
@@ -418,12 +420,12 @@ class NotesApp(CompanionApp):
         border-top: solid $panel; border-bottom: solid $panel; scrollbar-size-vertical: 1;
     }
     #checks { max-height: 3; }
-    #onward { max-height: 3; }
+    #next-action { max-height: 3; }
     #following { max-height: 3; border-top: solid $panel; }
     .-tall #checks { max-height: 6; }
-    .-tall #onward { max-height: 9; }
+    .-tall #next-action { max-height: 9; }
     .-tall #following { max-height: 6; }
-    .away { opacity: 60%; }
+    .offline { opacity: 60%; }
     """
 
     def __init__(self, lab: str, folder: Path) -> None:

@@ -1,10 +1,6 @@
 """The widgets that make up each kind of page on the projector.
 
-A lesson ends with its conclusion, and the presentation with a recap of each lesson's rule to remember. A correction is
-a step's note about an error in the original tutorial; it is shown only `with_correction`.
-
-A prediction is a multiple-choice question about the result of a later step, its experiment. The audience's guesses are
-its votes on such a question, or its estimates of a number that a later step measures.
+A correction is a step's note about an error in the original tutorial; it is shown only `with_correction`.
 """
 
 from __future__ import annotations
@@ -19,23 +15,23 @@ from textual.widgets import Static
 from pghalab.course.asides import split_text
 from pghalab.course.command_lines import split_commands
 from pghalab.course.goals import list_goals
-from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.models import Lesson, Step
 from pghalab.course.predictions import has_figures
 from pghalab.course.progress.step_status import StepStatus
-from pghalab.course.steps import EstimateStep, ReadStep
+from pghalab.course.steps import EstimateStep, QuestionStep, ReadStep
 from pghalab.presenter.answers import list_untested_questions
 from pghalab.presenter.audience.address import is_local_url
 from pghalab.presenter.measurements import build_answer
 from pghalab.presenter.opening import build_title_page
-from pghalab.presenter.page_capture import PageCapture, find_shown_capture
 from pghalab.presenter.pages import changes_cluster, get_caption, has_explanation_page, is_typed
 from pghalab.presenter.playlist import Playlist
-from pghalab.presenter.presentation import Presentation
 from pghalab.presenter.recap import format_title
+from pghalab.presenter.screens.audience_question import AudienceQuestion
 from pghalab.presenter.screens.audience_widgets import MAX_OUTPUT_LINES, ExplainedOutput
 from pghalab.presenter.screens.goals import render_goals
 from pghalab.presenter.screens.measurement_view import FiguresView, format_guess
-from pghalab.presenter.status import LEFT_OUT, GoalStatus
+from pghalab.presenter.slide import Slide
+from pghalab.presenter.status import LEFT_OUT, GoalStatus, PageCapture
 from pghalab.presenter.warnings import describe_repair
 from pghalab.session.state import SessionState
 from pghalab.session.steps.conclusion import read_conclusion
@@ -71,6 +67,28 @@ def _format_lesson_title(playlist: Playlist, lesson: Lesson, state: SessionState
     return Content.assemble(plain(state.text(lesson.title)), (f" · {position}" if position else "", QUIET))
 
 
+def build_page(slide: Slide, remark: str, *, with_correction: bool) -> list[Widget]:
+    """Return the parts of a slide's page, with an optional remark below the title of a step."""
+    step = slide.step
+    match slide.content:
+        case "title":
+            return _build_title(slide.playlist, slide.state)
+        case "question":
+            assert isinstance(step.kind, QuestionStep)
+            return [*build_text(slide.playlist, step, slide.state, remark), AudienceQuestion(step.kind, slide.state)]
+        case "result":
+            return _build_result(slide, with_correction=with_correction)
+        case "waiting":
+            return _build_waiting_page(slide)
+        case "recap":
+            return _build_recap_page(slide)
+        case "end":
+            credit = plain(slide.playlist.course.definition.credit, QUIET)
+            return [Static(Content.styled("Thank you", f"bold {ACCENT}"), classes="head"), Static(credit)]
+        case _:
+            return build_text(slide.playlist, step, slide.state, remark, with_correction=with_correction)
+
+
 def build_text(
     playlist: Playlist, step: Step, state: SessionState, remark: str = "", *, with_correction: bool = False
 ) -> list[Widget]:
@@ -101,35 +119,37 @@ def build_text(
     return parts
 
 
-def build_result(presentation: Presentation, step: Step, *, with_correction: bool) -> list[Widget]:
+def _build_result(slide: Slide, *, with_correction: bool) -> list[Widget]:
     """Return what a step has measured or printed, the audience's guesses about that, and a short explanation."""
-    state = presentation.shown_state
-    course = presentation.playlist.course
-    moment = find_shown_capture(presentation, step)
-    measurement = moment.measurement
+    step = slide.step
+    state = slide.state
+    course = slide.playlist.course
+    capture = slide.capture()
+    measurement = capture.measurement
     guesses = [Static(format_guess(guess, state.text), classes="head") for guess in measurement.guesses]
     parts: list[Widget] = [Static(format_step_title(step, state), classes="head")]
     if measurement.figures:
-        parts += [FiguresView(measurement.figures), *guesses, *_build_output(state, step, moment)]
+        parts += [FiguresView(measurement.figures), *guesses, *_build_output(state, step, capture)]
     else:
-        has_run = any(command.step == step.id for command in presentation.player.commands)
+        has_run = any(command.step == step.id for command in slide.status.player.commands)
         if not has_run and (caption := get_caption(step)):
             # It was done already, so this is its only page.
             parts.append(LessonText(state.text(caption)))
-        parts += _build_commands(state, step, moment)
-        parts += guesses or _build_goals(state, step, moment)
+        parts += _build_commands(state, step, capture)
+        parts += guesses or _build_goals(state, step, capture)
     if not has_explanation_page(course, step, with_correction=with_correction):
         parts += _build_explanation_text(step, state)
     return parts
 
 
-def build_explanation(presentation: Presentation, step: Step, *, with_correction: bool) -> list[Widget]:
+def build_explanation(slide: Slide, *, with_correction: bool) -> list[Widget]:
     """Return the output of a step with its long explanation and its correction."""
-    state = presentation.shown_state
+    step = slide.step
+    state = slide.state
     title = Static(format_step_title(step, state), classes="head")
     parts = [
         title,
-        *_build_output(state, step, find_shown_capture(presentation, step)),
+        *_build_output(state, step, slide.capture()),
         *_build_explanation_text(step, state),
     ]
     if with_correction and step.correction:
@@ -142,22 +162,22 @@ def _build_explanation_text(step: Step, state: SessionState) -> list[Widget]:
     return [LessonText(state.text(after))] if after.strip() else []
 
 
-def _build_commands(state: SessionState, step: Step, moment: PageCapture) -> list[Widget]:
+def _build_commands(state: SessionState, step: Step, capture: PageCapture) -> list[Widget]:
     """Return the commands of a step, each with its output below it."""
-    command = moment.command
+    command = capture.command
     texts = split_commands(command.text)
-    if moment.is_left_out:
+    if capture.is_left_out:
         remark = Static(plain(LEFT_OUT, f"bold {WARN}"))
         return [remark, _build_command(command, texts, has_output=False)]
-    output = _build_output(state, step, moment)
+    output = _build_output(state, step, capture)
     if not is_typed(step):
         return output
     is_excerpt = bool(step.mark) and changes_cluster(step)
-    if not output or is_excerpt or len(texts) == 1 or len(moment.transcript) != len(texts):
+    if not output or is_excerpt or len(texts) == 1 or len(capture.transcript) != len(texts):
         return [_build_command(command, texts, has_output=bool(output)), *output]
     words = find_search_terms(state.course.lesson_of(step.id), step, state.text)
     parts: list[Widget] = []
-    for text, entry in zip(texts, moment.transcript, strict=True):
+    for text, entry in zip(texts, capture.transcript, strict=True):
         parts.append(_build_command(command, [text], has_output=True))
         if printed := entry.output.strip("\n"):
             parts.append(ExplainedOutput(printed.split("\n")[-MAX_OUTPUT_LINES:], words, is_wide=True))
@@ -177,9 +197,9 @@ def _build_command(command: StepCommand, texts: Sequence[str], *, has_output: bo
     return view
 
 
-def _build_goals(state: SessionState, step: Step, moment: PageCapture) -> list[Widget]:
-    if moment.goals:
-        return [Static(render_goals(moment.goals), classes="goals")]
+def _build_goals(state: SessionState, step: Step, capture: PageCapture) -> list[Widget]:
+    if capture.goals:
+        return [Static(render_goals(capture.goals), classes="goals")]
     if not step.checks:
         return []
     checks = ChecksView()
@@ -188,9 +208,9 @@ def _build_goals(state: SessionState, step: Step, moment: PageCapture) -> list[W
     return [checks]
 
 
-def _build_output(state: SessionState, step: Step, moment: PageCapture) -> list[Widget]:
+def _build_output(state: SessionState, step: Step, capture: PageCapture) -> list[Widget]:
     course = state.course
-    printed = "\n".join(moment.run.buffer.lines[-MAX_OUTPUT_LINES:]).strip("\n") if moment.run is not None else ""
+    printed = "\n".join(capture.run.buffer.lines[-MAX_OUTPUT_LINES:]).strip("\n") if capture.run is not None else ""
     # A silent command prints nothing, but its shell may print the number of a job.
     if step.silent or not printed.strip():
         return []
@@ -203,7 +223,7 @@ def _build_output(state: SessionState, step: Step, moment: PageCapture) -> list[
     return [ExplainedOutput(lines, words, is_wide=not has_figures(course, step))]
 
 
-def build_title_parts(playlist: Playlist, state: SessionState) -> list[Widget]:
+def _build_title(playlist: Playlist, state: SessionState) -> list[Widget]:
     """Return the title page: the lessons and the credits, and the URL of the audience's web page if it is served."""
     page = build_title_page(playlist, state.text)
     address = state.page_address
@@ -222,42 +242,36 @@ def build_title_parts(playlist: Playlist, state: SessionState) -> list[Widget]:
     return parts
 
 
-def build_waiting_page(presentation: Presentation, lesson: Lesson) -> list[Widget]:
+def _build_waiting_page(slide: Slide) -> list[Widget]:
     """Return the page that is shown while the lab is prepared for a lesson, and after that has failed."""
-    title = _format_lesson_title(presentation.playlist, lesson, presentation.session.state)
+    title = _format_lesson_title(slide.playlist, slide.awaited_lesson, slide.session.state)
     head = Static(title.stylize(f"bold {ACCENT}"), classes="head")
-    if presentation.phase == "stopped":
+    if slide.phase == "unprepared":
         return [head, Static(plain("The cluster is not ready yet.", QUIET))]
-    message = Static(plain(describe_repair(presentation) or "Preparing the cluster…"))
+    message = Static(plain(describe_repair(slide.status) or "Preparing the cluster…"))
     return [head, message, TaskProgressBar(), StableStatic("", classes="wait")]
 
 
-def build_lesson_end(presentation: Presentation, last_page: Step) -> list[Widget]:
+def build_lesson_end(slide: Slide) -> list[Widget]:
     """Return the answers to predictions whose experiment failed or was skipped, and the lesson's conclusion."""
-    state = presentation.shown_state
+    state = slide.state
     parts: list[Widget] = []
-    for asked in list_untested_questions(presentation, last_page):
-        guess = build_answer(asked, presentation.votes_by_step.get(asked.id, ()))
+    for asked in list_untested_questions(slide.position, slide.step):
+        guess = build_answer(asked, slide.status.votes_by_step.get(asked.id, ()))
         parts.append(Static(format_guess(guess, state.text), classes="head"))
-    if (conclusion := read_conclusion(state, state.course.lesson_of(last_page.id))) is not None:
+    if (conclusion := read_conclusion(state, slide.lesson)) is not None:
         parts.append(VerticalGroup(ConclusionView(conclusion), classes="conclusion"))
     return parts
 
 
-def build_recap_page(presentation: Presentation) -> list[Widget]:
+def _build_recap_page(slide: Slide) -> list[Widget]:
     """Return the current page of the recap."""
-    title = format_title(presentation.recap_index, len(presentation.recap))
+    title = format_title(slide.position.recap_page, len(slide.recap))
     parts: list[Widget] = [Static(plain(title, f"bold {ACCENT}"), classes="head")]
-    for rule in presentation.shown_rules:
+    for rule in slide.rules:
         text = Content.assemble(plain(rule.lesson, "bold"), "\n", paragraph(remove_emphasis(rule.text)))
         parts.append(Static(text, classes="head"))
     return parts
-
-
-def build_end_page(course: Course) -> list[Widget]:
-    """Return the page after the last step."""
-    credit = plain(course.definition.credit, QUIET)
-    return [Static(Content.styled("Thank you", f"bold {ACCENT}"), classes="head"), Static(credit)]
 
 
 def _build_correction(step: Step, state: SessionState) -> Static:

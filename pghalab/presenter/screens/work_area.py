@@ -1,7 +1,7 @@
 """The part of the projector that shows a step's command until it has a result.
 
 The command appears in a live shell, or else on a card, a static view of the command and its output. The caption is the
-step's short text above it. The goals below it are the author's sentences that label the step's checks.
+step's short text above it.
 """
 
 from __future__ import annotations
@@ -15,19 +15,16 @@ from textual.containers import Vertical
 from textual.content import Content
 from textual.widgets import Static
 
-from pghalab.course.models import Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import WaitStep
-from pghalab.presenter.page_capture import fill_command
 from pghalab.presenter.pages import changes_cluster, count_command_rows, count_rows, get_caption, is_typed
-from pghalab.presenter.presentation import Presentation
 from pghalab.presenter.recorded_playback import StepRecording
 from pghalab.presenter.screens.audience_shells import AudienceShells
 from pghalab.presenter.screens.audience_widgets import AudienceCard
 from pghalab.presenter.screens.goals import render_goals
 from pghalab.presenter.screens.map_layout import StepRows
 from pghalab.presenter.screens.page_parts import format_step_title
-from pghalab.presenter.status import Phase, list_shown_goals
+from pghalab.presenter.slide import Slide
 from pghalab.session.live_run import LiveRun
 from pghalab.theme import ACCENT, QUIET
 from pghalab.widgets.common import StableStatic
@@ -52,8 +49,7 @@ MIN_PADDED_COLUMNS = 110
 class WorkAreaContent:
     """A step as the work area shows it."""
 
-    step: Step
-    phase: Phase
+    slide: Slide
     source: Literal["shell", "card", "none"]
     """Where its command is shown. `none`: it is about to be typed, or was refused."""
     recorded: StepRecording | None = None
@@ -62,6 +58,28 @@ class WorkAreaContent:
     has_run: bool = False
     wait: str = ""
     """What the step is waiting for."""
+
+
+def build_work(slide: Slide, *, has_shell: bool, remark: str) -> WorkAreaContent:
+    """Return the work area's content for a slide. `has_shell` means that a shell was opened for its step."""
+    status = slide.status
+    phase = slide.phase
+    if status.switches.own_shell:
+        return WorkAreaContent(slide, "shell")
+    if slide.position.earlier is not None:
+        return WorkAreaContent(slide, "card")
+    wait = "" if slide.waits_for_setup_step or status.wait is None else status.wait.text
+    if phase == "text":
+        # A command that is about to be typed must not appear before.
+        is_due = is_typed(slide.step) and (slide.waits_for_setup_step or slide.is_busy)
+        return WorkAreaContent(slide, "none" if is_due else "card", remark=remark, wait=wait)
+    if phase == "refused" or (phase == "typing" and not has_shell):
+        return WorkAreaContent(slide, "none", wait=wait)
+    if phase == "ready" and status.player.has_following:
+        # The next key runs them all, but the prompt has only the first one.
+        return WorkAreaContent(slide, "card", wait=wait)
+    source: Literal["shell", "card"] = "shell" if has_shell and status.recording is None else "card"
+    return WorkAreaContent(slide, source, status.recording, has_run=phase in ("running", "failed"), wait=wait)
 
 
 class WorkArea(Vertical):
@@ -83,65 +101,64 @@ class WorkArea(Vertical):
         yield ChecksView()
         yield StableStatic("", id="goals")
 
-    def show(self, presentation: Presentation, work: WorkAreaContent, width: int) -> None:
+    def show(self, work: WorkAreaContent, width: int) -> None:
         """Show a step of a presentation, or only the shell in which the presenter is typing."""
-        session = presentation.session
-        step = work.step
-        moment = presentation.history.moment
+        slide = work.slide
+        step = slide.step
+        own_shell = slide.status.switches.own_shell
         self.update_classes({f"-{source}": source == work.source for source in ("shell", "card", "none")})
-        title = Content("") if presentation.own_shell else format_step_title(step, presentation.shown_state)
+        title = Content("") if own_shell else format_step_title(step, slide.state)
         self.query_one("#title", Static).update(title)
         remark = self.query_one("#remark", StableStatic)
         remark.display = bool(work.remark)
         remark.set_text(plain(work.remark, QUIET))
         self.query_one("#wait", StableStatic).set_text(plain(work.wait, ACCENT))
-        rows = _draw_caption(presentation, work, width - _SIDE_PADDING)
+        rows = _draw_caption(work, width - _SIDE_PADDING)
         caption = self.query_one("#caption", StableStatic)
         caption.display = bool(rows)
         caption.set_text(Content("\n").join(rows[:-1]))
-        run = _find_run(presentation, work)
+        run = _find_run(work)
         if work.source == "card":
-            command = fill_command(presentation, step) if moment is None else moment.command
-            self.query_one(AudienceCard).show(step, command, run, work.recorded)
-        goals = list_shown_goals(presentation, step)
+            self.query_one(AudienceCard).show(step, slide.fill_command(), run, work.recorded)
+        goals = slide.list_goals(step)
         goals_view = self.query_one("#goals", StableStatic)
-        goals_view.display = bool(goals) and not presentation.own_shell
+        goals_view.display = bool(goals) and not own_shell
         goals_view.set_text(render_goals(goals))
         checks = self.query_one(ChecksView)
-        is_running = work.phase == "running" and work.source != "shell"
-        if is_running and not presentation.own_shell and not goals:
-            state = session.state
+        is_running = slide.phase == "running" and work.source != "shell"
+        if is_running and not own_shell and not goals:
+            state = slide.session.state
             status = StepStatus(results=run.results) if run is not None and run.active else state.statuses[step.id]
             checks.show(status, expected=len(step.checks), running=is_running, brief=state.hides_checks(step))
         else:
             checks.display = False
 
 
-def _draw_caption(presentation: Presentation, work: WorkAreaContent, width: int) -> list[Content]:
+def _draw_caption(work: WorkAreaContent, width: int) -> list[Content]:
     """Return the text above a command, and an empty line. It is hidden once the command runs, to free the space."""
-    if work.has_run or presentation.own_shell:
+    if work.has_run or work.slide.status.switches.own_shell:
         return []
-    text = CompactText("", presentation.shown_state.text(get_caption(work.step)), None, width)
+    text = CompactText("", work.slide.state.text(get_caption(work.slide.step)), None, width)
     return text.draw_prose(text.max_rows)
 
 
-def _find_run(presentation: Presentation, work: WorkAreaContent) -> LiveRun | None:
+def _find_run(work: WorkAreaContent) -> LiveRun | None:
     """Return the run to show; None before the step has run, because the last run would be an earlier attempt."""
-    return presentation.session.task_runner.runs.get(work.step.id) if work.has_run else None
+    return work.slide.session.task_runner.runs.get(work.slide.step.id) if work.has_run else None
 
 
-def count_work_rows(presentation: Presentation, work: WorkAreaContent, width: int) -> StepRows:
+def count_work_rows(work: WorkAreaContent, width: int) -> StepRows:
     """Return the rows that the work area needs for a step."""
-    step = work.step
-    frame = _count_frame_rows(presentation, work, max(1, width - _SIDE_PADDING))
+    step = work.slide.step
+    frame = _count_frame_rows(work, max(1, width - _SIDE_PADDING))
     # A card has padding, and the shell has it on a wide screen.
     has_padding = work.source == "card" or not is_typed(step) or width >= MIN_PADDED_COLUMNS
     columns = width - _SIDE_PADDING - 2 if has_padding else width
     # The row after the command is the prompt, or empty.
-    command = count_command_rows(presentation.session.get_command(step).text, columns) + 1
+    command = count_command_rows(work.slide.session.get_command(step).text, columns) + 1
     is_unknown = not (step.expect or step.silent or isinstance(step.kind, WaitStep))
     expected = _UNKNOWN_OUTPUT if is_unknown else step.expect.splitlines()
-    output = max(count_rows(expected, columns), count_rows(_list_printed_lines(presentation, work), columns))
+    output = max(count_rows(expected, columns), count_rows(_list_printed_lines(work), columns))
     total_rows = frame + command + output
     if not work.has_run:
         # The audience must see the whole command before it runs.
@@ -156,13 +173,13 @@ def count_work_rows(presentation: Presentation, work: WorkAreaContent, width: in
     return StepRows(total_rows, least, grows=is_unknown or not step.has_goals)
 
 
-def _count_frame_rows(presentation: Presentation, work: WorkAreaContent, width: int) -> int:
+def _count_frame_rows(work: WorkAreaContent, width: int) -> int:
     """Return the rows of everything but the command and its output."""
-    rows = _TITLE_ROWS + _RULE_ROWS + len(_draw_caption(presentation, work, width))
-    if goals := list_shown_goals(presentation, work.step):
+    rows = _TITLE_ROWS + _RULE_ROWS + len(_draw_caption(work, width))
+    if goals := work.slide.list_goals(work.slide.step):
         rows += render_goals(goals).get_height({}, width)
     else:
-        rows += len(work.step.checks) + 1
+        rows += len(work.slide.step.checks) + 1
     if work.remark:
         rows += plain(work.remark).get_height({}, width)
     if work.recorded is not None:
@@ -170,8 +187,8 @@ def _count_frame_rows(presentation: Presentation, work: WorkAreaContent, width: 
     return rows
 
 
-def _list_printed_lines(presentation: Presentation, work: WorkAreaContent) -> Sequence[str]:
+def _list_printed_lines(work: WorkAreaContent) -> Sequence[str]:
     if work.recorded is not None:
         return work.recorded.lines[-_MAX_COUNTED_LINES:]
-    run = _find_run(presentation, work)
+    run = _find_run(work)
     return "\n".join(run.buffer.lines[-_MAX_COUNTED_LINES:]).rstrip().splitlines() if run is not None else ()

@@ -6,6 +6,7 @@ import asyncio
 import re
 from collections.abc import Callable
 
+from pghalab.course.models import Step
 from pghalab.lab.types import LabError, User
 from pghalab.session.session import Session
 from pghalab.session.shells.open_shells import Shell
@@ -79,9 +80,14 @@ class FakeBoard:
         self.page = 1
         self.confirmation = None
 
-    def show_confirmation(self, confirmation) -> None:
+    @property
+    def shell(self) -> FakeBoard:
+        """The shell in front."""
+        return self
+
+    def show_confirmation(self, confirmations) -> None:
         """Show a question for the presenter."""
-        self.confirmation = confirmation
+        self.confirmation = confirmations.current
 
     def next_page(self) -> bool:
         """Show the next page. Return False if there is none."""
@@ -98,7 +104,7 @@ class FakeBoard:
         self.page -= 1
         return True
 
-    async def open_shell(self, node: str, user: User) -> None:
+    async def open_shell(self, step: Step, node: str, user: User) -> None:
         """Show the shell of a user on a node, and wait for its prompt."""
         found = self.shells.get((node, user))
         if found is None or found.state == "closed":
@@ -118,7 +124,7 @@ class FakeBoard:
         assert self.front is not None
         self.front.write(text.encode().replace(b"\n", b"\x1b[200~\n\x1b[201~"))
 
-    def press_enter(self) -> None:
+    def press_enter(self, expected_output: str = "") -> None:
         """Press Enter."""
         assert self.front is not None
         self.front.write(b"\r")

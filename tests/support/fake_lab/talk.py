@@ -12,11 +12,11 @@ from tests.support.session.presentation import PresentationTester
 _HEAD = "---\nid: {id}\ntitle: {title}\nminutes: 2\ncredit: Test of pghalab\n{more}---\n"
 
 
-def _read(step):
+def format_text(step):
     return f'\n## Read {step}\n\nText.\n\n```yaml step\nid: {step}\nkind: read\nnotes: "Say: {step}."\n```\n'
 
 
-def _command(step, verb, program, more=""):
+def format_command(step, verb, program, more=""):
     running = "true" if verb == "start" else "false"
     return f"""
 ## Do {step}
@@ -37,28 +37,28 @@ silent: true
 """
 
 
-def _lesson(name, more, *steps):
+def format_lesson(name, more, *steps):
     return _HEAD.format(id=name, title=name.capitalize(), more=more) + "".join(steps)
 
 
 LESSONS = (
-    _lesson("intro", "", _read("hello")),
-    _lesson("build", "begins_with: nodes\n", _read("plan"), _command("install", "start", "haproxy")),
-    _lesson(
+    format_lesson("intro", "", format_text("hello")),
+    format_lesson("build", "begins_with: nodes\n", format_text("plan"), format_command("install", "start", "haproxy")),
+    format_lesson(
         "switch",
         "needs: [build]\nend: unswitch\n",
-        _read("why"),
-        _command("move", "start", "cron"),
-        _command("unswitch", "stop", "cron"),
+        format_text("why"),
+        format_command("move", "start", "cron"),
+        format_command("unswitch", "stop", "cron"),
     ),
-    _lesson(
+    format_lesson(
         "crash",
         "needs: [build]\nend: clean\n",
-        _read("predict"),
-        _command("kill", "start", "pgbouncer", "drill: true\nneeded_until: clean\n"),
-        _read("explain"),
-        _command("recover", "start", "rsync"),
-        _command("clean", "stop", "pgbouncer"),
+        format_text("predict"),
+        format_command("kill", "start", "pgbouncer", "drill: true\nneeded_until: clean\n"),
+        format_text("explain"),
+        format_command("recover", "start", "rsync"),
+        format_command("clean", "stop", "pgbouncer"),
     ),
 )
 
@@ -85,10 +85,10 @@ def obey_commands(lab, monkeypatch):
     node.script = script
 
 
-def write_lessons(folder):
+def write_lessons(folder, lessons=LESSONS):
     """Write the course, and return its folder."""
     folder.mkdir(exist_ok=True)
-    for number, text in enumerate(LESSONS, 1):
+    for number, text in enumerate(lessons, 1):
         (folder / f"{number:02}-{text.split()[2]}.md").write_text(text)
     return folder
 

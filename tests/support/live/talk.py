@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 from pghalab.lab.host.paths import lab_folder
 from pghalab.presenter.notes_server import NotesClient
+from pghalab.presenter.position import STOPS
 from tests.support.paths import ROOT
 from tests.support.terminal.drawn import Drawn
 
@@ -36,9 +37,9 @@ class Projector:
         self._task = asyncio.ensure_future(self._client.follow())
 
     def _receive(self, update):
-        if update.status is not None:
-            self.received.append(update.status)
-            self.timeline.append((time.monotonic(), update.status))
+        if update.notes is not None:
+            self.received.append(update.notes)
+            self.timeline.append((time.monotonic(), update.notes))
 
     async def close(self):
         self._task.cancel()
@@ -51,7 +52,7 @@ class Projector:
         while not self.received or not condition(self.received[-1]):
             shown = self.screen.screen
             now = self.received[-1] if self.received else None
-            assert now is None or now.phase != "stopped", f"{now.warnings}\n{shown}"
+            assert now is None or now.phase not in STOPS, f"{now.warnings}\n{shown}"
             assert now is None or not now.readiness.startswith("✗"), now.warnings
             assert time.monotonic() < end, f"{now}\n{shown}"
             await asyncio.sleep(0.05)
@@ -70,7 +71,7 @@ async def open_projector(lab, *arguments, size=(120, 40)):
 def awaits_click(status):
     if status.phase == "title":
         return status.readiness.startswith("✓")
-    return status.phase in ("say", "ready", "seen", "recap", "over") and not status.does.startswith("nothing until")
+    return status.phase in ("text", "ready", "result", "recap", "ended") and not status.does.startswith("nothing until")
 
 
 def measure_waits(timeline):
@@ -98,7 +99,7 @@ class Speaker:
     """The longest time in which the speaker had to wait, and the screen did not change."""
 
     async def present(self):
-        while (status := await self.wait_for_page()).phase != "over":
+        while (status := await self.wait_for_page()).phase != "ended":
             self.click(status)
 
     async def present_until(self, step, phase):

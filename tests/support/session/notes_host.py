@@ -7,38 +7,32 @@ from contextlib import asynccontextmanager, suppress
 
 import pytest
 
-from pghalab.presenter.confirmation import Confirmations
-from pghalab.presenter.notes_server import NAME, REMOTE_COMMANDS, NotesServer
-from pghalab.presenter.status import PresentationChanged
+from pghalab.presenter.notes_server import NAME, NotesServer
 from pghalab.session.events import Bus
 from pghalab.session.shells.ipc_server import IpcServer
 
 
 class FakePresentation:
-    """A presentation that records its orders."""
+    """A presentation that records its keys."""
 
     def __init__(self):
         self.done = []
-        self.is_away = False
-        self.confirmations = Confirmations(lambda confirmation: None)
+        self.notes = None
 
-    def __getattr__(self, name):
-        if name not in REMOTE_COMMANDS.values():
-            raise AttributeError(name)
-        return lambda: self.done.append(name)
+    def press(self, key):
+        self.done.append(key)
 
 
 class Host:
     """The part of a console that serves the presenter's notes."""
 
     def __init__(self):
-        self.bus = Bus()
         self.presentation = FakePresentation()
-        self.notes_server = NotesServer(self.bus)
+        self.notes_server = NotesServer(Bus())
 
-    def shows(self, status):
+    def shows(self, notes):
+        self.presentation.notes = notes
         self.notes_server.set_presentation(self.presentation)
-        self.bus.publish(PresentationChanged(status))
 
 
 @asynccontextmanager

@@ -5,6 +5,7 @@ from contextlib import asynccontextmanager
 from random import Random
 
 from pghalab.presenter.playlist import Playlist, create_playlist
+from pghalab.presenter.position import STOPS
 from pghalab.presenter.presentation import MIN_PAGE_SECONDS, Presentation
 from pghalab.presenter.status import PresentationChanged
 from pghalab.presenter.typing_simulator import TypingSpeed
@@ -34,8 +35,13 @@ class PresentationTester:
         )
 
     @property
-    def status(self):
-        return [event for event in self.published.events if isinstance(event, PresentationChanged)][-1].status
+    def notes(self):
+        return self.show.notes
+
+    @property
+    def statuses(self):
+        """All statuses that were published."""
+        return [event.status for event in self.published.events if isinstance(event, PresentationChanged)]
 
     @property
     def shell(self):
@@ -52,19 +58,21 @@ class PresentationTester:
 
     @property
     def is_busy(self):
-        return self.show.phase in ("moving", "running") or self.show.player.preparing
+        return self.show.position.phase in ("preparing", "running") or self.show.player.is_busy
 
     def is_at(self, phase):
-        return self.show.phase == phase
+        return self.show.position.phase == phase
 
     async def wait_for(self, phase, step=""):
         # The clock runs faster while a time limit is awaited.
-        times = 20.0 if phase == "stopped" else 1.0
+        times = 20.0 if phase in STOPS else 1.0
         try:
-            await self.until(lambda: self.is_at(phase) and step in ("", self.show.step.id), times)
+            await self.until(lambda: self.is_at(phase) and step in ("", self.show.position.step.id), times)
         except TimeoutError:
-            raise AssertionError((phase, step, self.show.phase, self.show.step.id, self.status.warnings)) from None
-        if phase == "seen":
+            raise AssertionError(
+                (phase, step, self.show.position.phase, self.show.position.step.id, self.notes.warnings)
+            ) from None
+        if phase == "result":
             self.advance(MIN_PAGE_SECONDS + 0.1)
 
     def advance(self, seconds):
@@ -73,34 +81,34 @@ class PresentationTester:
 
     async def answer(self, words, *, yes):
         await self.until(lambda: self.board.confirmation)
-        assert words in self.board.confirmation.question and self.status.confirmation == self.board.confirmation
+        assert words in self.board.confirmation.question and self.notes.confirmation == self.board.confirmation
         self.show.confirmations.answer(yes)
 
-    async def go_to(self, step, phase="say"):
+    async def go_to(self, step, phase="text"):
         """Press the key that continues until a step is in a phase."""
         async with asyncio.timeout(30):
-            while (self.show.step.id, self.show.phase) != (step, phase):
-                assert not self.is_at("stopped") and not self.board.confirmation, self.status
+            while (self.show.position.step.id, self.show.position.phase) != (step, phase):
+                assert self.show.position.phase not in STOPS and not self.board.confirmation, self.notes
                 self.advance(MIN_PAGE_SECONDS + 0.1)
-                self.show.next()
+                self.show.press("next")
                 await self.until(lambda: not self.is_busy)
         self.advance(MIN_PAGE_SECONDS + 0.1)
 
     async def run_command(self):
-        self.show.next()
+        self.show.press("next")
         await self.until(lambda: self.show.player.is_typing)
-        self.show.next()
+        self.show.press("next")
         await self.wait_for("ready")
-        self.show.next()
+        self.show.press("next")
         # A quick command has its result at once.
-        await self.until(lambda: self.show.phase in ("running", "seen", "stopped"))
+        await self.until(lambda: self.show.position.phase in ("running", "result", *STOPS))
 
 
 @asynccontextmanager
-async def presentation(harness, *steps, **options):
+async def presentation(harness, *steps, start=None, **options):
     async with opened(harness, *steps) as (session, published):
         made = PresentationTester(harness, session, published, **options)
-        made.show.open()
+        made.show.open(start)
         try:
             yield made
         finally:

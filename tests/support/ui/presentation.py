@@ -27,19 +27,21 @@ class PresentationTester:
     async def wait_for(self, phase, step=""):
         """Wait for a phase, of any step or of this one."""
         try:
-            await self.until(lambda: self.show.phase == phase and step in ("", self.show.step.id))
+            await self.until(lambda: self.show.position.phase == phase and step in ("", self.show.position.step.id))
         except TimeoutError:
-            at = (self.show.phase, self.show.step.id, self.show.warnings, self.text)
+            at = (self.show.position.phase, self.show.position.step.id, self.show.notes.warnings, self.text)
             raise AssertionError(f"not at {phase} of {step}: {at}") from None
 
     async def skip_to(self, step):
         """Skip to a step."""
-        await self.wait_for("say")
-        while self.show.step.id != step:
+        await self.wait_for("text")
+        while self.show.position.step.id != step:
             await self.press("S")
         state = self.show.session.state
-        is_first = self.show.playlist.begins_lesson(self.show.step) and self.screen.lesson.intro
-        await self.wait_for_text(state.text(self.screen.lesson.intro[:20] if is_first else self.show.step.title))
+        is_first = self.show.position.playlist.begins_lesson(self.show.position.step) and self.show.slide.lesson.intro
+        await self.wait_for_text(
+            state.text(self.show.slide.lesson.intro[:20] if is_first else self.show.position.step.title)
+        )
 
     async def type_command(self, step="second-start"):
         """Wait until the command of a step is typed at the prompt."""
@@ -81,4 +83,4 @@ async def presentation(console, size=(120, 40), tempo=FAST, **options):
 async def kill_leader(tester):
     await tester.type_command("kill")
     await tester.press("pagedown")
-    await tester.wait_for("seen", "kill")
+    await tester.wait_for("result", "kill")

@@ -2,13 +2,14 @@
 
 from textual.widgets import Digits, Static
 
-from pghalab.presenter.status import CheckStatus, CommandStatus, PresentationStatus
+from pghalab.presenter.notes import CheckStatus, PresenterNotes
+from pghalab.presenter.status import CommandStatus
 
 NOTES = (
     "Say: one Patroni is started.\n\nAsked: Why two log files? Patroni writes `patroni.log` itself.\n\n"
     "Point at: the Patroni pane."
 )
-STATUS = PresentationStatus(
+STATUS = PresenterNotes(
     lesson="leader",
     number=10,
     lesson_title="The first leader",

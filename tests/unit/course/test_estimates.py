@@ -209,17 +209,18 @@ def test_closest_estimates_are_listed():
 
 async def test_presentation_asks_for_estimates_and_keeps_them(harness_with_shells):
     async with presentation(harness_with_shells, GUESS, READ, MEASURES) as tester:
-        await tester.wait_for("say", "guess")
-        assert tester.status.question is None and tester.status.does == "next step"
-        assert talk_time(tester.show.step) > THINKING_SECONDS
+        await tester.wait_for("text", "guess")
+        assert tester.notes.question is None and tester.notes.does == "next step"
+        assert talk_time(tester.show.position.step) > THINKING_SECONDS
         (asked,) = [event for event in tester.published.events if isinstance(event, QuestionShown)]
         assert (asked.step, asked.text, asked.options) == ("guess", "How long is the outage?", ())
         tester.session.bus.publish(EstimatesReceived("guess", (5.0, 30.0)))
         assert QuestionHidden("guess") not in tester.published.events
-        tester.show.next()
-        await tester.wait_for("say", "read")
+        tester.show.press("next")
+        await tester.wait_for("text", "read")
         assert tester.session.state.steps["guess"] == "done" and QuestionHidden("guess") in tester.published.events
-        assert tester.show.estimates == {"guess": (5.0, 30.0)}, "a later step shows them"
-        tester.show.jump("guess")
-        await tester.wait_for("say", "guess")
-        assert not tester.show.estimates
+        assert tester.show.status.estimates_by_step == {"guess": (5.0, 30.0)}, "a later step shows them"
+        tester.show.press("back")
+        tester.show.press("again")
+        await tester.wait_for("text", "guess")
+        assert not tester.show.status.estimates_by_step

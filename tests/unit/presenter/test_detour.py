@@ -1,6 +1,5 @@
 """A look at another lesson, and at earlier pages."""
 
-from pghalab.presenter.shown_cluster import find_shown_cluster
 from tests.support.cluster import views
 from tests.support.fake_lab.talk import talk
 
@@ -13,38 +12,38 @@ def record_lab(talk_harness):
 
 async def test_look_changes_nothing_and_returns_to_the_place(talk_harness):
     async with talk(talk_harness, "crash") as tester:
-        await tester.go_to("kill", "seen")
+        await tester.go_to("kill", "result")
         before = record_lab(talk_harness)
-        remaining = tester.status.remaining
+        remaining = tester.notes.remaining
         tester.show.jump("switch")
-        assert tester.status.remaining == remaining
-        assert tester.show.step.id == "why" and tester.status.detour == "lesson 4, step 2"
-        tester.show.next()
-        assert tester.is_at("say") and not tester.show.player.preparing, "a command waits for its key"
+        assert tester.notes.remaining == remaining
+        assert tester.show.position.step.id == "why" and tester.notes.detour == "lesson 4, step 2"
+        tester.show.press("next")
+        assert tester.is_at("text") and not tester.show.player.is_busy, "a command waits for its key"
         tester.show.jump("crash")
-        assert (tester.show.step.id, tester.show.phase, tester.status.detour) == ("kill", "seen", "")
-        assert record_lab(talk_harness) == before and [lesson.id for lesson in tester.show.playlist.lessons] == [
-            "crash"
-        ]
-        tester.show.back()
-        assert tester.status.looking == "kill", "the pages of the detour are not part of the talk"
+        assert (tester.show.position.step.id, tester.show.position.phase, tester.notes.detour) == ("kill", "result", "")
+        assert record_lab(talk_harness) == before and [
+            lesson.id for lesson in tester.show.position.playlist.lessons
+        ] == ["crash"]
+        tester.show.press("back")
+        assert tester.notes.looking == "kill", "the pages of the detour are not part of the talk"
 
 
 async def test_talk_that_ends_during_a_detour_continues_at_its_place(talk_harness):
     async with talk(talk_harness, "crash") as tester:
         await tester.go_to("explain")
         tester.show.jump("switch")
-        tester.show.next()
+        tester.show.press("next")
     async with talk(talk_harness, "crash") as tester:
-        await tester.wait_for("say", "explain")
+        await tester.wait_for("text", "explain")
 
 
 async def test_end_of_an_earlier_lesson_returns_to_the_place(talk_harness):
     async with talk(talk_harness, "intro", "switch", "crash") as tester:
         await tester.go_to("explain")
         tester.show.jump("intro")
-        tester.show.next()
-        assert tester.show.step.id == "explain" and tester.show.detour is None
+        tester.show.press("next")
+        assert tester.show.position.step.id == "explain" and tester.show.position.suspension is None
 
 
 async def test_step_of_a_detour_asks_before_it_ends_the_lesson(talk_harness):
@@ -52,56 +51,56 @@ async def test_step_of_a_detour_asks_before_it_ends_the_lesson(talk_harness):
         await tester.go_to("explain")
         before = record_lab(talk_harness)
         tester.show.jump("switch")
-        tester.show.next()
-        tester.show.next()
+        tester.show.press("next")
+        tester.show.press("next")
         await tester.answer(UNFINISHED, yes=False)
-        assert tester.show.step.id == "unswitch" and record_lab(talk_harness) == before
+        assert tester.show.position.step.id == "unswitch" and record_lab(talk_harness) == before
         tester.show.jump("switch")
-        tester.show.next()
-        tester.show.next()
+        tester.show.press("next")
+        tester.show.press("next")
         await tester.answer(UNFINISHED, yes=True)
         await tester.wait_for("ready", "move")
         assert "pgbouncer" not in talk_harness.lab.nodes["pgha1"].processes and not tester.session.state.is_done("kill")
-        assert tester.show.detour is None
+        assert tester.show.position.suspension is None
 
 
 async def test_jump_ahead_prepares_the_lab_at_its_first_command(talk_harness):
     async with talk(talk_harness, "build", "crash") as tester:
-        await tester.wait_for("say", "plan")
+        await tester.wait_for("text", "plan")
         tester.show.jump("crash")
-        tester.show.next()
+        tester.show.press("next")
         assert talk_harness.runner.ran == []
-        tester.show.next()
+        tester.show.press("next")
         await tester.wait_for("ready", "kill")
         assert [ran.step for ran in talk_harness.runner.ran] == ["install"]
 
 
 async def test_earlier_page_has_its_cluster_and_its_notes(talk_harness):
     async with talk(talk_harness, "crash") as tester:
-        await tester.wait_for("say", "predict")
+        await tester.wait_for("text", "predict")
         talk_harness.feed(views.nodes(), views.etcd(), views.patroni(leader="pgha1"))
         await tester.go_to("kill", "ready")
-        tester.show.next()
-        await tester.wait_for("seen")
+        tester.show.press("next")
+        await tester.wait_for("result")
         talk_harness.feed(views.patroni(leader="pgha2", streaming=1))
         await tester.go_to("explain")
         talk_harness.feed(views.patroni(leader="pgha3"))
         pages = []
         for _ in range(3):
-            tester.show.back()
-            leader = find_shown_cluster(tester.show).cluster.patroni.value.leader
-            assert tester.show.shown_state.text("{{leader}}") == leader
-            pages.append((tester.status.at, leader, [goal.reached for goal in tester.status.goals]))
+            tester.show.press("back")
+            leader = tester.show.slide.find_cluster().cluster.patroni.value.leader
+            assert tester.show.slide.state.text("{{leader}}") == leader
+            pages.append((tester.notes.at, leader, [goal.reached for goal in tester.notes.goals]))
         assert pages == [(2, "pgha2", [True]), (2, "pgha1", [False]), (1, "pgha1", [])]
-        assert (tester.status.title, tester.status.notes) == ("Read predict", "Say: predict.")
-        tester.show.toggle_cluster()
-        assert find_shown_cluster(tester.show).cluster.patroni.value.leader == "pgha3", "the panes are live"
+        assert (tester.notes.title, tester.notes.notes) == ("Read predict", "Say: predict.")
+        tester.show.press("cluster")
+        assert tester.show.slide.find_cluster().cluster.patroni.value.leader == "pgha3", "the panes are live"
 
 
 async def test_page_of_another_presentation_has_no_cluster(talk_harness):
     async with talk(talk_harness, "crash") as tester:
         await tester.go_to("explain")
     async with talk(talk_harness, "crash") as tester:
-        await tester.wait_for("say", "explain")
-        tester.show.back()
-        assert find_shown_cluster(tester.show) is None
+        await tester.wait_for("text", "explain")
+        tester.show.press("back")
+        assert tester.show.slide.find_cluster() is None

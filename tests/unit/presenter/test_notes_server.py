@@ -10,24 +10,24 @@ from dataclasses import replace
 import pytest
 
 from pghalab.lab.host import ipc, json_lines
+from pghalab.presenter.notes import CheckStatus, PresenterNotes, QuestionStatus
 from pghalab.presenter.notes_server import (
     MAX_CLIENTS,
     MAX_TEXT_CHARACTERS,
     NAME,
-    REMOTE_COMMANDS,
     NotesClient,
     NotesServer,
     NotesUpdate,
 )
-from pghalab.presenter.presentation import Presentation
-from pghalab.presenter.status import CheckStatus, CommandStatus, PresentationStatus, QuestionStatus
+from pghalab.presenter.status import CommandStatus
+from pghalab.presenter.switches import KEYS
 from tests.support.course.sample_steps import READ
 from tests.support.fake_lab.backend import SessionHarness
 from tests.support.session.notes_host import notes_host
 from tests.support.session.presentation import presentation
 from tests.support.waiting import until
 
-STATUS = PresentationStatus(
+STATUS = PresenterNotes(
     "leader",
     10,
     "The first leader",
@@ -93,10 +93,10 @@ async def test_notes_follow_a_presentation_from_start_to_end(tmp_path):
     async with notes_host(tmp_path) as host, reads(tmp_path) as (_, heard):
         await until(lambda: NotesUpdate("idle") in heard)
         host.shows(STATUS)
-        await until(lambda: heard[-1] == NotesUpdate("shows", STATUS))
+        await until(lambda: heard[-1] == NotesUpdate("presenting", STATUS))
         moved = replace(STATUS, phase="running", elapsed=62.0)
         host.shows(moved)
-        await until(lambda: heard[-1] == NotesUpdate("shows", moved))
+        await until(lambda: heard[-1] == NotesUpdate("presenting", moved))
         host.notes_server.set_presentation(None)
         await until(lambda: heard[-1] == NotesUpdate("idle"))
 
@@ -107,8 +107,8 @@ async def test_status_has_the_last_eight_commands(tmp_path, count):
     async with notes_host(tmp_path) as host, reads(tmp_path) as (_, heard):
         await until(lambda: NotesUpdate("idle") in heard)
         host.shows(replace(STATUS, commands=commands))
-        await until(lambda: heard[-1].status is not None)
-        assert heard[-1].status.commands == commands[-8:]
+        await until(lambda: heard[-1].notes is not None)
+        assert heard[-1].notes.commands == commands[-8:]
 
 
 async def test_commands_reach_the_presentation(tmp_path):
@@ -119,15 +119,22 @@ async def test_commands_reach_the_presentation(tmp_path):
             writer.writelines([b'{"do": "next"}\n', b"bye\n"])
             await gone(early)
         host.shows(STATUS)
-        await until(lambda: heard[-1].console == "shows")
-        for order in REMOTE_COMMANDS:
-            assert reader.order(order)
-        await until(lambda: host.presentation.done[-1:] == ["toggle_recorded"])
-        assert host.presentation.done == list(REMOTE_COMMANDS.values())
+        await until(lambda: heard[-1].console == "presenting")
+        for key in KEYS:
+            assert reader.press(key)
+        await until(lambda: len(host.presentation.done) == len(KEYS))
+        assert host.presentation.done == list(KEYS)
 
 
-def test_every_command_is_a_method():
-    assert all(callable(getattr(Presentation, method)) for method in REMOTE_COMMANDS.values())
+async def test_protocol_keeps_its_released_names(tmp_path):
+    async with notes_host(tmp_path) as host, visits(tmp_path) as (reader, writer):
+        assert await read_status(reader) is None
+        for phase in ("preparing", "text", "result", "refused", "ended"):
+            host.shows(replace(STATUS, phase=phase))
+        phases = [(await read_status(reader))["phase"] for _ in range(5)]
+        assert phases == ["moving", "say", "seen", "stopped", "over"]
+        writer.writelines([b'{"do": "darken"}\n', b'{"do": "panes"}\n', b'{"do": "mend"}\n'])
+        await until(lambda: host.presentation.done == ["black", "cluster", "repair"])
 
 
 @pytest.mark.parametrize(
@@ -143,7 +150,7 @@ def test_every_command_is_a_method():
 async def test_invalid_message_disconnects_only_its_sender(tmp_path, line):
     async with notes_host(tmp_path) as host, reads(tmp_path) as (_, heard):
         host.shows(STATUS)
-        await until(lambda: heard and heard[-1].console == "shows")
+        await until(lambda: heard and heard[-1].console == "presenting")
         async with visits(tmp_path) as (reader, writer):
             await read_status(reader)
             writer.write(line)
@@ -151,7 +158,7 @@ async def test_invalid_message_disconnects_only_its_sender(tmp_path, line):
         assert host.presentation.done == []
         moved = replace(STATUS, elapsed=99.0)
         host.shows(moved)
-        await until(lambda: heard[-1] == NotesUpdate("shows", moved))
+        await until(lambda: heard[-1] == NotesUpdate("presenting", moved))
 
 
 async def test_number_of_clients_is_limited(tmp_path):
@@ -169,18 +176,18 @@ async def test_number_of_clients_is_limited(tmp_path):
 
 async def test_client_reconnects_to_the_next_console(tmp_path):
     async with reads(tmp_path) as (reader, heard):
-        await until(lambda: NotesUpdate("away") in heard)
-        assert not reader.order("next")
+        await until(lambda: NotesUpdate("offline") in heard)
+        assert not reader.press("next")
         async with notes_host(tmp_path) as host:
             host.shows(STATUS)
-            await until(lambda: heard[-1] == NotesUpdate("shows", STATUS))
-        await until(lambda: heard[-1] == NotesUpdate("away", STATUS))
-        assert not reader.order("next"), "an order without a listener is reported as lost"
+            await until(lambda: heard[-1] == NotesUpdate("presenting", STATUS))
+        await until(lambda: heard[-1] == NotesUpdate("offline", STATUS))
+        assert not reader.press("next"), "an order without a listener is reported as lost"
         async with notes_host(tmp_path) as host:
             await until(lambda: heard[-1] == NotesUpdate("idle"))
             host.shows(STATUS)
-            await until(lambda: heard[-1] == NotesUpdate("shows", STATUS))
-            reader.order("next")
+            await until(lambda: heard[-1] == NotesUpdate("presenting", STATUS))
+            reader.press("next")
             await until(lambda: host.presentation.done == ["next"])
 
 
@@ -203,7 +210,7 @@ async def test_client_reports_an_unreadable_message(tmp_path, line):
 
     async with ipc.serve(tmp_path, strange), reads(tmp_path) as (_, heard):
         await until(lambda: NotesUpdate("idle") in heard)
-        assert [one.console for one in heard[:2]] == ["strange", "idle"], "the next line is understood"
+        assert [one.console for one in heard[:2]] == ["unreadable", "idle"], "the next line is understood"
 
 
 HUGE = "\U0001f600" * 90_000
@@ -221,9 +228,9 @@ HUGE = "\U0001f600" * 90_000
 async def test_long_status_is_shortened(tmp_path, status):
     async with notes_host(tmp_path) as host, reads(tmp_path) as (_, heard):
         host.shows(status)
-        await until(lambda: heard and heard[-1].console in ("shows", "strange"))
-        (now,) = (one.status for one in heard[-1:])
-        assert now is not None and heard[-1].console == "shows"
+        await until(lambda: heard and heard[-1].console in ("presenting", "unreadable"))
+        (now,) = (one.notes for one in heard[-1:])
+        assert now is not None and heard[-1].console == "presenting"
         assert (now.lesson, now.phase, now.title) == (STATUS.lesson, STATUS.phase, STATUS.title)
         assert len(now.notes) <= MAX_TEXT_CHARACTERS and status.notes.startswith(now.notes)
 
@@ -237,14 +244,14 @@ async def test_client_controls_a_real_presentation(tmp_path, lab, sources):
         notes_server = NotesServer(tester.session.bus)
         tester.session.ipc_server.add_handler(NAME, notes_server.serve_client)
         notes_server.set_presentation(tester.show)
-        await tester.wait_for("say")
-        await until(lambda: heard and heard[-1].console == "shows")
-        first = heard[-1].status
+        await tester.wait_for("text")
+        await until(lambda: heard and heard[-1].console == "presenting")
+        first = heard[-1].notes
         assert first.step == "read" and 0 < first.for_step < first.planned
-        reader.order("next")
-        await until(lambda: heard[-1].status is not None and heard[-1].status.step == "more")
-        assert tester.show.step.id == "more"
-        reader.order("darken")
-        await until(lambda: heard[-1].status is not None and heard[-1].status.black)
+        reader.press("next")
+        await until(lambda: heard[-1].notes is not None and heard[-1].notes.step == "more")
+        assert tester.show.position.step.id == "more"
+        reader.press("black")
+        await until(lambda: heard[-1].notes is not None and heard[-1].notes.black)
         notes_server.set_presentation(None)
         await until(lambda: heard[-1] == NotesUpdate("idle"))

@@ -15,18 +15,18 @@ READY = "✓ The lab is ready for lesson 4."
 
 async def test_lab_is_prepared_and_saved_behind_the_title_page(talk_harness):
     async with talk(talk_harness, "intro", "crash", titled=True) as tester:
-        assert tester.is_at("title") and tester.status.readiness.startswith("◐")
-        await tester.until(lambda: tester.status.readiness == READY)
+        assert tester.is_at("title") and tester.notes.readiness.startswith("◐")
+        await tester.until(lambda: tester.notes.readiness == READY)
         assert "haproxy" in talk_harness.lab.nodes["pgha1"].processes and talk_harness.lab.acted == [
             "snapshot before crash"
         ]
         tester.advance(600.0)
-        assert (tester.status.phase, tester.status.elapsed, tester.status.next_step) == ("title", 0.0, "hello")
-        tester.show.next()
-        assert tester.show.step.id == "hello" and tester.is_at("say") and tester.status.elapsed == 0.0
-        tester.show.next()
-        assert tester.show.step.id == "predict" and tester.is_at("say"), "the audience waits for nothing"
-        assert tester.status.readiness == "" and talk_harness.lab.acted == ["snapshot before crash"]
+        assert (tester.notes.phase, tester.notes.elapsed, tester.notes.next_step) == ("title", 0.0, "hello")
+        tester.show.press("next")
+        assert tester.show.position.step.id == "hello" and tester.is_at("text") and tester.notes.elapsed == 0.0
+        tester.show.press("next")
+        assert tester.show.position.step.id == "predict" and tester.is_at("text"), "the audience waits for nothing"
+        assert tester.notes.readiness == "" and talk_harness.lab.acted == ["snapshot before crash"]
 
 
 async def test_slow_list_of_snapshots_causes_no_second_snapshot(talk_harness, monkeypatch):
@@ -42,7 +42,7 @@ async def test_slow_list_of_snapshots_causes_no_second_snapshot(talk_harness, mo
 
     monkeypatch.setattr(talk_harness.lab, "snapshots", list_slowly)
     async with talk(talk_harness, "crash", titled=True) as tester:
-        await tester.until(lambda: tester.status.readiness == READY)
+        await tester.until(lambda: tester.notes.readiness == READY)
         saved.set()
         await tester.until(lambda: listings)
         await tester.go_to("kill", "ready")
@@ -61,12 +61,12 @@ async def test_lesson_without_a_command_does_not_wait_for_the_lab(talk_harness):
 
     node.script = slowly
     async with talk(talk_harness, "intro", "crash", titled=True) as tester:
-        tester.show.next()
-        assert tester.show.step.id == "hello" and tester.is_at("say")
-        tester.show.next()
-        assert tester.is_at("moving")
+        tester.show.press("next")
+        assert tester.show.position.step.id == "hello" and tester.is_at("text")
+        tester.show.press("next")
+        assert tester.is_at("preparing")
         released.set()
-        await tester.wait_for("say", "predict")
+        await tester.wait_for("text", "predict")
         assert [ran.step for ran in talk_harness.runner.ran] == ["install"]
 
 
@@ -75,28 +75,28 @@ async def test_failed_preparation_is_reported_and_repeated(talk_harness):
     script = node.script
     node.script = lambda node, command: [CommandResult("exited", 1, 0.1)]
     async with talk(talk_harness, "intro", "crash", titled=True) as tester:
-        await tester.until(lambda: tester.status.readiness.startswith("✗"))
-        assert tester.is_at("title") and "Prepare the lab: failed" in tester.status.warnings[0]
+        await tester.until(lambda: tester.notes.readiness.startswith("✗"))
+        assert tester.is_at("title") and "Prepare the lab: failed" in tester.notes.warnings[0]
         node.script = script
-        tester.show.repair()
-        await tester.until(lambda: tester.status.readiness == READY)
-        assert tester.is_at("title") and tester.status.warnings == ()
+        tester.show.press("repair")
+        await tester.until(lambda: tester.notes.readiness == READY)
+        assert tester.is_at("title") and tester.notes.warnings == ()
 
 
 async def test_only_a_new_talk_waits_on_the_title_page(talk_harness):
     async with talk(talk_harness, "crash", titled=True) as tester:
         await tester.go_to("explain")
     async with talk(talk_harness, "crash", titled=True) as tester:
-        await tester.wait_for("say", "explain")
+        await tester.wait_for("text", "explain")
         assert tester.board.confirmation is None
-        tester.show.restart()
+        tester.show.press("restart")
         assert tester.is_at("title")
 
 
 @pytest.mark.parametrize("options", [{"titled": True, "auto": True}, {"titled": True, "loop": True}, {}])
 async def test_unattended_talk_and_the_console_have_no_title_page(talk_harness, options):
     async with talk(talk_harness, "crash", **options) as tester:
-        await tester.wait_for("say", "predict")
+        await tester.wait_for("text", "predict")
 
 
 def test_title_page_has_the_lessons_and_the_credit():

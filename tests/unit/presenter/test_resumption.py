@@ -7,9 +7,8 @@ import json
 import pytest
 
 from pghalab.course.running import runner as runner_module
-from pghalab.presenter.presentation import CONTINUED
 from pghalab.presenter.saved_positions import NAME, SavedPosition, SavedPositions
-from pghalab.presenter.status import PresentationChanged
+from pghalab.presenter.warnings import CONTINUED
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.support.course.shipped import shipped_course
@@ -35,7 +34,7 @@ class Stage:
         self.starts = []
 
         async def start_services(*_):
-            self.starts.append(self.tester.status.warnings)
+            self.starts.append(self.tester.notes.warnings)
             harness.lab.put("running")
 
         monkeypatch.setattr(runner_module, "start_services", start_services)
@@ -52,13 +51,13 @@ class Stage:
         await published.until(lambda: self.harness.opened)
         self.tester = PresentationTester(self.harness, session, published)
         self.tester.show.open()
-        await self.tester.until(lambda: not self.tester.is_at("moving"))
+        await self.tester.until(lambda: not self.tester.is_at("preparing"))
         return self.tester
 
     async def enter_drill(self, lesson):
         tester = await self.present(lesson)
         tester.show.jump("start")
-        await tester.wait_for("say", "start")
+        await tester.wait_for("text", "start")
         await tester.run_command()
         assert tester.is_at("running")
         return tester
@@ -86,16 +85,24 @@ async def test_failure_of_an_interrupted_step_stays(stage, lab, lesson):
     await stage.close()
     lab.nodes["pgha2"].processes["etcd"] = "postgres"
     tester = await stage.present(lesson)
-    assert (tester.show.step.id, tester.show.phase, tester.status.warnings) == ("start", "seen", (CONTINUED,))
+    assert (tester.show.position.step.id, tester.show.position.phase, tester.notes.warnings) == (
+        "start",
+        "result",
+        (CONTINUED,),
+    )
     tester = await stage.present(lesson)
-    assert (tester.show.step.title, tester.show.phase) == ("Look", "say")
+    assert (tester.show.position.step.title, tester.show.position.phase) == ("Look", "text")
     assert stage.starts == [] and stage.harness.runner.ran == [] and "etcd" in lab.nodes["pgha2"].processes
 
 
 async def test_step_without_its_effect_is_presented_again(stage):
     await stage.enter_drill(SPANNING)
     tester = await stage.present(SPANNING)
-    assert (tester.show.step.id, tester.show.phase, tester.status.warnings) == ("start", "say", (CONTINUED,))
+    assert (tester.show.position.step.id, tester.show.position.phase, tester.notes.warnings) == (
+        "start",
+        "text",
+        (CONTINUED,),
+    )
 
 
 async def test_restart_of_the_lesson_is_announced_first(stage, lab):
@@ -105,9 +112,9 @@ async def test_restart_of_the_lesson_is_announced_first(stage, lab):
     lab.nodes["pgha2"].processes.clear()
     tester = await stage.present(SPANNING)
     assert stage.starts == [(RESTART,)]
-    assert tester.status.warnings == ("The cluster was repaired, and set up for this step.", CONTINUED)
-    tester.show.next()
-    assert tester.status.warnings == ()
+    assert tester.notes.warnings == ("The cluster was repaired, and set up for this step.", CONTINUED)
+    tester.show.press("next")
+    assert tester.notes.warnings == ()
 
 
 async def test_start_of_a_stopped_node_is_announced_first(stage, lab):
@@ -118,8 +125,8 @@ async def test_start_of_a_stopped_node_is_announced_first(stage, lab):
 
 async def test_healthy_lab_has_no_repair(stage):
     tester = await stage.present(PLAIN)
-    statuses = [event.status for event in tester.published.events if isinstance(event, PresentationChanged)]
-    assert stage.starts == [()] and not any(status.warnings for status in statuses)
+    assert stage.starts == [()] and not any(status.repair_reason for status in tester.statuses)
+    assert tester.notes.warnings == ()
 
 
 def test_place_of_an_earlier_release_opens(tmp_path):

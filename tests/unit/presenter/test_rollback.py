@@ -14,7 +14,7 @@ PAST_BUILD = "The lab is past the start of lesson 2, “Build”"
 
 async def rehearse(talk_harness):
     async with talk(talk_harness, "build", titled=True) as tester:
-        await tester.go_to("install", "seen")
+        await tester.go_to("install", "result")
     talk_harness.lab.acted.clear()
 
 
@@ -22,10 +22,10 @@ async def test_nothing_changes_without_a_yes(talk_harness):
     await rehearse(talk_harness)
     async with talk(talk_harness, "intro", "build", titled=True) as tester:
         await tester.until(lambda: tester.board.confirmation)
-        assert tester.is_at("title") and tester.status.does == "answer no"
+        assert tester.is_at("title") and tester.notes.does == "answer no"
         tester.show.confirmations.press("back")
         tester.show.confirmations.press("next")
-        await tester.until(lambda: tester.status.readiness.startswith("✓"))
+        await tester.until(lambda: tester.notes.readiness.startswith("✓"))
         assert talk_harness.lab.acted == [] and tester.session.state.is_done("install")
 
 
@@ -33,10 +33,10 @@ async def test_lab_is_saved_and_then_restored(talk_harness):
     await rehearse(talk_harness)
     async with talk(talk_harness, "build", titled=True) as tester:
         await tester.answer(PAST_BUILD, yes=True)
-        await tester.until(lambda: tester.status.readiness.startswith("✓"))
+        await tester.until(lambda: tester.notes.readiness.startswith("✓"))
         assert talk_harness.lab.acted == [f"snapshot {SNAPSHOT}", "restore before-build"]
         assert not tester.session.state.is_done("install")
-        assert any(f"restore {SNAPSHOT}" in warning for warning in tester.status.warnings)
+        assert any(f"restore {SNAPSHOT}" in warning for warning in tester.notes.warnings)
 
 
 async def test_new_nodes_keep_all_snapshots(talk_harness, monkeypatch):
@@ -52,9 +52,9 @@ async def test_new_nodes_keep_all_snapshots(talk_harness, monkeypatch):
 async def test_unfinished_lesson_is_put_back(talk_harness):
     async with talk(talk_harness, "crash", titled=True) as tester:
         await tester.go_to("explain")
-        tester.show.restart()
+        tester.show.press("restart")
         await tester.answer("past the start of lesson 4", yes=True)
-        await tester.until(lambda: tester.status.readiness.startswith("✓"))
+        await tester.until(lambda: tester.notes.readiness.startswith("✓"))
         assert "pgbouncer" not in talk_harness.lab.nodes["pgha1"].processes and not tester.session.state.is_done("kill")
         assert f"snapshot {SNAPSHOT}" in talk_harness.lab.acted
 
@@ -63,7 +63,7 @@ async def test_unfinished_lesson_is_put_back(talk_harness):
 async def test_unattended_talk_asks_nothing(talk_harness, options):
     await rehearse(talk_harness)
     async with talk(talk_harness, "build", titled=True, **options) as tester:
-        await tester.wait_for("say", "plan")
+        await tester.wait_for("text", "plan")
 
 
 async def test_jump_backwards_offers_to_go_back(talk_harness):
@@ -71,8 +71,8 @@ async def test_jump_backwards_offers_to_go_back(talk_harness):
         await tester.go_to("why")
         tester.show.jump("build")
         await tester.answer(PAST_BUILD, yes=True)
-        await tester.wait_for("say", "plan")
-        assert tester.show.detour is None and "restore before-build" in talk_harness.lab.acted
+        await tester.wait_for("text", "plan")
+        assert tester.show.position.suspension is None and "restore before-build" in talk_harness.lab.acted
 
 
 async def test_built_cluster_is_found_without_any_progress(lab, sources, tmp_path):

@@ -8,7 +8,6 @@ import pytest
 
 from pghalab.lab.types import CommandResult, Output
 from pghalab.presenter.pages import is_report_only_setup_step
-from pghalab.presenter.status import describe_setup_step
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
@@ -48,7 +47,7 @@ async def presentation(harness, **options):
     tester = PresentationTester(harness, session, published, **options)
     tester.show.open()
     try:
-        await tester.wait_for("say")
+        await tester.wait_for("text")
         yield tester
     finally:
         tester.show.close()
@@ -61,60 +60,69 @@ def has_shop(harness):
 
 async def test_one_key_shows_the_next_page_and_runs_its_setup_steps(harness):
     async with presentation(harness) as tester:
-        assert tester.status.next_title == "Kill it"
-        tester.show.next()
-        assert tester.show.page.id == "kill" and describe_setup_step(tester.show) == "◐ Open the shop…"
+        assert tester.notes.next_title == "Kill it"
+        tester.show.press("next")
+        assert (
+            tester.show.position.page_step.id == "kill"
+            and tester.show.slide.describe_setup_step() == "◐ Open the shop…"
+        )
         await tester.wait_for("ready", "kill")
-        assert has_shop(harness) and tester.status.command.who == "postgres@pgha2"
+        assert has_shop(harness) and tester.notes.command.who == "postgres@pgha2"
         tester.advance(600)
         assert tester.is_at("ready") and not tester.shell.entered, "the command waits for a key"
-        tester.show.back()
-        assert tester.show.history.page[0].title == "Begin"
+        tester.show.press("back")
+        assert tester.show.position.earlier.step.title == "Begin"
 
 
 async def test_setup_step_that_was_only_opened_waits_for_a_key(harness):
     async with presentation(harness) as tester:
-        tester.show.skip()
+        tester.show.press("skip")
         tester.advance(600)
-        assert tester.show.page.id == "kill" and describe_setup_step(tester.show) == "○ First: Open the shop"
-        assert not tester.show.player.preparing
+        assert (
+            tester.show.position.page_step.id == "kill"
+            and tester.show.slide.describe_setup_step() == "○ First: Open the shop"
+        )
+        assert not tester.show.player.is_busy
     async with presentation(harness) as tester:
-        assert tester.show.is_continued and tester.show.step.id == "open"
-        assert not tester.show.player.preparing and not has_shop(harness)
-        tester.show.next()
-        await tester.wait_for("say", "kill")
+        assert tester.show.position.is_continued and tester.show.position.step.id == "open"
+        assert not tester.show.player.is_busy and not has_shop(harness)
+        tester.show.press("next")
+        await tester.wait_for("text", "kill")
         assert has_shop(harness)
 
 
 async def test_failed_setup_step_keeps_the_page_and_can_run_again(harness):
     async with presentation(harness) as tester:
         harness.lab.nodes["pgha4"].script = lambda *_: [Output("stderr", "no room\n"), CommandResult("exited", 0, 0.1)]
-        tester.show.next()
-        await tester.wait_for("stopped", "open")
-        assert tester.show.page.id == "kill" and describe_setup_step(tester.show) == "◇ Open the shop: not done"
-        assert "The shop is closed." in tester.status.warnings[0]
+        tester.show.press("next")
+        await tester.wait_for("failed", "open")
+        assert (
+            tester.show.position.page_step.id == "kill"
+            and tester.show.slide.describe_setup_step() == "◇ Open the shop: not done"
+        )
+        assert "The shop is closed." in tester.notes.warnings[0]
         play_on(harness.lab)
-        tester.show.again()
-        await tester.wait_for("say", "kill")
+        tester.show.press("again")
+        await tester.wait_for("text", "kill")
         assert has_shop(harness)
 
 
 async def test_automatic_presentation_runs_all_setup_steps(harness):
     async with presentation(harness, auto=True, tempo=TypingSpeed(20.0, 0.0)) as tester:
-        await tester.until(lambda: tester.is_at("over"), times=5)
-        assert [command.step for command in tester.status.commands] == ["open", "fill", "kill", "close"]
+        await tester.until(lambda: tester.is_at("ended"), times=5)
+        assert [command.step for command in tester.notes.commands] == ["open", "fill", "kill", "close"]
         assert not has_shop(harness)
 
 
 async def test_audience_page_has_a_line_and_no_entry_for_a_setup_step(harness):
     async with presentation(harness) as tester:
-        serve_page(tester.session).presentation = tester.show
+        serve_page(tester.session).follow(tester.show.status)
         async with connected(harness) as page:
-            tester.show.skip()
+            tester.show.press("skip")
             await page.until(lambda: page.page.get("stage_work") == "○ First: Open the shop" and page.entry("kill"))
             assert page.page["current"] == "kill"
-            tester.show.next()
-            await tester.wait_for("say", "kill")
+            tester.show.press("next")
+            await tester.wait_for("text", "kill")
             await page.until(lambda: not page.page["stage_work"] and page.entry("kill", where="postgres@pgha2"))
             assert not {"open", "fill"} & page.entries.keys()
 

@@ -5,8 +5,7 @@ from dataclasses import replace
 import pytest
 
 from pghalab.cluster.models import ClusterState, PatroniMember, PatroniView, Reading
-from pghalab.presenter.shown_cluster import is_bootstrapping
-from pghalab.presenter.status import cannot_write, fit_bottom_line
+from pghalab.presenter.shown_cluster import cannot_write, fit_bottom_line, is_bootstrapping
 from pghalab.session.state import SessionState
 from tests.support.cluster import views
 from tests.support.cluster.map_states import NAMES, load_state

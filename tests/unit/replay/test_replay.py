@@ -132,13 +132,13 @@ async def test_lessons_can_be_presented(seat):
     driving = asyncio.ensure_future(show.run())
     stopped = ""
     async with asyncio.timeout(120):
-        while show.phase != "over" and not stopped:
+        while show.position.phase != "ended" and not stopped:
             await asyncio.sleep(0.01)
-            stopped = f"{show.step.id}: {show.stop_reason}" if show.phase == "stopped" else ""
+            stopped = show.position.problem and f"{show.position.step.id}: {show.position.problem}"
     driving.cancel()
     show.close()
     assert stopped == ""
-    entered = [command.step for command in show.player.commands]
+    entered = [command.step for command in show.player.status.commands]
     assert entered == [step.id for step in playlist.steps if step.id in entered], "each once, in order"
     shown = {step.id for step in playlist.steps if step.kind.acts and step.kind.target.command}
     assert shown <= set(entered), shown - set(entered)

@@ -82,43 +82,43 @@ async def test_goal_replaces_the_checks_and_is_reached_by_this_run_only(harness_
     harness = harness_with_shells
     goal = "pgha1 has its etcd"
     async with presentation(harness, f"{START}\n    goal: {goal}") as tester:
-        serve_page(tester.session).presentation = tester.show
+        serve_page(tester.session).follow(tester.show.status)
         async with connected(harness) as page:
-            await tester.wait_for("say")
+            await tester.wait_for("text")
             await page.until(lambda: page.entry("start", checks=[{"text": goal, "result": "pending"}]))
             await tester.run_command()
-            await tester.wait_for("seen")
+            await tester.wait_for("result")
             await page.until(lambda: page.entry("start", checks=[{"text": goal, "result": "holds"}]))
-            assert tester.status.goals == (GoalStatus(goal, reached=True),)
-            tester.show.restart()
+            assert tester.notes.goals == (GoalStatus(goal, reached=True),)
+            tester.show.press("restart")
             await tester.answer("past the start", yes=False)
-            await tester.wait_for("say")
+            await tester.wait_for("text")
             await page.until(lambda: page.entry("start", checks=[{"text": goal, "result": "pending"}]))
 
 
 async def test_page_follows_the_title_page_and_marks_a_command_that_did_not_run(harness_with_shells):
     harness_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
     async with presentation(harness_with_shells, START, titled=True) as tester:
-        serve_page(tester.session).presentation = tester.show
+        serve_page(tester.session).follow(tester.show.status)
         async with connected(harness_with_shells) as page:
             await page.until(lambda: page.entry("_title"))
             assert page.entries["_title"]["text"].startswith("- A lesson\n\nFollows ")
             assert page.page["current"] == "_title" and "start" not in page.entries
-            tester.show.next()
-            await tester.wait_for("say")
-            tester.show.next()
+            tester.show.press("next")
+            await tester.wait_for("text")
+            tester.show.press("next")
             await page.until(lambda: page.entry("start", status=LEFT_OUT, output=""))
 
 
 async def test_entry_is_headed_by_the_lessons_title_and_marks_a_solution(harness_with_shells):
     exercise = START.replace("kind: command", "kind: repair") + "\nhints: [Start it.]"
     async with presentation(harness_with_shells, exercise) as tester:
-        serve_page(tester.session).presentation = tester.show
-        step = tester.show.step.id
+        serve_page(tester.session).follow(tester.show.status)
+        step = tester.show.position.step.id
         async with connected(harness_with_shells) as page:
             await page.until(lambda: page.entry(step, lesson="A lesson", command="", is_solution=False))
             await tester.run_command()
-            await tester.wait_for("seen")
+            await tester.wait_for("result")
             await page.until(lambda: page.entry(step, is_solution=True))
 
 
@@ -199,19 +199,19 @@ async def test_failure_in_a_presentation_is_not_shown(harness_with_shells, monke
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: "permission denied\n"))
     async with presentation(harness, START) as tester:
         feed = serve_page(tester.session)
-        feed.presentation = tester.show
+        feed.follow(tester.show.status)
         async with connected(harness) as page:
-            await tester.wait_for("say")
+            await tester.wait_for("text")
             # etcd does not start, so the check fails.
             await tester.run_command()
-            await tester.wait_for("stopped")
+            await tester.wait_for("failed")
             await tester.published.until(lambda: tester.session.task_runner.runs["start"].outcome == "failed")
             feed.update()
             assert [result.ok for result in tester.session.state.statuses["start"].results] == [False]
             await page.until(lambda: page.entry("start", output="permission denied", status=""))
             assert [check["result"] for check in page.entries["start"]["checks"]] == ["pending"]
             assert "not running" not in json.dumps(page.entries["start"])
-            feed.presentation = None
+            feed.follow(None)
             await page.until(lambda: page.entry("start", status="failed"))
             assert [check["result"] for check in page.entries["start"]["checks"]] == ["fails"]
 
@@ -221,12 +221,12 @@ async def test_explanation_follows_the_result_of_a_presented_step(harness_with_s
     harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
     async with presentation(harness, START) as tester:
         feed = serve_page(tester.session)
-        feed.presentation = tester.show
+        feed.follow(tester.show.status)
         async with connected(harness) as page:
-            await tester.wait_for("say")
+            await tester.wait_for("text")
             await page.until(lambda: page.entry("start", explanation=""))
-            tester.show.next()
-            await tester.wait_for("seen")
+            tester.show.press("next")
+            await tester.wait_for("result")
             await page.until(lambda: page.entry("start", explanation="After."))
 
 
@@ -234,13 +234,13 @@ async def test_handout_is_offered_once_the_last_answer_of_its_lesson_is_shown(ha
     harness = harness_with_shells
     async with presentation(harness, READ, ASKS) as tester:
         feed = serve_page(tester.session)
-        feed.presentation = tester.show
+        feed.follow(tester.show.status)
         async with connected(harness) as page:
-            await tester.wait_for("say")
+            await tester.wait_for("text")
             await tester.go_to("asks")
             await page.until(lambda: page.entry("asks"))
             assert feed._handout.lessons == ()
-            await tester.go_to("asks", "seen")
+            await tester.go_to("asks", "result")
             await page.until(lambda: page.handout)
         async with connected(harness) as late:
             await late.until(lambda: late.handout)
@@ -254,8 +254,8 @@ async def test_late_server_gets_the_lessons_in_the_order_of_the_talk(talk_harnes
 
     monkeypatch.setattr("tests.support.session.presentation.create_playlist", reverse)
     async with talk(talk_harness, "intro", "build") as tester:
-        serve_page(tester.session).presentation = tester.show
-        await tester.wait_for("say")
+        serve_page(tester.session).follow(tester.show.status)
+        await tester.wait_for("text")
         await tester.go_to("hello")
         async with connected(talk_harness) as page:
             await page.until(lambda: page.handout and page.entry("hello") and page.entry("install"))
