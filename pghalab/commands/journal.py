@@ -18,6 +18,7 @@ from pghalab.course.journal.runbook import to_markdown
 from pghalab.course.journal.sheet import to_sheet
 from pghalab.course.journal.storage import MAX_AGE_SECONDS, MAX_TOTAL_LOG_BYTES
 from pghalab.course.parsing.loader import load_course
+from pghalab.course.progress.progress import Progress
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.settings import load_settings
@@ -101,6 +102,7 @@ def _export(arguments: argparse.Namespace) -> int:
         # A recording also shows how the nodes were created. Measurements and lessons count on earlier nodes, too.
         whole=arguments.all or arguments.format in ("recording", "failures", "sheet"),
         rehearsals=arguments.rehearsals or arguments.format == "recording",
+        progress=Progress.load(lab_folder(settings.name) / "progress.json", read_only=True),
     )
     for missing in selected.missing:
         say_error(f"Missing: {missing}")

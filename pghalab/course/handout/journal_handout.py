@@ -21,7 +21,8 @@ def to_handout(export: JournalExport, answers: Iterable[AudienceAnswers] = (), n
     `answers` are the answers of the class to the questions of the course, `name` is the name of the participant.
     """
     source = JournalSource(export, answers)
-    lessons = export.begun_lessons
+    included = {lesson.id for lesson in (*export.begun_lessons, *export.read_lessons)}
+    lessons = [lesson for lesson in export.course.lessons if lesson.id in included]
     front: list[Block] = []
     if name:
         front.append(["p", ["strong", name]])

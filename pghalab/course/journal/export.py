@@ -32,10 +32,11 @@ from pghalab.course.journal.reader import (
 )
 from pghalab.course.journal.storage import JournalGap
 from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.progress.progress import Progress
 from pghalab.course.recording import command_pattern
 from pghalab.course.run import Run
 from pghalab.course.step_lookup import find_lesson
-from pghalab.course.steps import AS_POSTGRES, EVERY_NODE
+from pghalab.course.steps import AS_POSTGRES, EVERY_NODE, ReadStep
 from pghalab.course.templating import LabNames, has_member_placeholder
 from pghalab.lab.types import LabError
 from pghalab.redact import Secrets
@@ -64,6 +65,8 @@ class JournalExport:
     """A sentence for each part of the journal that is damaged or was removed."""
     attempts: tuple[StepAttempt, ...] = ()
     """The attempts at steps, oldest first. They decide whether a step is done."""
+    read_lessons: tuple[Lesson, ...] = ()
+    """The lessons of only text that the user has read or presented. They leave no entry in the journal."""
 
     @property
     def commands(self) -> list[Run]:
@@ -173,11 +176,12 @@ def select_entries(
     until: str = "",
     whole: bool = False,
     rehearsals: bool = False,
+    progress: Progress | None = None,
 ) -> JournalExport:
     """Select the journal's entries since the lab's nodes were last created, or all entries if `whole`.
 
     `since` and `until` are lessons or times and are included; raises LabError if they are neither. Commands from
-    rehearsals are only included with `rehearsals`.
+    rehearsals are only included with `rehearsals`. `progress` provides the `read_lessons`.
     """
     content = read_journal(journal)
     entries = content.entries
@@ -218,7 +222,32 @@ def select_entries(
         entries=tuple(sorted([*selected, *finder.checks], key=lambda entry: entry.at)),
         attempts=tuple(finder.attempts),
         missing=(*_describe_gaps(content.gaps, begin, end), *_describe_lost_outputs(export)),
+        read_lessons=() if progress is None else tuple(_list_read_lessons(course, progress, first, last)),
     )
+
+
+def _list_read_lessons(
+    course: Course, progress: Progress, since: RangeBoundary, until: RangeBoundary
+) -> Iterator[Lesson]:
+    """Yield the lessons between two boundaries that have only text, and of which the user has read a page."""
+    for lesson in course.lessons:
+        if not all(isinstance(step.kind, ReadStep) for step in lesson.steps):
+            continue
+        records = (progress.record(step.id) for step in lesson.steps)
+        times = [record.at for record in records if record.read and record.is_users_work]
+        if any(_is_between(lesson, at, since, until) for at in times):
+            yield lesson
+
+
+def _is_between(lesson: Lesson, at: float, since: RangeBoundary, until: RangeBoundary) -> bool:
+    """Return whether a lesson that was read at the time `at` is between two boundaries."""
+    if isinstance(since, int) and lesson.number < since:
+        return False
+    if isinstance(until, int) and lesson.number > until:
+        return False
+    if isinstance(since, float) and at < since:
+        return False
+    return not isinstance(until, float) or at < until
 
 
 def _time_of(place: RangeBoundary, entries: Sequence[JournalEntry], otherwise: float) -> float:

@@ -29,6 +29,7 @@ from pghalab.course.journal.journal import Answered, LabCommandRan, Versions
 from pghalab.course.journal.reader import OUTPUT_PART_BYTES, read_journal
 from pghalab.course.journal.recordings import to_asciicast
 from pghalab.course.journal.runbook import code_block, escape_markdown, inline_code, to_markdown
+from pghalab.course.progress.progress import Progress, Record
 from pghalab.course.run import Run
 from pghalab.course.steps import AS_POSTGRES
 from pghalab.course.templating import LabNames
@@ -397,6 +398,25 @@ def test_journal_command_exports(lab, journal, capsys):
     assert json.loads(file.read_text())["lab"] == "pgha"
     assert cli.main(["journal", "export", "--from", "yesteryear"]) == 1
     assert "not a lesson or a time" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("is_read", "options", "is_included"),
+    [
+        (True, [], True),
+        (False, [], False),
+        (True, ["--from", "1", "--to", "8"], True),
+        (True, ["--from", "2"], False),
+        (True, ["--from", "2001-01-01"], False),
+    ],
+)
+def test_handout_has_a_lesson_of_only_text_that_was_read(lab, journal, capsys, is_read, options, is_included):
+    progress = Progress(lab_folder("pgha") / "progress.json")
+    progress.put_back("welcome-plan", Record(done=is_read, read=is_read, at=1.0))
+    progress.save()
+    ran(journal, START.id, "start etcd")
+    assert cli.main(["journal", "export", "--format", "html", *options]) == 0
+    assert ("Meet the five nodes" in capsys.readouterr().out) is is_included
 
 
 def runbook(journal, **how):
