@@ -72,7 +72,7 @@ def build_measurement(
     """
     course = state.course
     record = state.get_record(step.id)
-    output = (record.output or "") if state.is_done(step.id) else ""
+    output = _get_output(state, step)
     saved = Figures(record.outage, record.lost) if state.is_done(step.id) else Figures()
     figures = _list_report_figures(course, step, read_figures(saved, output))
     guesses = []
@@ -86,6 +86,13 @@ def build_measurement(
     for asked in list_tested_questions(course, step):
         guesses.append(_build_choice_guess(state, asked, figures, estimates, votes.get(asked.id, ())))
     return Measurement(tuple(figures), tuple(guesses))
+
+
+def _get_output(state: SessionState, step: Step) -> str:
+    """Return the output of a step that is done. It comes from the runner, because a replay saves no progress."""
+    if state.backend is None or not state.is_done(step.id):
+        return ""
+    return state.backend.runner.get_output(step.id) or ""
 
 
 def _list_report_figures(course: Course, step: Step, figures: Figures) -> list[Figure]:

@@ -12,6 +12,7 @@ from pghalab.course.recording import read_recording
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.steps import QuestionStep
 from pghalab.lab.types import LabError, User
+from pghalab.presenter.measurements import build_measurement
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.presentation import Presentation
 from pghalab.presenter.typing_simulator import TypingSpeed
@@ -123,6 +124,15 @@ async def test_finished_step_has_its_output(seat):
     run = session.task_runner.runs["leader-list"]
     assert "Leader" in "\n".join(run.buffer.lines) and run.comparison is not None and run.comparison.fits
     assert (run.outcome, run.seconds) == ("done", seat.position.recorded.steps["leader-list"].seconds)
+
+
+async def test_presented_measurement_has_the_recorded_figures(seat):
+    await seat.run("failover-measure")
+    state = seat.session.state
+    await seat.published.until(lambda: state.is_done("failover-measure"))
+    outage, lost = build_measurement(state, state.course.step("failover-measure"), {}, {}).figures
+    assert f"longest gap     {outage.value} s" in seat.position.recorded.steps["failover-measure"].output
+    assert lost.value is not None
 
 
 async def test_lessons_can_be_presented(seat):
