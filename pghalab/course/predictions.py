@@ -57,5 +57,5 @@ def list_tested_questions(course: Course, step: Step) -> list[Step]:
 
 
 def describe_experiment(experiment: Step) -> str:
-    """Return the text that is shown instead of the correct answer until the step `experiment` has run."""
-    return f"Your prediction is noted. The step “{experiment.title}” will test it."
+    """Return the sentence that stands for the correct answer until the step `experiment` has run."""
+    return f"The step “{experiment.title}” will show the answer."

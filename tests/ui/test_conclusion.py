@@ -13,6 +13,7 @@ from tests.support.fake_lab.experiment_lesson import (
     NOTED,
     RULE,
     URL,
+    WITHHELD,
 )
 from tests.support.ui.console import at_step, notified, offered, painted, shown, until
 from tests.support.ui.presentation import presentation
@@ -131,7 +132,8 @@ async def test_projector_shows_vote_experiment_answer_conclusion_and_rules(creat
             await tester.wait_for("text", "own/predict")
             tester.show.session.bus.publish(VotesCounted("own/predict", (7, 2)))
             await tester.press("pagedown")
-            await tester.wait_for_text(NOTED, "█ 7")
+            await tester.wait_for_text(WITHHELD, "█ 7")
+            assert "Your prediction" not in tester.text
             assert ANSWER not in tester.text and "✓ b" not in tester.text
             await tester.press("pagedown")
             await tester.wait_for("ready", "own/measure")

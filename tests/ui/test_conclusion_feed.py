@@ -5,7 +5,7 @@ import json
 from pghalab.presenter.audience.entries import RECAP
 from pghalab.presenter.audience.feed import PageFeed
 from pghalab.presenter.audience.page_state import AudiencePageState
-from tests.support.fake_lab.experiment_lesson import ANSWER, NOTED, RULE, URL
+from tests.support.fake_lab.experiment_lesson import ANSWER, RULE, URL, WITHHELD
 from tests.support.ui.presentation import presentation
 
 
@@ -26,7 +26,7 @@ async def test_page_gets_the_answer_with_the_experiment(create_experiment_consol
         assert tester.show.notes.does.startswith("close the vote")
         await tester.press("pagedown")
         await tester.wait_for("result")
-        assert json.dumps(NOTED) in read_stream(feed)
+        assert json.dumps(WITHHELD) in read_stream(feed)
         assert not tester.show.notes.question.revealed
         await tester.press("pagedown")
         await tester.wait_for("ready", "own/measure")

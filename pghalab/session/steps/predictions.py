@@ -28,7 +28,7 @@ class AnsweredPrediction:
 def describe_hidden_answer(state: SessionState, step: Step) -> str:
     """Return the text to show instead of "right" or "wrong" while the answer is hidden; otherwise an empty string."""
     if (experiment := state.find_pending_experiment(step)) is not None:
-        return state.text(describe_experiment(experiment))
+        return f"Your prediction is noted. {state.text(describe_experiment(experiment))}"
     return SAVED if state.hides_answer(step.id) else ""
 
 

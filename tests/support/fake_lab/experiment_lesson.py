@@ -5,7 +5,8 @@ from tests.support.substitution import substitute
 
 RULE = "A failover waits for the lease of the old leader."
 URL = "https://example.org/docs/17/warm-standby.html#SYNCHRONOUS-REPLICATION-AND-ITS-LONG-ANCHOR"
-NOTED = "Your prediction is noted. The step “Measure the outage” will test it."
+WITHHELD = "The step “Measure the outage” will show the answer."
+NOTED = f"Your prediction is noted. {WITHHELD}"
 REPORT = "confirmed rows  411\nlost rows       0\nlongest gap     27.2 s\n"
 DEFINITION = """\
 id: own
