@@ -1,7 +1,7 @@
 """Separate the paragraphs of a step that are not for every reader. A lesson key lists the first words of each one.
 
-A learner reads them all in place. A presentation moves the `asides` from the projector to the presenter's notes, and a
-handout leaves out those in `console_only`.
+A learner reads them all in place. A presentation moves those in `asides` and `console_only` from the projector to the
+presenter's notes. Handouts and the audience's web page leave out only those in `console_only`.
 """
 
 from __future__ import annotations
@@ -24,8 +24,9 @@ class SplitText:
 
 def split_text(step: Step) -> SplitText:
     """Return a step's texts without the side remarks, for the projector, and the side remarks themselves."""
-    prose, before = _split(step.prose, step.asides)
-    after, later = _split(step.after, step.asides)
+    beginnings = (*step.asides, *step.console_only)
+    prose, before = _split(step.prose, beginnings)
+    after, later = _split(step.after, beginnings)
     return SplitText(prose, after, (*before, *later))
 
 

@@ -133,7 +133,7 @@ class Step:
     asides: tuple[str, ...] = ()
     """The first words of the paragraphs that a presentation shows in the notes instead of on the projector."""
     console_only: tuple[str, ...] = ()
-    """The first words of the paragraphs that only apply to the console, and that a handout leaves out."""
+    """The first words of the paragraphs that only apply to the console. Audiences and handouts do not get them."""
     pause: int | None = None
     """Seconds that a presentation pauses after the step; by default, `course/parsing/step_durations.py` computes it."""
     correction: str = ""

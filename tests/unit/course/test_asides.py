@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from pghalab.course.asides import split_text
+from pghalab.course.asides import SplitText, split_text
 from pghalab.course.parsing.lint import lint
 from tests.support.course.sample_steps import QUESTION, START
 from tests.support.fake_lab.course import write_course
@@ -14,6 +14,11 @@ def test_only_whole_paragraphs_are_side_remarks(tmp_path):
     text = split_text(replace(step, prose=f"At\nwork, it differs.\n\n{code}\n\n- At work, in a list"))
     assert text.asides == ("At work, it differs.", "After.")
     assert (text.prose, text.after) == (f"{code}\n\n- At work, in a list", "")
+
+
+def test_paragraph_for_the_console_is_a_side_remark(tmp_path):
+    (step,) = write_course(tmp_path, f"{START}\nconsole_only: Prose").steps
+    assert split_text(step) == SplitText("", "After.", ("Prose.",))
 
 
 def test_unknown_paragraph_and_earlier_evidence_are_reported(tmp_path):
