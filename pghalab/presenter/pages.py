@@ -96,6 +96,15 @@ def is_typed(step: Step) -> bool:
     return card is not None and card.copyable and step.kind.target.node != EVERY_NODE
 
 
+def describe_action(step: Step) -> str:
+    """Return the text that the audience sees in place of a command; empty if the step has none.
+
+    The card of a setup step only says that there is nothing to type, which an audience does not need to know.
+    """
+    card = step.kind.card
+    return "" if card is None or step.kind.is_setup else card.text
+
+
 def has_map(step: Step) -> bool:
     """Return whether a step shows the map: it watches the cluster, starts etcd or Patroni, or causes a failure."""
     return any(name in _CHANGING_PANES for name in step.watch) or changes_cluster(step)

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from pghalab.cluster.models import EtcdView
 from pghalab.course.asides import remove_console_text
 from pghalab.course.conclusion import build_conclusion
 from pghalab.course.handout.document import (
@@ -19,19 +18,16 @@ from pghalab.course.handout.document import (
     Spoiler,
     Summary,
     build_remark,
-    build_table,
     get_letter,
 )
 from pghalab.course.handout.source import Source
 from pghalab.course.models import Lesson, Step
 from pghalab.course.predictions import find_experiment
 from pghalab.course.progress.concealment import has_hidden_cause
+from pghalab.course.quorum_table import format_quorum_table
 from pghalab.course.steps import EstimateStep, QuestionStep, is_page
 from pghalab.course.templating import find_placeholders
-from pghalab.markdown import Tree
-
-MAX_QUORUM_MEMBERS = 7
-"""The last row of the table that stands for the widget `quorum-table`."""
+from pghalab.markdown import Tree, parse_markdown
 
 
 def build_chapter(source: Source, lesson: Lesson, steps: Sequence[Step] | None = None) -> Chapter:
@@ -86,7 +82,7 @@ class _LessonWalk:
     def _list_blocks(self, step: Step) -> Iterator[Block]:
         yield from self._parse_prose(step.prose, step)
         if step.widget == "quorum-table":
-            yield _build_quorum_table()
+            yield from parse_markdown(format_quorum_table())
         if isinstance(step.kind, QuestionStep | EstimateStep):
             yield from self._ask(step, step.kind)
         elif step.kind.acts:
@@ -191,9 +187,3 @@ class _LessonWalk:
 def build_right_choice(source: Source, step: Step, question: QuestionStep) -> Inline:
     """Return the correct choice with its letter: `b) About 20 to 30 seconds.`"""
     return [f"{get_letter(question.right)}) ", *source.parse_line(question.choices[question.right], step)]
-
-
-def _build_quorum_table() -> Tree:
-    views = [EtcdView((), members, members) for members in range(1, MAX_QUORUM_MEMBERS + 1)]
-    rows = [[[str(view.members)], [str(view.majority)], [str(view.can_lose)]] for view in views]
-    return build_table(("Members", "Majority", "Failures survived"), rows)

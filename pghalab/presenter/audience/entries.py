@@ -10,14 +10,17 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Literal
 
+from pghalab.course.asides import remove_console_text
 from pghalab.course.audience_answers import ValueCount, compare_estimates
 from pghalab.course.conclusion import Conclusion
 from pghalab.course.events import CheckResult, Outcome, explain
 from pghalab.course.goals import list_failures_without_goal, list_goals
 from pghalab.course.models import Step
+from pghalab.course.quorum_table import format_quorum_table
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.steps.types import Unit
 from pghalab.presenter.opening import TitlePage
+from pghalab.presenter.pages import describe_action
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.recap import TITLE, LessonRule
 from pghalab.text import clean
@@ -149,10 +152,12 @@ def build_entry(
     """
     course = state.course
     lesson = course.lesson_of(step.id)
-    card = step.kind.card
-    # A viewer can scroll, so the paragraphs that the projector leaves out are included.
+    # A viewer can scroll, so the side remarks that the projector leaves out are included.
     intro = lesson.intro if Playlist(state.course, (lesson,)).begins_lesson(step) else ""
-    text = "\n\n".join(state.text(part) for part in (intro, step.prose) if part.strip())
+    parts = [intro, remove_console_text(step, step.prose)]
+    if step.widget == "quorum-table":
+        parts.append(format_quorum_table())
+    text = "\n\n".join(state.text(part) for part in parts if part.strip())
     output = ""
     status = ""
     step_status = state.statuses[step.id]
@@ -172,7 +177,7 @@ def build_entry(
         text=text[:MAX_TEXT_CHARACTERS],
         where=command.who,
         command=clean(command.text)[:MAX_TEXT_CHARACTERS],
-        action=card.text if card is not None and not command.text else "",
+        action="" if command.text else describe_action(step),
         output=output,
         status=status,
         checks=_list_checks(state, step, pending=hides_failures or not (status or step_status.done)),
@@ -223,7 +228,7 @@ def add_results(
             for prediction in state.predictions(state.course.lesson_of(step.id))
             if prediction.question.measured_by == step.id and prediction.measured is not None
         ),
-        explanation=state.text(step.after)[:MAX_TEXT_CHARACTERS],
+        explanation=state.text(remove_console_text(step, step.after))[:MAX_TEXT_CHARACTERS],
     )
 
 

@@ -19,21 +19,32 @@ from textual.widget import Widget
 from textual.widgets import Static
 
 from pghalab.course.command_lines import split_commands
-from pghalab.course.models import Step
+from pghalab.course.models import Step, WidgetName
+from pghalab.course.quorum_table import format_quorum_table
+from pghalab.presenter.pages import describe_action
 from pghalab.presenter.recorded_playback import StepRecording
 from pghalab.session.live_run import LiveRun
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.theme import QUIET, WARN
 from pghalab.widgets.common import replace_children
 from pghalab.widgets.lesson.command import CommandView
+from pghalab.widgets.lesson.lesson_text import LessonText
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.output_layout import OutputRow, OutputSearchTerms, lay_out
 from pghalab.widgets.lesson.paging import find_page_starts, is_split, locate_diagrams
+from pghalab.widgets.lesson.recorded_failover import RecordedFailover
 from pghalab.widgets.lesson.step_card import TaskProgressBar
 from pghalab.widgets.text import plain
 
 MAX_OUTPUT_LINES = 200
 """The number of lines that are kept: the audience sees the end of the output."""
+
+
+def create_projected_widget(name: WidgetName) -> Widget:
+    """Create a step's widget without buttons, because a remote cannot press them and their keys have other effects."""
+    if name == "failover":
+        return RecordedFailover(has_button=False)
+    return LessonText(format_quorum_table())
 
 
 class AudienceCard(Vertical):
@@ -64,12 +75,10 @@ class AudienceCard(Vertical):
         `recorded` is the step's output from an earlier recording. It replaces the output of a run that has not ended
         yet.
         """
-        card = step.kind.card
-        if card is None:
-            return
-        self.query_one(CommandView).show(
-            command, None if command.text else plain(card.text), split_commands(command.text)
-        )
+        action = describe_action(step)
+        command_view = self.query_one(CommandView)
+        command_view.show(command, None if command.text else plain(action), split_commands(command.text))
+        command_view.display = bool(command.text or action)
         self.query_one(TaskProgressBar).show(run.progress if run is not None and run.active else None)
         mark = self.query_one(".recorded", Static)
         mark.display = recorded is not None

@@ -91,16 +91,19 @@ def draw(moments: list[FailoverFrame]) -> Content:
 
 
 class RecordedFailover(Vertical):
-    """Plays the failover once, and again on request."""
+    """Plays the failover once, and again at the press of a button."""
 
     DEFAULT_CSS = """
     RecordedFailover { height: auto; width: 1fr; border-left: thick $primary; padding: 0 0 0 1; }
     RecordedFailover Static { height: auto; min-height: 6; }
+    RecordedFailover .caption { min-height: 1; margin: 1 0 0 0; }
     RecordedFailover Button { margin: 1 0 0 0; }
     """
 
-    def __init__(self) -> None:
+    def __init__(self, *, has_button: bool = True) -> None:
+        """Without `has_button`, a caption takes the button's place."""
         super().__init__()
+        self._has_button = has_button
         self._frames: list[FailoverFrame] = []
         self._shown = 0
         self._timer: Timer | None = None
@@ -108,9 +111,12 @@ class RecordedFailover(Vertical):
         """Held directly, not queried, because it is unmounted before this widget, whose timer can still fire."""
 
     def compose(self) -> ComposeResult:
-        """Create the picture and the button."""
+        """Create the picture, and the button or the caption."""
         yield self._picture
-        yield Button("Play again", compact=True)
+        if self._has_button:
+            yield Button("Play again", compact=True)
+        else:
+            yield Static(plain("A recording, with the wait cut out.", QUIET), classes="caption")
 
     @work(exit_on_error=False)
     async def on_mount(self) -> None:

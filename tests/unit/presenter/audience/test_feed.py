@@ -43,6 +43,20 @@ async def test_step_is_an_entry_with_command_output_and_checks(harness):
         await page.until(lambda: page.entry("start", command="start etcd as it ran", where="postgres@pgha1"))
 
 
+async def test_entry_has_side_remarks_and_the_quorum_table_but_no_text_for_the_console(harness):
+    table = f"{READ}\nwidget: quorum-table\nasides: Prose"
+    setup = START.replace("kind: command", "kind: lab") + "\nconsole_only: [Prose, After]"
+    async with opened(harness, table, setup) as (session, _), following(session, harness) as page:
+        session.progress_actions.open_step("read")
+        await page.until(lambda: page.entry("read"))
+        assert "Prose." in page.entries["read"]["text"] and "| 5 | 3 | 2 |" in page.entries["read"]["text"]
+        session.progress_actions.open_step("start")
+        harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        assert session.task_runner.run_step("start", RunOptions(again=True))
+        await page.until(lambda: page.entry("start", status="done"))
+        assert page.entry("start", text="", action="", explanation="")
+
+
 def observe(writes):
     """Return a cluster with a writer before, during or after a failover."""
     return ClusterState(**dict([views.nodes(), views.etcd(), views.patroni(), views.writes(writes)]))
