@@ -430,7 +430,7 @@ async def test_presentation_follows_the_size(console):
     async with presentation(console) as tester:
         await tester.skip_to("first-table")
         page = tester.screen.query_one(AudiencePage)
-        await tester.pilot.resize_terminal(80, 16)
+        await tester.pilot.resize_terminal(80, 12)
         await tester.until(lambda: page.max_scroll_y > 0 and tester.screen.projector.pages > 1)
         await tester.press("right")
         await tester.until(lambda: page.scroll_y > 0)

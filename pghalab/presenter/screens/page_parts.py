@@ -27,7 +27,7 @@ from pghalab.presenter.pages import changes_cluster, get_caption, has_explanatio
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.recap import format_title
 from pghalab.presenter.screens.audience_question import AudienceQuestion
-from pghalab.presenter.screens.audience_widgets import MAX_OUTPUT_LINES, ExplainedOutput
+from pghalab.presenter.screens.audience_widgets import MAX_OUTPUT_LINES, ExplainedOutput, create_projected_widget
 from pghalab.presenter.screens.goals import render_goals
 from pghalab.presenter.screens.measurement_view import FiguresView, format_guess
 from pghalab.presenter.slide import Slide
@@ -44,7 +44,6 @@ from pghalab.widgets.lesson.conclusion import ConclusionView
 from pghalab.widgets.lesson.lesson_text import LessonText
 from pghalab.widgets.lesson.output_layout import find_search_terms
 from pghalab.widgets.lesson.step_card import TaskProgressBar
-from pghalab.widgets.lesson.step_widgets import create_widget
 from pghalab.widgets.qr_code import render_qr_code
 from pghalab.widgets.text import paragraph, plain, remove_emphasis
 
@@ -108,7 +107,7 @@ def build_text(
         parts.append(Static(plain(remark, QUIET), classes="head"))
     parts += [LessonText(state.text(text)) for text in playlist.list_texts(step)]
     if step.widget:
-        parts.append(create_widget(step.widget))
+        parts.append(create_projected_widget(step.widget))
     if isinstance(step.kind, EstimateStep):
         parts.append(Static(paragraph(state.text(step.kind.text)).stylize("bold"), classes="asked"))
     if with_correction and isinstance(step.kind, ReadStep) and step.correction:
