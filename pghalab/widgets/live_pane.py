@@ -55,6 +55,8 @@ class LivePane(KeyScroll):
     ALLOW_MAXIMIZE = True
     BINDINGS: ClassVar[list[BindingType]] = bindings("pane")
     TITLE = ""
+    has_arrows = True
+    """Whether the title offers the arrow keys if the table is too wide."""
 
     def __init__(self, *, id: str | None = None, clock: Callable[[], float] = time.monotonic) -> None:  # noqa: A002
         super().__init__(id=id)
@@ -123,7 +125,9 @@ class LivePane(KeyScroll):
         width = self.content_size.width
         if not width:
             return
-        left = f"{self.key_label}{self.heading}{'  ← →' if self.too_wide and self._offers_keys else ''}"
+        left = f"{self.key_label}{self.heading}"
+        if self.has_arrows and self._offers_keys and self.too_wide:
+            left += "  ← →"
         self._age_shown = self.describe_age()
         age, style = self._age_shown
         title = draw_title(Content(left), Content.styled(age, style), width, has_focus=self.has_focus)
@@ -353,9 +357,10 @@ class PaneColumn(KeyScroll, can_focus=False):
     PaneColumn > #hidden { height: 1; width: 1fr; padding: 0 2; color: $foreground 60%; display: none; }
     """
 
-    def __init__(self, *, id: str | None = None, with_events: bool = False) -> None:  # noqa: A002
-        """`with_events` shows the events pane even if the user has not asked for it."""
+    def __init__(self, *, id: str | None = None, with_events: bool = False, has_arrows: bool = True) -> None:  # noqa: A002
+        """`with_events` shows the events pane even if the user has not asked for it. See `LivePane.has_arrows`."""
         super().__init__(id=id)
+        self._has_arrows = has_arrows
         self._on_request = set(ON_REQUEST)
         if with_events:
             self._on_request.discard("events")
@@ -368,12 +373,17 @@ class PaneColumn(KeyScroll, can_focus=False):
 
     def compose(self) -> ComposeResult:
         """Create the panes."""
-        yield MapPane(id="map")
-        yield NodesPane(id="nodes")
-        yield WritesPane(id="writes")
-        yield PatroniPane(id="patroni")
-        yield EtcdPane(id="etcd")
-        yield EventsPane(id="events")
+        panes = (
+            MapPane(id="map"),
+            NodesPane(id="nodes"),
+            WritesPane(id="writes"),
+            PatroniPane(id="patroni"),
+            EtcdPane(id="etcd"),
+            EventsPane(id="events"),
+        )
+        for pane in panes:
+            pane.has_arrows = self._has_arrows
+            yield pane
         yield Static("", id="hidden", markup=False)
 
     def on_mount(self) -> None:

@@ -25,8 +25,10 @@ class StoryView(Widget, can_focus=False):
 
     DEFAULT_CSS = "StoryView { height: auto; width: 1fr; text-wrap: nowrap; text-overflow: clip; }"
 
-    def __init__(self, *, id: str | None = None, classes: str | None = None) -> None:  # noqa: A002
+    def __init__(self, *, id: str | None = None, classes: str | None = None, has_arrows: bool = True) -> None:  # noqa: A002
+        """Without `has_arrows`, no marker offers to scroll to the earlier entries."""
         super().__init__(id=id, classes=classes)
+        self._has_arrows = has_arrows
         self._entries: list[StoryEntry] = []
         self._now: Situation | None = None
         self._since: float | None = None
@@ -107,7 +109,7 @@ class StoryView(Widget, can_focus=False):
         if not hidden:
             shown = omit_minor_blocks(self._entries, blocks, rows)
         fitted = fit_blocks(shown, rows)
-        if not is_whole:
+        if self._has_arrows and not is_whole:
             fitted = mark_omission(fitted, self.content_size.width)
         lines = [theme.line_content(line) for line in fitted]
         if hidden:
