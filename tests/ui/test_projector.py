@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
+import re
+import shutil
+
 import pytest
 
 from pghalab.course.steps import ReadStep
 from pghalab.presenter.playlist import create_playlist
 from pghalab.presenter.screens.measurement_view import draw_number
 from pghalab.session.events import EstimatesReceived, VotesCounted
+from pghalab.widgets.live_pane import EtcdPane
 from tests.support.cluster.map_states import load_state
+from tests.support.cluster.stories import list_updates, play_failure
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.board import BashTerminal
 from tests.support.fake_lab.crash_lesson import CRASH_LESSON
 from tests.support.substitution import substitute
+from tests.support.ui.console import Console
 from tests.support.ui.presentation import kill_leader, presentation
 
 SIZES = [(80, 24), (100, 28), (120, 40), (200, 50)]
@@ -43,6 +49,36 @@ async def test_view_of_the_whole_cluster_has_the_boxes_and_both_tables(crash):
         await tester.wait_for("text")
         await tester.press("c")
         await tester.wait_for_text("╭", "[6] Patroni", "pgha5:2379")
+
+
+async def test_wide_table_and_long_story_do_not_offer_the_arrow_keys(crash):
+    async with presentation(crash, (80, 24)) as tester:
+        await kill_leader(tester)
+        crash.feed(*list_updates(play_failure("crash")[-1]))
+        await tester.wait_for_text("pgha2 is the leader")
+        assert "↑" not in tester.text
+        await tester.press("5")
+        await tester.wait_for_text("[5] etcd", "pgha5:2379")
+        await tester.until(lambda: tester.screen.query_one(EtcdPane).too_wide)
+        assert "←" not in tester.text
+
+
+@pytest.mark.parametrize("size", SIZES[:3], ids=str)
+async def test_widgets_have_no_buttons_and_the_quorum_table_fits_on_one_page(folder, tmp_path, size):
+    lessons = tmp_path / "lessons"
+    lessons.mkdir()
+    definition = "id: builtin\ntitle: Ours\nparts: {build: Build}\nwidgets: [quorum-table, failover]\n"
+    (lessons / "course.yaml").write_text(definition)
+    for name in ("01-welcome.md", "02-quorum.md"):
+        shutil.copy(shipped_course().folder / name, lessons)
+    async with presentation(Console(folder, lessons=lessons), size) as tester:
+        await tester.wait_for_text("pgha2  replica", "A recording, with the wait cut out.")
+        assert "Play again" not in tester.text
+        await tester.skip_to("quorum-formula")
+        await tester.until(lambda: re.search(r"(?s)Calculate the quorum.*Failures survived.* 7 +4 +3\b", tester.text))
+        assert "Fail one" not in tester.text
+        await tester.press("pagedown")
+        await tester.wait_for_text("Predict the loss of two servers")
 
 
 async def test_countdown_is_in_the_bottom_line_without_a_map(crash):
@@ -124,7 +160,7 @@ async def test_disruption_without_a_text_is_announced_before_it_runs(crash):
         await tester.press("pagedown")
         await tester.wait_for("ready", "cable")
         await tester.wait_for_text("Pull the cable", "○ The leader is cut off", "╭")
-        assert "pull" not in crash.ran
+        assert "pull" not in crash.ran and "for you" not in tester.text
         await tester.press("pagedown")
         await tester.wait_for("result", "cable")
         await tester.press("pagedown")

@@ -74,8 +74,9 @@ class ClusterViews(Vertical):
     def compose(self) -> ComposeResult:
         """Create the map, the story and the tables."""
         yield MapView(id="large-map")
-        yield StoryView(id="story")
-        yield PaneColumn(id="live")
+        # On the projector, the arrow keys turn the pages.
+        yield StoryView(id="story", has_arrows=False)
+        yield PaneColumn(id="live", has_arrows=False)
 
     def show_with_step(self, cluster: ClusterState, height: int, views: StepViews, *, has_story: bool) -> None:
         """Show the views that fit into a height together with a step."""
