@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any, ClassVar, TypeVar
 
-from textual import on
+from textual import events, on
 from textual.app import ComposeResult
 from textual.binding import BindingType
 from textual.containers import Horizontal, Vertical, VerticalScroll
@@ -17,6 +17,7 @@ from textual.widgets import Button, Checkbox, Input, Label, OptionList, Static, 
 from textual.widgets.option_list import Option
 
 from pghalab import __version__
+from pghalab.course.models import Lesson
 from pghalab.lab.host.environment import describe_intercepted_keys
 from pghalab.lab.settings import LabSettings, validate_settings
 from pghalab.lab.types import LabError
@@ -29,6 +30,7 @@ from pghalab.widgets.key_table import KeyTable
 from pghalab.widgets.keys import bindings, label
 from pghalab.widgets.outline import Choices
 from pghalab.widgets.text import plain
+from pghalab.widgets.typed_number import TypedNumber
 
 T = TypeVar("T")
 
@@ -205,6 +207,21 @@ class Choose(ModalScreen[str | None]):
     @on(OptionList.OptionSelected)
     def _selected(self, event: OptionList.OptionSelected) -> None:
         self.dismiss(event.option.id)
+
+
+class ChooseLessonByNumber(Choose):
+    """Asks for a lesson; returns its id or None. Digits select a lesson by its number."""
+
+    def __init__(self, question: str, lessons: Sequence[Lesson], text: Callable[[str], str] = str) -> None:
+        """`text` fills in the lab's node names."""
+        super().__init__(question, [(lesson.id, f"{lesson.number:>2}  {text(lesson.title)}") for lesson in lessons])
+        self._numbers = [lesson.number for lesson in lessons]
+        self._typed = TypedNumber()
+
+    def on_key(self, event: events.Key) -> None:
+        """Select the lesson with the typed number."""
+        if (number := self._typed.add_key(event.character, self._numbers)) is not None:
+            self.query_one(OptionList).highlighted = self._numbers.index(number)
 
 
 class About(ModalScreen[None]):

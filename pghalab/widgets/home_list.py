@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from itertools import takewhile
 from typing import NamedTuple
 
+from textual import events
 from textual.content import Content
 from textual.widget import Widget
 from textual.widgets.option_list import Option
@@ -20,6 +21,7 @@ from pghalab.theme import ACCENT, OK, QUIET, WARN, state_symbol
 from pghalab.widgets.columns import GAP, arrange_in_columns
 from pghalab.widgets.outline import Choices
 from pghalab.widgets.text import paragraph, plain, remove_emphasis
+from pghalab.widgets.typed_number import TypedNumber
 
 MIN_TITLE_COLUMNS = 21
 """The minimum width of the titles, so that the columns do not shift when lines are added."""
@@ -45,6 +47,9 @@ class HomeList(Choices):
         """The groups that the user has folded or unfolded."""
         self._rows: dict[str, _Row] = {}
         """The lines by id. A lesson can appear in two groups, so the id includes the keys of the enclosing groups."""
+        self._typed = TypedNumber()
+        self._unfolded_by_number: set[str] = set()
+        """The groups that the last typed number has unfolded."""
 
     @property
     def selected(self) -> HomeEntry | None:
@@ -78,7 +83,25 @@ class HomeList(Choices):
     def toggle_group(self, key: str) -> None:
         """Fold or unfold a group."""
         self._toggled ^= {key}
+        self._unfolded_by_number = set()
         self.show(self._sections)
+
+    def on_key(self, event: events.Key) -> None:
+        """Move the cursor to the lesson with the typed number, and unfold its groups."""
+        paths: dict[int, tuple[HomeEntry, ...]] = {}
+        for section in self._sections:
+            for number, path in _list_lesson_paths(section):
+                paths.setdefault(number, path)
+        typed = self._typed.add_key(event.character, paths)
+        if typed is None:
+            self._unfolded_by_number = set()
+            return
+        # The first digit of 15 selects lesson 1, whose group must not stay unfolded.
+        self._toggled ^= self._unfolded_by_number
+        self._unfolded_by_number = {group.key for group in paths[typed][:-1] if not self._is_unfolded(group)}
+        self._toggled ^= self._unfolded_by_number
+        self.show(self._sections)
+        self.highlighted = self.get_option_index(" ".join(entry.key for entry in paths[typed]))
 
     def watch_highlighted(self, highlighted: int | None) -> None:
         """Redraw the lines, so that the cursor symbol is in front of the highlighted one."""
@@ -110,6 +133,15 @@ class HomeList(Choices):
         elif entry.key.startswith(("lesson:", "night:")):
             title = _render_symbol(entry) + title
         return Content("  " * depth) + title
+
+
+def _list_lesson_paths(entries: Sequence[HomeEntry]) -> Iterator[tuple[int, tuple[HomeEntry, ...]]]:
+    """Yield the number of each lesson, with its enclosing groups followed by its own entry."""
+    for entry in entries:
+        if entry.is_group:
+            yield from ((number, (entry, *path)) for number, path in _list_lesson_paths(entry.contents))
+        elif entry.key.startswith("lesson:") and entry.number is not None:
+            yield entry.number, (entry,)
 
 
 def _render_symbol(entry: HomeEntry) -> Content:

@@ -1,12 +1,41 @@
 """The instructor's board in a real browser."""
 
+from contextlib import asynccontextmanager
 from dataclasses import replace
 
 from playwright.async_api import async_playwright, expect
 
 from pghalab.classroom.board import Board, BoardRow
+from pghalab.classroom.board_server import BoardCommand
 from tests.support.web.browser import chromium
 from tests.support.web.recorded_class import BOARD, RecordedClass
+
+
+@asynccontextmanager
+async def open_board(made):
+    expect.set_options(timeout=20_000)
+    base = await made.start()
+    async with async_playwright() as playwright:
+        browser = await playwright.chromium.launch(executable_path=chromium(), args=["--no-sandbox"])
+        page = await browser.new_page()
+        await page.goto(f"{base}/{BOARD}/")
+        await expect(page.locator("#title")).to_contain_text("participant")
+        try:
+            yield page
+        finally:
+            await browser.close()
+            await made.stop()
+
+
+async def test_list_of_lessons_takes_numbers():
+    made = RecordedClass()
+    made.list_lessons = lambda: [(f"lesson-{number}", f"{number} Title") for number in (36, *range(1, 16))]
+    async with open_board(made) as page:
+        await page.get_by_role("button", name="All to a lesson").click()
+        await page.keyboard.type("711")
+        await page.keyboard.press("Enter")
+        await expect(page.locator("#answer")).to_have_text("lesson: done")
+        assert made.orders == [BoardCommand("lesson", (), "lesson-11")]
 
 
 async def test_board_removes_old_messages_and_reports_the_end():

@@ -171,3 +171,13 @@ def test_columns_are_aligned_for_any_name():
 def test_activity_is_complete_if_there_is_room():
     columns = Columns.fit(ROWS, 118)
     assert any("moving to lesson 15" in render_row(row, columns).plain for row in ROWS)
+
+
+@pytest.mark.parametrize(("keys", "numbers"), [(("a", "1", "5", "enter", "y"), ()), (("l", *"715", "enter"), (7,))])
+async def test_list_of_lessons_takes_numbers(folder, keys, numbers):
+    app = board_app(folder)
+    async with served(folder) as server, app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, lambda: "Team Lisbon" in shown(app))
+        await pilot.press(*keys)
+        await until(pilot, lambda: server.done)
+        assert server.done == [BoardCommand("lesson", numbers, "failover")]

@@ -440,3 +440,17 @@ async def test_light_theme_can_be_chosen_in_the_environment(folder, monkeypatch)
     async with console.app.run_test() as pilot:
         await opened(console, pilot)
         assert console.app.screen.styles.background.brightness > 0.9
+
+
+async def test_typed_number_selects_a_lesson_in_a_folded_group(folder):
+    console = Console(folder, lessons=LESSONS_FOLDER, done=list_step_ids("welcome"))
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        await opened(console, pilot)
+        lines = console.app.screen.query_one(HomeList)
+        await until(pilot, lambda: lines.selected.title == "Continue")
+        await pilot.press("2", "2")
+        assert lines.selected.number == 22
+        assert not any("lesson:quorum" in option.id for option in lines.options), "the group of lesson 2 is folded"
+        await pilot.press("1", "5", "enter")
+        await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
+        assert console.app.screen.lesson.number == 15

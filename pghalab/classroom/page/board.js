@@ -5,6 +5,7 @@ const PRESENCE = { here: "", away: " · no browser is open", closed: " · the co
 let board = null;
 let selected = 0; // the participant's number
 let answered = 0; // the timer that removes the last answer
+let digits = ""; // the number that is being typed in the list of lessons
 const ANSWER_SECONDS = 20;
 
 function element(name, text = "", kind = "") {
@@ -132,7 +133,7 @@ function showPoll(poll) {
 
 const QUESTIONS = {
   notice: (who) => [`Message to ${who}`, "Send"],
-  lesson: (who) => [`Move ${who} to the start of which lesson? Their labs are saved first.`, "Move"],
+  lesson: (who) => [`Move ${who} to the start of which lesson? Select it, or type its number. The labs are saved first.`, "Move"],
   restore: (who) => [`Bring back the lab of ${who} from before the last move?`, "Restore"],
   pause: (who) => [
     `Pause the lab of ${who}? This closes their shells and editors, and unsaved text is lost. Files, data and progress remain.`,
@@ -151,11 +152,12 @@ function ask(action, who) {
   text.value = "";
   lesson.hidden = action !== "lesson";
   lesson.required = action === "lesson";
-  lesson.replaceChildren(...[["", "Choose a lesson"], ...board.course].map(([id, title]) => {
+  lesson.replaceChildren(...board.course.map(([id, title]) => {
     const option = element("option", title);
     option.value = id;
     return option;
   }));
+  digits = "";
   dialog.returnValue = "no";
   dialog.showModal();
   return new Promise((resolve) => {
@@ -166,6 +168,20 @@ function ask(action, who) {
     }, { once: true });
   });
 }
+
+// A browser's own search takes "11" for the next entry that begins with 1, which is lesson 10.
+byId("lesson").addEventListener("keydown", (event) => {
+  if (event.key === "Shift") return; // Some keyboard layouts need it for digits.
+  if (!/^\d$/.test(event.key) || event.ctrlKey || event.metaKey || event.altKey) {
+    digits = "";
+    return;
+  }
+  event.preventDefault();
+  const numbers = [...event.currentTarget.options].map((option) => option.text.split(" ")[0]);
+  digits += event.key;
+  if (!numbers.some((number) => number.startsWith(digits))) digits = event.key;
+  if (numbers.includes(digits)) event.currentTarget.selectedIndex = numbers.indexOf(digits);
+});
 
 async function run(button) {
   const row = "one" in button.dataset ? current() : null;

@@ -36,7 +36,7 @@ from pghalab.classroom.screens.dialogs import ClassText, JoinAddress, MessageDia
 from pghalab.course.models import Course
 from pghalab.lab.types import LabError
 from pghalab.screens.companion_app import CompanionApp
-from pghalab.screens.dialogs import Choose, Confirm, HelpScreen
+from pghalab.screens.dialogs import ChooseLessonByNumber, Confirm, HelpScreen
 from pghalab.theme import QUIET, WARN
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.keys import KeyLine, bindings, format_keys, sort_bindings
@@ -245,10 +245,8 @@ class BoardScreen(Screen[None]):
             elif lesson:
                 self._do("lesson", numbers, lesson)
 
-        lessons = [(lesson.id, f"{lesson.number:>2} {lesson.title}") for lesson in self._course.lessons]
-        self.app.push_screen(
-            Choose(f"Move {name} to the start of which lesson? Their labs are saved first.", lessons), move
-        )
+        question = f"Move {name} to the start of which lesson? Select it, or type its number. The labs are saved first."
+        self.app.push_screen(ChooseLessonByNumber(question, self._course.lessons), move)
 
     def action_restore(self, everyone: bool) -> None:
         """Bring back the state from before the last move, after confirmation."""

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, ClassVar
 
-from textual import events
 from textual.app import App, ComposeResult
 from textual.binding import BindingType
 from textual.containers import Vertical
@@ -17,7 +16,7 @@ from textual.widgets import Button, OptionList, Static
 
 from pghalab.course.models import Lesson
 from pghalab.presenter.confirmation import Confirmation, Confirmations
-from pghalab.screens.dialogs import BOX_CSS, Choose, Confirm
+from pghalab.screens.dialogs import BOX_CSS, ChooseLessonByNumber, Confirm
 from pghalab.theme import QUIET
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import bindings, format_keys
@@ -67,36 +66,21 @@ class _ConfirmationDialog(RemoteConfirm):
         yield Static(plain(keys, QUIET))
 
 
-class ChooseLesson(Choose):
-    """Asks for a lesson, beginning at the current one. Digits select one by its number."""
+class ChooseLesson(ChooseLessonByNumber):
+    """Asks for a lesson, beginning at the current one. The keys of a remote move the selection."""
 
     BINDINGS: ClassVar[list[BindingType]] = bindings("demo-jump")
 
     def __init__(self, lessons: Sequence[Lesson], current: Lesson, text: Callable[[str], str]) -> None:
         """`text` fills in this lab's node names."""
-        choices = [(lesson.id, f"{lesson.number:>2}  {text(lesson.title)}") for lesson in lessons]
-        super().__init__("Select a lesson, or type its number", choices)
-        self._numbers = [str(lesson.number) for lesson in lessons]
+        super().__init__("Select a lesson, or type its number", lessons, text)
         self._current = lessons.index(current)
-        self._digits = ""
 
     def on_mount(self) -> None:
         """Select the current lesson."""
         choices = self.query_one(OptionList)
         choices.highlighted = self._current
         self.call_after_refresh(choices.scroll_to_highlight, top=True)
-
-    def on_key(self, event: events.Key) -> None:
-        """Select the lesson with the typed number. A digit that cannot continue a number begins another one."""
-        digit = event.character or ""
-        if not digit.isdecimal():
-            self._digits = ""
-            return
-        self._digits += digit
-        if not any(number.startswith(self._digits) for number in self._numbers):
-            self._digits = digit
-        if self._digits in self._numbers:
-            self.query_one(OptionList).highlighted = self._numbers.index(self._digits)
 
     def action_down(self) -> None:
         """Select the next lesson."""
