@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from playwright.async_api import async_playwright, expect
 
-from pghalab.classroom.board import Board, BoardRow
+from pghalab.classroom.board import Board, BoardRow, Poll, PollOption
 from pghalab.classroom.board_server import BoardCommand
 from tests.support.web.browser import chromium
 from tests.support.web.recorded_class import BOARD, RecordedClass
@@ -36,6 +36,15 @@ async def test_list_of_lessons_takes_numbers():
         await page.keyboard.press("Enter")
         await expect(page.locator("#answer")).to_have_text("lesson: done")
         assert made.orders == [BoardCommand("lesson", (), "lesson-11")]
+
+
+async def test_question_shows_code_without_backticks():
+    made = RecordedClass()
+    options = (PollOption("`<b>on</b>`", 1, True),)
+    made.board = Board(polls=(Poll("format", "7 etcd", "You forget `-y`. What happens?", 1, options),))
+    async with open_board(made) as page:
+        await expect(page.locator("#polls h2")).to_have_text("You forget -y. What happens?")
+        await expect(page.locator("#polls code")).to_have_text(["-y", "<b>on</b>"])
 
 
 async def test_board_removes_old_messages_and_reports_the_end():

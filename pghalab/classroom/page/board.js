@@ -15,6 +15,13 @@ function element(name, text = "", kind = "") {
   return made;
 }
 
+// Returns an element with a lesson's text, in which backticks enclose code.
+function lessonText(name, text, kind = "") {
+  const made = element(name, "", kind);
+  made.append(...text.split("`").map((piece, index) => (index % 2 ? element("code", piece) : piece)));
+  return made;
+}
+
 function plural(count, word) {
   return `${count} ${word}${count === 1 ? "" : "s"}`;
 }
@@ -112,12 +119,12 @@ function meter(value, most) {
 
 function showPoll(poll) {
   const card = element("section", "", "card");
-  card.append(element("p", `${poll.lesson} · ${plural(poll.answered, "answer")}`, "quiet"), element("h2", poll.question));
+  card.append(element("p", `${poll.lesson} · ${plural(poll.answered, "answer")}`, "quiet"), lessonText("h2", poll.question));
   const list = element("ul", "", poll.options.length ? "" : "values");
   const most = Math.max(1, ...poll.options.map((option) => option.votes));
   for (const option of poll.options) {
     const line = element("li");
-    line.append(element("span", option.text, option.right ? "right" : ""), element("span", option.votes, "number"));
+    line.append(lessonText("span", option.text, option.right ? "right" : ""), element("span", option.votes, "number"));
     line.append(meter(option.votes, most));
     list.append(line);
   }
