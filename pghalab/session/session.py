@@ -239,7 +239,7 @@ class Session:
         while await asyncio.to_thread(backend.is_controlled):
             await asyncio.sleep(CONTROL_INTERVAL)
             await asyncio.to_thread(backend.runner.progress.reload)
-            backend.runner.tracker.update_statuses()
+            backend.runner.tracker.update_statuses(keeps_results=True)
         if time.monotonic() - self._started_at < TAKEOVER_WINDOW_SECONDS:
             self._spawn_reopening(self._take_over_when_idle(), "taking control")
             return

@@ -47,15 +47,16 @@ class ProgressTracker:
                 keep_own_measurement(progress, experiment)
         self.update_statuses()
 
-    def update_statuses(self) -> None:
-        """Set each status from the saved progress."""
-        records = {step.id: self.progress.record(step.id) for step in self.course.steps}
-        self.statuses.update(
-            {
-                step: StepStatus("done", at=record.at, prepared=record.prepared) if record.done else StepStatus()
-                for step, record in records.items()
-            }
-        )
+    def update_statuses(self, *, keeps_results: bool = False) -> None:
+        """Set each status from the saved progress. With `keeps_results`, an open step keeps its checks' results."""
+        statuses = {}
+        for step in self.course.steps:
+            record = self.progress.record(step.id)
+            if record.done:
+                statuses[step.id] = StepStatus("done", at=record.at, prepared=record.prepared)
+            elif not keeps_results or self.statuses[step.id].done:
+                statuses[step.id] = StepStatus()
+        self.statuses.update(statuses)
 
     def save(self) -> None:
         """Write the progress to disk, and update the statuses. Call this after steps were reset or reopened."""

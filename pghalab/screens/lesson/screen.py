@@ -253,6 +253,9 @@ class LessonScreen(PaneScreen):
         if step.kind.exercise and self.query_one(ShellArea).screen_command is not None:
             # The learner may save a file without leaving the editor, and then needs the findings of the checks.
             self.step_view.note_command()
+        if state.read_only and state.get_record(step.id).commands:
+            # The user of the controlling console has attempted the exercise.
+            self.step_view.note_command()
         self.step_view.show_status(state.statuses[step.id])
         is_due = state.is_done(step.id) or isinstance(step.kind, ReadStep)
         # “Why?” could name a fault that the user is looking for, or the answer to a prediction.

@@ -18,6 +18,7 @@ from pghalab.cluster.models import ClusterEvent, ClusterState
 from pghalab.course.events import explain
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import has_begun
+from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.running.evaluator import is_node_slow
 from pghalab.course.running.preparation import find_precondition, needs_lab
 from pghalab.course.steps import WaitStep
@@ -208,9 +209,12 @@ class StepWatcher:
     async def check_open_step(self, backend: Backend) -> None:
         """Check the open step if that can complete it, and find out whether its lesson can begin."""
         state = self._state
-        if not state.shown or state.paused or state.read_only or state.lab_error is not None:
+        if not state.shown or state.paused or state.lab_error is not None:
             return
         step = state.course.step(state.shown)
+        if state.read_only:
+            await self._observe(backend, step)
+            return
         lesson = state.course.lesson_of(state.shown)
         # Before its setup steps, the checks of an exercise pass because nothing is broken yet.
         may_check = _can_recheck(step) or self._expects_effect() or step.kind.exercise
@@ -233,6 +237,16 @@ class StepWatcher:
                 state.obstacle = obstacle
                 state.lacks_image = lacks_image
                 state.bus.publish(ObstacleChanged())
+
+    async def _observe(self, backend: Backend, step: Step) -> None:
+        """Update the goals of a step in a read-only console. Only the controlling console can complete the step."""
+        state = self._state
+        is_set_up = not list_due_setup_steps(state, state.course.lesson_of(step.id), step)
+        if state.is_done(step.id) or not is_set_up or not _can_recheck(step) or state.find_missing_cause(step):
+            return
+        results = (await backend.runner.check([step.id]))[step.id]
+        if not state.is_done(step.id):
+            state.statuses.update({step.id: StepStatus(results=results)})
 
     def _is_current(self) -> bool:
         """Return whether the result of the last check is still valid: nothing has happened since it began."""

@@ -199,6 +199,22 @@ async def test_read_only_console_shows_the_progress_of_the_other_one(harness, mo
         await published.until(lambda: session.state.is_done("start"))
 
 
+async def test_read_only_console_checks_the_open_step_without_completing_it(harness, monkeypatch):
+    monkeypatch.setattr(session_module, "CONTROL_INTERVAL", 0.01)
+    harness.driver = "The lab is controlled by process 4711."
+    harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with opened(harness, START, READ) as (session, published):
+        session.progress_actions.open_step("start")
+        await published.until(lambda: session.state.statuses["start"].results)
+        session.state.shown = ""
+        controlling = Progress.load(harness.folder / "progress.json")
+        controlling.mark_done("read")
+        controlling.save()
+        await published.until(lambda: session.state.is_done("read"))
+        status = session.state.statuses["start"]
+        assert [result.ok for result in status.results] == [True] and not status.done
+
+
 async def test_console_takes_control_when_the_other_closes(harness, monkeypatch):
     monkeypatch.setattr(session_module, "CONTROL_INTERVAL", 0.01)
     harness.driver = "The lab is controlled by process 4711."
