@@ -9,13 +9,13 @@ the course. A question is a step of a lesson that asks for one of several option
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from statistics import median
 from typing import Literal
 
 from pghalab.classroom.models import Classroom, Participant
-from pghalab.classroom.status.messages import ParticipantAnswer, ParticipantStatus
+from pghalab.classroom.status.messages import LabProblem, ParticipantAnswer, ParticipantStatus, RecentCommand, ShownGoal
 from pghalab.cluster.health import Health
 from pghalab.course.audience_answers import AudienceAnswers, ValueCount, compare_estimates, count_estimates
 from pghalab.course.models import Course, Step
@@ -63,6 +63,10 @@ class BoardRow:
     """The steps of the class so far that the participant has left after a failure: `14 Restart the replicas`."""
     skipped_steps: tuple[str, ...] = ()
     """The other steps with a command that the participant has moved past without completing them."""
+    goals: tuple[ShownGoal, ...] = ()
+    """The goals on the participant's screen; empty once the step is done, and while the console is closed."""
+    commands: tuple[RecentCommand, ...] = ()
+    """The last commands, the oldest first; empty while the console is closed."""
 
     @property
     def undone(self) -> int:
@@ -187,6 +191,8 @@ def _is_late(status: ParticipantStatus, now: float) -> bool:
 
 def _build_row(participant: Participant, status: ParticipantStatus, lab: LabState, now: float) -> BoardRow:
     has_step = bool(status.step)
+    # The last report of a closed console may describe a lab that was replaced since.
+    is_current = lab.presence != "closed"
     return BoardRow(
         number=participant.number,
         name=participant.name,
@@ -208,6 +214,8 @@ def _build_row(participant: Participant, status: ParticipantStatus, lab: LabStat
         in_drill=status.in_drill and status.health in ("broken", "degraded"),
         failed_steps=tuple(step.title for step in status.undone if step.failed),
         skipped_steps=tuple(step.title for step in status.undone if not step.failed),
+        goals=status.goals if is_current else (),
+        commands=status.commands if is_current else (),
     )
 
 
@@ -215,6 +223,17 @@ def describe_incomplete_steps(row: BoardRow) -> str:
     """Return the numbers of a participant's failed and skipped steps, then their titles."""
     counts = f"{len(row.failed_steps)} failed, {len(row.skipped_steps)} skipped"
     return f"not done so far: {counts} · {'; '.join((*row.failed_steps, *row.skipped_steps))}"
+
+
+def describe_diagnosis(problems: Sequence[LabProblem], status: ParticipantStatus) -> str:
+    """Return the problems of a lab with their fixes. A lab without any can still fail the goals of its step."""
+    if not problems:
+        verdict = "The diagnosis found no known mistake in the lab."
+        return f"The step is not done: see its goals. {verdict}" if status.goals else verdict
+    return "\n\n".join(
+        "\n  ".join([f"{'✗' if problem.known else '?'} {problem.text}", *problem.fix.splitlines()])
+        for problem in problems
+    )
 
 
 def _minutes(seconds: float) -> int:

@@ -23,6 +23,8 @@ from pghalab.lab.types import LabError
 MAX_CLIENTS = 8
 MAX_TEXT_CHARACTERS = 10_000
 """The most characters of a string, and items of a list, that are accepted in a message."""
+MAX_BOARD_BYTES = 16 * 1024**2
+"""The longest message that is accepted. It has the goals and commands of all participants."""
 UPDATE_INTERVAL = 0.5
 """Seconds between two checks whether the board has changed."""
 PING_SECONDS = 15.0
@@ -156,7 +158,7 @@ class BoardClient:
 
     async def run(self) -> None:
         """Follow the board until cancelled."""
-        await keep_connected(self._folder, self._follow, lambda: self._on_board(None))
+        await keep_connected(self._folder, self._follow, lambda: self._on_board(None), max_line_bytes=MAX_BOARD_BYTES)
 
     async def _follow(self, server: JsonLines) -> None:
         self._server = server

@@ -22,6 +22,7 @@ from pghalab.classroom.board import (
     build_rows,
     collect_answers,
     count_lessons,
+    describe_diagnosis,
     merge_answers,
 )
 from pghalab.classroom.board_server import BoardCommand
@@ -315,9 +316,7 @@ class ClassService:
 
     async def _diagnose(self, participant: Participant) -> str:
         problems = await self._clients[participant.lab].diagnose()
-        if not problems:
-            return "No problems found."
-        return "\n\n".join("\n  ".join([f"✗ {problem.text}", *problem.fix.splitlines()]) for problem in problems)
+        return describe_diagnosis(problems, self._state.statuses.get(participant.lab, ParticipantStatus()))
 
     async def build_handout(self, participant: Participant) -> str:
         """Return a participant's handout as HTML; raises LabError."""

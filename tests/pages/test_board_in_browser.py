@@ -7,6 +7,7 @@ from playwright.async_api import async_playwright, expect
 
 from pghalab.classroom.board import Board, BoardRow, Poll, PollOption
 from pghalab.classroom.board_server import BoardCommand
+from pghalab.classroom.status.messages import RecentCommand, ShownGoal
 from tests.support.web.browser import chromium
 from tests.support.web.recorded_class import BOARD, RecordedClass
 
@@ -45,6 +46,23 @@ async def test_question_shows_code_without_backticks():
     async with open_board(made) as page:
         await expect(page.locator("#polls h2")).to_have_text("You forget -y. What happens?")
         await expect(page.locator("#polls code")).to_have_text(["-y", "<b>on</b>"])
+
+
+async def test_goals_and_commands_of_a_participant_stay_text():
+    made = RecordedClass()
+    goals = ShownGoal("✓", "The name is right"), ShownGoal("✗", "It listens", ("<b>The address</b> is wrong.",))
+    commands = RecentCommand("root@pgha4", "echo <b>x</b>", 1), RecentCommand("root@pgha4", "nano", running=True)
+    made.board = Board(rows=(BoardRow(2, "Ada", "class-a2", goals=goals, commands=commands),))
+    async with open_board(made) as page:
+        await page.get_by_role("button", name="Ada").click()
+        await expect(page.locator("#goals li")).to_have_text(
+            ["✓The name is right", "✗It listens<b>The address</b> is wrong."]
+        )
+        await expect(page.locator("#commands li")).to_have_text(
+            ["root@pgha4$ echo <b>x</b> · exit status 1", "root@pgha4$ nano · running"]
+        )
+        made.board = Board(rows=(BoardRow(2, "Ada", "class-a2"),))
+        await expect(page.locator("#goals")).to_be_hidden()
 
 
 async def test_board_removes_old_messages_and_reports_the_end():

@@ -11,13 +11,15 @@ from textual.widgets import Input
 
 from pghalab.classroom.board import BoardRow
 from pghalab.classroom.board_server import BoardCommand
+from pghalab.classroom.models import MAX_PARTICIPANTS
 from pghalab.classroom.screens.board import ENDED, NOT_RUNNING
-from pghalab.classroom.screens.board_widgets import Columns, render_row
+from pghalab.classroom.screens.board_widgets import Columns, render_row, render_work
+from pghalab.classroom.status.messages import RecentCommand, ShownGoal
 from pghalab.lab.host import json_lines
 from tests.support.course.shipped import shipped_course
 from tests.support.ui.class_board import ADDRESS, BOARD, PAGE, ROWS, board_app, served
+from tests.support.ui.console import painted, until
 from tests.support.ui.console import shown as shown_on
-from tests.support.ui.console import until
 
 
 @pytest.fixture
@@ -181,3 +183,43 @@ async def test_list_of_lessons_takes_numbers(folder, keys, numbers):
         await pilot.press(*keys)
         await until(pilot, lambda: server.done)
         assert server.done == [BoardCommand("lesson", numbers, "failover")]
+
+
+STUCK = replace(
+    ROWS[0],
+    goals=(
+        ShownGoal("✓", "The file has the name of pgha4"),
+        ShownGoal("○", "It listens on pgha4's address", ("listen-peer-urls is wrong; " * 30 + "the end.",)),
+        ShownGoal("!", "The token must stay."),
+    ),
+    commands=(RecentCommand("root@pgha4", "cat first"), RecentCommand("root@pgha4", "echo [bold]x\x1b[31m", 1)),
+)
+
+
+async def test_small_board_keeps_the_list_the_open_goals_and_the_last_command(folder):
+    app = board_app(folder)
+    async with served(folder) as server, app.run_test(size=(80, 24)) as pilot:
+        server.board = replace(BOARD, rows=(STUCK, *ROWS[1:]))
+        await until(pilot, lambda: "root@pgha4$ echo [bold]x · exit status 1" in painted(pilot))
+        for text in ("Team Bern", "○ It listens", "listen-peer-urls is wrong", "! The token must stay."):
+            assert text in painted(pilot), text
+        await pilot.press("enter")
+        await until(pilot, lambda: "diagnose: done" in painted(pilot) and "✓ The file has" in painted(pilot))
+        await pilot.press("end")
+        await until(pilot, lambda: all(text in painted(pilot) for text in ("the end.", "cat first", "closes this")))
+
+
+@pytest.mark.parametrize("height", range(20))
+def test_goals_and_commands_fit_their_rows(height):
+    lines = render_work(STUCK, 78, height)
+    assert len(lines) <= height and all(line.cell_length <= 78 for line in lines)
+
+
+async def test_board_of_the_largest_class_reaches_the_terminal(folder):
+    app = board_app(folder)
+    commands = (RecentCommand("root@pgha4", "x" * 300),) * 5
+    rows = tuple(replace(STUCK, number=number, commands=commands) for number in range(1, MAX_PARTICIPANTS + 1))
+    async with served(folder) as server:
+        server.board = replace(BOARD, rows=rows)
+        async with app.run_test() as pilot:
+            await until(pilot, lambda: "200 participants" in shown(app))

@@ -6,12 +6,14 @@ from textual.widgets import Button, OptionList
 
 from pghalab.classroom.screens.help import ParticipantHelpScreen
 from pghalab.classroom.screens.participant import ParticipantApp
+from pghalab.classroom.status.messages import ShownGoal
 from pghalab.lab.host.paths import user_settings_file
 from pghalab.screens.doctor import DoctorScreen
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.lab_menu import LabMenuScreen
 from pghalab.screens.lesson.screen import LessonScreen
-from tests.support.ui.console import Console, at_step, notified, opened, shown, until
+from tests.support.fake_lab.course import write_course
+from tests.support.ui.console import Console, at_step, notified, opened, painted, shown, until
 
 
 def palette(console):
@@ -106,3 +108,34 @@ async def test_console_reopens_in_a_finished_lesson_and_not_in_the_first(folder)
     async with console.app.run_test(size=(80, 24)) as pilot:
         await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
         assert console.app.screen.step.id == "second-start"
+
+
+TWO_GOALS = """id: start
+kind: command
+node: pgha1
+command: start etcd
+checks:
+  - process: {on: [pgha1], name: etcd}
+    goal: etcd is running on pgha1
+  - process: {on: [pgha2], name: etcd}
+    goal: etcd is running on pgha2
+    otherwise: Start `etcd` there, too.
+    within: 0.1"""
+
+
+async def test_status_has_the_goals_of_the_screen(folder, tmp_path):
+    write_course(tmp_path / "lessons", TWO_GOALS)
+    console = Console(folder, kind=ParticipantApp, lessons=tmp_path / "lessons")
+    console.start_etcd("pgha1")
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        await at_step(console, pilot, "start")
+        await pilot.press("r")
+        await until(pilot, lambda: "✗ etcd is running on pgha2" in painted(console))
+        await pilot.press("question_mark")
+        reached, failed = console.app.status_reporter.build_status().goals
+        assert reached == ShownGoal("✓", "etcd is running on pgha1")
+        assert (failed.sign, failed.text) == ("✗", "etcd is running on pgha2")
+        assert failed.messages[0].startswith("Start etcd there, too.")
+        console.start_etcd("pgha2")
+        await console.app.session.step_watcher.check_now("start")
+        assert console.app.status_reporter.build_status().goals == ()

@@ -1,7 +1,5 @@
 """Every screen counts the steps that the lesson screen counts."""
 
-from types import SimpleNamespace
-
 import pytest
 from textual.app import App
 
@@ -9,6 +7,7 @@ from pghalab.classroom.status.reporter import StatusReporter
 from pghalab.course.progress.course_progress import lesson_state
 from pghalab.presenter.shown_cluster import fit_bottom_line
 from pghalab.session.home.home_menu import HomeMenu
+from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from pghalab.widgets.outline import Outline
 from tests.support.course.shipped import shipped_course
@@ -56,5 +55,5 @@ def test_projector_counts_pages(state):
 
 def test_board_counts_pages(state):
     state.shown = LESSON.pages[-1].id
-    status = StatusReporter(SimpleNamespace(state=state, bus=state.bus)).build_status()
+    status = StatusReporter(Session(state)).build_status()
     assert (status.at, status.of) == (COUNT, COUNT)

@@ -2,6 +2,7 @@
 const byId = (id) => document.getElementById(id);
 const HEALTH = { healthy: "● healthy", degraded: "! degraded", broken: "✗ broken", unknown: "? unknown", empty: "○ no cluster" };
 const PRESENCE = { here: "", away: " · no browser is open", closed: " · the console is closed" };
+const GOAL_KINDS = { "✓": "healthy", "✗": "broken", "◐": "late", "!": "late" };
 let board = null;
 let selected = 0; // the participant's number
 let answered = 0; // the timer that removes the last answer
@@ -94,9 +95,32 @@ function showParticipant() {
     ...row.failed_steps.map((title) => element("li", `Failed: ${title}`)),
     ...row.skipped_steps.map((title) => element("li", `Skipped: ${title}`)),
   );
+  replaceIfChanged(byId("goals"), row.goals.map(showGoal));
+  replaceIfChanged(byId("commands"), row.commands.map(showCommand));
   byId("watch").href = `watch?number=${row.number}`;
   byId("pause").textContent = row.paused ? "Resume" : "Pause";
   byId("pause").dataset.action = row.paused ? "resume" : "pause";
+}
+
+// Replacing equal lines would end the selection of a text that the instructor is copying.
+function replaceIfChanged(list, lines) {
+  const isSame = lines.length === list.children.length && lines.every((line, at) => line.isEqualNode(list.children[at]));
+  if (!isSame) list.replaceChildren(...lines);
+}
+
+function showGoal(goal) {
+  const line = element("li");
+  line.append(element("span", goal.sign, GOAL_KINDS[goal.sign]), element("span", goal.text));
+  line.append(...goal.messages.map((message) => element("p", message, "late")));
+  return line;
+}
+
+function showCommand(command) {
+  const line = element("li");
+  line.append(element("span", `${command.shell}$ `, "away"), command.text);
+  if (command.running) line.append(element("span", " · running", "late"));
+  else if (command.exit_status) line.append(element("span", ` · exit status ${command.exit_status}`, "broken"));
+  return line;
 }
 
 function showLessons() {

@@ -31,8 +31,9 @@ from pghalab.classroom.screens.board_widgets import (
     render_poll,
     render_row,
     render_title,
+    render_work,
 )
-from pghalab.classroom.screens.dialogs import ClassText, JoinAddress, MessageDialog
+from pghalab.classroom.screens.dialogs import ClassText, DiagnosisDialog, JoinAddress, MessageDialog
 from pghalab.course.models import Course
 from pghalab.lab.types import LabError
 from pghalab.screens.companion_app import CompanionApp
@@ -48,6 +49,10 @@ NOT_RUNNING = "The server of the class is not running. Close the board and run `
 ENDED = "The class has ended. Close the board."
 NOT_JOINED = "No participant has joined yet. They open the address above. {class.address} shows it with a QR code."
 PAUSE_WARNING = "This closes their shells and editors, and unsaved text is lost. Files, data and progress remain."
+MIN_LIST_ROWS = 6
+"""The rows that the selected participant's goals and commands leave for the list of participants."""
+FRAME_ROWS = 5
+"""The rows of the title, the column titles with their margin, the border above the details, and the key bar."""
 Watch = Callable[[int], Awaitable[None]]
 """Opens the console of a lab in this terminal until it is closed."""
 
@@ -152,9 +157,19 @@ class BoardScreen(Screen[None]):
     @on(OptionList.OptionHighlighted)
     def _show_details(self) -> None:
         if self._row is not None:
-            self._show_part("#participant", render_details(self._row))
+            self._show_part("#participant", self._render_participant(self._row))
         elif self._board is not None:
             self._show_part("#participant", plain(format_keys(self, NOT_JOINED), QUIET))
+
+    def _render_participant(self, row: BoardRow) -> Content:
+        """Return a participant's details, and as much of their goals and commands as the list can spare rows for."""
+        width = max(1, self.size.width - 2)
+        details = render_details(row).wrap(width)
+        above = (self.query_one(part, Static) for part in ("#lessons", "#problem"))
+        height = self.size.height - FRAME_ROWS
+        height -= sum(len(cast(Content, part.content).wrap(width)) for part in above if part.display)
+        height -= min(self.query_one(Choices).option_count, max(MIN_LIST_ROWS, height // 2)) + len(details)
+        return Content("\n").join([*details, *render_work(row, width, max(0, height))])
 
     # Commands
 
@@ -194,10 +209,10 @@ class BoardScreen(Screen[None]):
 
     @on(OptionList.OptionSelected)
     def action_diagnose(self) -> None:
-        """Show the problems of the selected participant's lab."""
+        """Show the problems of the selected participant's lab, and all of their goals and last commands."""
         if (row := self._choose()) is not None:
             problems = self._client.do(BoardCommand("diagnose", (row.number,)))
-            self.app.push_screen(ClassText(f"{row.name} · {row.lab}", problems))
+            self.app.push_screen(DiagnosisDialog(row, problems))
 
     @work(exclusive=True, group="watch", exit_on_error=False)
     async def action_watch(self) -> None:
@@ -334,7 +349,7 @@ class BoardApp(CompanionApp):
     #participants > .option-list--option-highlighted { background: $foreground 18%; color: $foreground;
         text-style: none; }
     #participants { height: 1fr; padding: 0 1; background: transparent; text-wrap: nowrap; }
-    #participant { height: auto; max-height: 7; padding: 0 1; border-top: solid $panel; }
+    #participant { height: auto; padding: 0 1; border-top: solid $panel; }
     """
 
     def __init__(self, folder: Path, course: Course, watch: Watch) -> None:

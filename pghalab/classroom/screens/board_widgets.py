@@ -10,11 +10,13 @@ from rich.cells import cell_len, set_cell_size
 from textual.content import Content
 
 from pghalab.classroom.board import Board, BoardRow, LessonCount, Poll, describe_incomplete_steps
+from pghalab.classroom.status.messages import RecentCommand, ShownGoal
 from pghalab.cluster.health import Health
 from pghalab.text import format_count, one_line
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
 from pghalab.widgets.audience_estimates import format_estimates
-from pghalab.widgets.text import paragraph, plain
+from pghalab.widgets.lesson.checks import GoalLine, draw_goals
+from pghalab.widgets.text import paragraph, plain, wrap_after
 
 _HEALTH: dict[Health, tuple[str, str, str]] = {
     "healthy": ("●", "healthy", OK),
@@ -23,6 +25,7 @@ _HEALTH: dict[Health, tuple[str, str, str]] = {
     "unknown": ("?", "unknown", WARN),
     "empty": ("○", "no cluster", QUIET),
 }
+_GOAL_STYLES = {"✓": OK, "✗": BAD, "◐": WARN, "!": WARN}
 ON_PURPOSE = "◇ on purpose"
 NAME_WIDTHS = 14, 28
 """The least and the most columns of a name."""
@@ -177,7 +180,10 @@ def render_details(row: BoardRow) -> Content:
     if row.lesson:
         time = f"{row.minutes} min in this step, {row.planned} planned"
         facts.append(plain(time, WARN if row.late else ""))
-        facts.append(plain(f"{row.failures} failed, {format_count(row.hints, 'hint')}"))
+    if row.failures:
+        facts.append(plain(format_count(row.failures, "failed attempt")))
+    if row.hints:
+        facts.append(plain(format_count(row.hints, "hint")))
     if row.in_drill:
         facts.append(plain("the lesson has broken this on purpose"))
     if row.paused:
@@ -193,6 +199,70 @@ def render_details(row: BoardRow) -> Content:
     if row.undone:
         lines.append(plain(one_line(describe_incomplete_steps(row)), WARN))
     return Content("\n").join(lines)
+
+
+def render_work(row: BoardRow, width: int, height: int) -> list[Content]:
+    """Return a participant's goals and last commands in at most `height` rows.
+
+    If not all fit, the reached goals and the earlier commands are left out first, and then the ends of the messages.
+    """
+    commands = [_draw_command(command, width) for command in row.commands]
+    newest = commands[-1][: height // 3] if commands else []
+    room = height - len(newest)
+    goals = _draw_goals(row.goals, width)
+    if len(goals) > room:
+        goals = _draw_open_goals(row.goals, width, room)
+    for first in range(len(commands)):
+        rows = [line for command in commands[first:] for line in command]
+        if len(goals) + len(rows) <= height:
+            return [*goals, *rows]
+    if newest:
+        newest[-1] = _mark_as_cut(newest[-1], width)
+    return [*goals, *newest]
+
+
+def render_whole_work(row: BoardRow, width: int) -> list[Content]:
+    """Return the rows of all of a participant's goals and last commands, under headings."""
+    rows = []
+    if row.goals:
+        rows += [Content(""), plain("Goals", "bold"), *_draw_goals(row.goals, width)]
+    if row.commands:
+        rows += [Content(""), plain("Last commands", "bold")]
+    for command in row.commands:
+        rows += _draw_command(command, width)
+    return rows
+
+
+def _draw_goals(goals: Sequence[ShownGoal], width: int) -> list[Content]:
+    lines = []
+    for goal in goals:
+        sign = plain(f"{goal.sign} " if goal.sign else "", _GOAL_STYLES.get(goal.sign, ""))
+        lines.append(GoalLine(sign, plain(goal.text), [plain(message, WARN) for message in goal.messages]))
+    return draw_goals(lines, width)
+
+
+def _draw_open_goals(goals: Sequence[ShownGoal], width: int, height: int) -> list[Content]:
+    """Return the goals that are not reached in at most `height` rows. The longest ones are cut first."""
+    drawn = [_draw_goals([goal], width) for goal in goals if goal.sign != "✓"]
+    while sum(map(len, drawn)) > height:
+        longest = max(reversed(drawn), key=len)
+        longest.pop()
+        if longest:
+            longest[-1] = _mark_as_cut(longest[-1], width)
+    return [line for lines in drawn for line in lines]
+
+
+def _mark_as_cut(line: Content, width: int) -> Content:
+    return line.truncate(width - 1) + Content("…")
+
+
+def _draw_command(command: RecentCommand, width: int) -> list[Content]:
+    text = plain(command.text)
+    if command.running:
+        text += plain(" · running", WARN)
+    elif command.exit_status:
+        text += plain(f" · exit status {command.exit_status}", BAD)
+    return wrap_after(plain(f"{command.shell}$ ", QUIET), text, width)
 
 
 def render_poll(poll: Poll) -> Content:

@@ -13,11 +13,13 @@ from textual.content import Content
 from textual.screen import ModalScreen
 from textual.widgets import Button, Input, Static
 
+from pghalab.classroom.board import BoardRow
+from pghalab.classroom.screens.board_widgets import render_whole_work
 from pghalab.classroom.status.reporter import MAX_NOTICE_CHARACTERS
 from pghalab.lab.types import LabError
 from pghalab.screens.dialogs import BOX_CSS, FormDialog
 from pghalab.theme import ACCENT, BAD, QUIET
-from pghalab.widgets.common import KeyScroll
+from pghalab.widgets.common import KeyScroll, StableStatic
 from pghalab.widgets.keys import bindings, format_keys
 from pghalab.widgets.qr_code import render_qr_code
 from pghalab.widgets.text import plain
@@ -26,7 +28,13 @@ from pghalab.widgets.text import plain
 class ClassText(ModalScreen[None]):
     """Shows a text, or the answer to a command once it arrives."""
 
-    DEFAULT_CSS = BOX_CSS + "ClassText KeyScroll { height: auto; max-height: 75vh; margin: 1 0; }"
+    DEFAULT_CSS = (
+        BOX_CSS
+        + """
+    ClassText .box { padding: 0 2; max-height: 100%; }
+    ClassText KeyScroll { height: auto; max-height: 75vh; margin: 1 0; scrollbar-size-vertical: 1; }
+    """
+    )
     BINDINGS: ClassVar[list[BindingType]] = bindings("class-text")
 
     def __init__(self, title: str, text: Content | Coroutine[Any, Any, str]) -> None:
@@ -55,6 +63,31 @@ class ClassText(ModalScreen[None]):
         except LabError as error:
             text = plain(str(error), BAD)
         self.query_one("#text", Static).update(text)
+
+
+class _WholeWork(StableStatic):
+    """Shows all of a participant's goals and last commands."""
+
+    def __init__(self, row: BoardRow) -> None:
+        super().__init__(" ")
+        self._row = row
+
+    def on_resize(self) -> None:
+        """Wrap the rows again."""
+        self.set_text(Content("\n").join(render_whole_work(self._row, self.size.width)))
+
+
+class DiagnosisDialog(ClassText):
+    """Shows the problems of a participant's lab once they arrive, above their goals and last commands."""
+
+    def __init__(self, row: BoardRow, problems: Coroutine[Any, Any, str]) -> None:
+        super().__init__(f"{row.name} · {row.lab}", problems)
+        self._row = row
+
+    def on_mount(self) -> None:
+        """Add the goals and the commands."""
+        if self._row.goals or self._row.commands:
+            self.query_one(KeyScroll).mount(_WholeWork(self._row))
 
 
 class JoinAddress(ModalScreen[None]):

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from textual import actions
 from textual.actions import ActionParseResult
@@ -20,6 +21,9 @@ from pghalab.classroom.status.reporter import StatusReporter
 from pghalab.policy import ConsolePolicy
 from pghalab.screens.home import HomeScreen
 from pghalab.session.backend import Connect, RecordingInfo
+
+if TYPE_CHECKING:
+    from pghalab.widgets.lesson.checks import GoalLine
 
 _ACTIONS: Mapping[str, str] = {
     "app": "help take-over lab doctor repair paint",
@@ -95,8 +99,20 @@ class ParticipantApp(PghalabApp):
         super().__init__(
             lab_name, connect=connect, lessons=lessons, recorded=recorded, on_open=_continue, policy=PARTICIPANT
         )
-        self.status_reporter = StatusReporter(self.session)
+        self.status_reporter = StatusReporter(self.session, read_goals=self._read_goals)
         self.session.ipc_server.add_handler(NAME, self.status_reporter.serve_client)
+
+    def _read_goals(self, step_id: str) -> list[GoalLine]:
+        """Return the goals on the page of a step, even if another screen covers it; none if it is not loaded."""
+        if not self.is_screen_installed("lesson"):
+            return []
+        from pghalab.screens.lesson.screen import LessonScreen
+
+        lesson = self.get_screen("lesson", LessonScreen)
+        if not lesson.has_parts:
+            return []
+        page = lesson.step_view
+        return page.list_goal_lines() if page.step is not None and page.step.id == step_id else []
 
     async def run_action(
         self,

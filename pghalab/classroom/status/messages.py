@@ -28,6 +28,30 @@ class LabProblem:
     text: str
     fix: str = field(default="", metadata={STORED_NAME: "todo"})
     """How to fix it."""
+    known: bool = True
+    """False if `text` names something that could not be checked."""
+
+
+@dataclass(frozen=True, slots=True)
+class ShownGoal:
+    """A goal of the open step, as the participant's screen shows it. Without goals, a line of the step's checks."""
+
+    sign: str
+    """`✓` reached, `○` open, `✗` failed, `◐` being checked, `!` a failed check without a goal; empty for a line."""
+    text: str
+    messages: tuple[str, ...] = ()
+    """Why it is not reached."""
+
+
+@dataclass(frozen=True, slots=True)
+class RecentCommand:
+    """A command of the participant, in one line and without secrets."""
+
+    shell: str
+    """`postgres@pgha1`; empty for an action on the lab itself."""
+    text: str
+    exit_status: int | None = None
+    running: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,3 +112,7 @@ class ParticipantStatus:
     """The participant's answers to all questions so far, in the order of the course."""
     undone: tuple[IncompleteStep, ...] = ()
     """The steps that failed or were skipped during the class, in the order of the course, without the open step."""
+    goals: tuple[ShownGoal, ...] = ()
+    """Empty once the step is done."""
+    commands: tuple[RecentCommand, ...] = ()
+    """The last commands, the oldest first."""

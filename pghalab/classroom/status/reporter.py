@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from pghalab.classroom.status.current_work import CurrentWork, ReadGoals
 from pghalab.classroom.status.messages import (
     MAX_TEXT_CHARACTERS,
     IncompleteStep,
@@ -53,10 +54,13 @@ class _Visit:
 class StatusReporter:
     """Follows the participant, and reports each change to the server of the class."""
 
-    def __init__(self, session: Session, clock: Callable[[], float] = time.time) -> None:
+    def __init__(
+        self, session: Session, clock: Callable[[], float] = time.time, *, read_goals: ReadGoals = lambda _: ()
+    ) -> None:
         """`clock` returns the time like `time.time`."""
         self._session = session
         self._clock = clock
+        self._work = CurrentWork(session, read_goals)
         self.help_since = 0.0
         """When the participant asked for help, as `time.time`; 0 if they need none."""
         self._visits: dict[str, _Visit] = {}
@@ -122,32 +126,33 @@ class StatusReporter:
         try:
             problems = await self.find_problems()
         except LabError as error:
-            problems = (LabProblem(error.what, error.fix),)
+            problems = (LabProblem(error.what, error.fix, known=False),)
         except Exception as error:
             _log.exception("the diagnosis for the instructor failed")
-            problems = (LabProblem(f"The diagnosis failed: {type(error).__name__}: {error}"),)
+            problems = (LabProblem(f"The diagnosis failed: {type(error).__name__}: {error}", known=False),)
         server.send({"problems": to_json(problems)})
 
     async def find_problems(self) -> tuple[LabProblem, ...]:
         """Return the problems of the open step, then the problems of the lab; raises LabError."""
         state = self._session.state
+        if state.backend is None or state.lab_error is not None:
+            raise state.lab_error or LabError("The participant's console has not opened the lab yet.")
         problems = []
         if state.current_step:
             problems = [
                 LabProblem(diagnosis.problem, diagnosis.advice)
                 for diagnosis in await self._session.diagnose(state.current_step)
             ]
-        if state.backend is not None:
-            survey = await state.backend.runner.diagnose_lab(reveals=True)
-            problems += [
-                LabProblem(alert.text)
-                for alert in survey.select_alerts(find_alerts(state.cluster))
-                if alert.severity != "notice"
-            ]
-            problems += [LabProblem(diagnosis.problem, diagnosis.advice) for diagnosis in survey.diagnoses]
-            problems += [LabProblem(f"not checked: {reason}") for reason in survey.unchecked]
-            if problems:
-                problems += [LabProblem(drift.problem, drift.advice) for drift in survey.drifts]
+        survey = await state.backend.runner.diagnose_lab(reveals=True)
+        problems += [
+            LabProblem(alert.text)
+            for alert in survey.select_alerts(find_alerts(state.cluster))
+            if alert.severity != "notice"
+        ]
+        problems += [LabProblem(diagnosis.problem, diagnosis.advice) for diagnosis in survey.diagnoses]
+        problems += [LabProblem(f"not checked: {reason}", known=False) for reason in survey.unchecked]
+        if problems:
+            problems += [LabProblem(drift.problem, drift.advice) for drift in survey.drifts]
         # The step and the lab may have the same problem. The lab's advice has what an exercise hides from the learner.
         return tuple({problem.text: problem for problem in problems}.values())
 
@@ -262,6 +267,8 @@ class StatusReporter:
             answers=self._read_answers(lesson),
             in_drill=state.is_disrupted,
             undone=self._undone,
+            goals=self._work.list_goals(step.id),
+            commands=self._work.list_commands(),
         )
 
     def _list_incomplete_steps(self, course: Course, open_step: Step) -> tuple[IncompleteStep, ...]:

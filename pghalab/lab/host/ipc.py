@@ -71,12 +71,14 @@ def create_socket_folder() -> tempfile.TemporaryDirectory[str]:
     return tempfile.TemporaryDirectory(prefix="pghalab-", dir="/tmp")
 
 
-async def connect(lab_folder: Path) -> tuple[asyncio.StreamReader, asyncio.StreamWriter] | None:
+async def connect(
+    lab_folder: Path, max_line_bytes: int = MAX_LINE_BYTES
+) -> tuple[asyncio.StreamReader, asyncio.StreamWriter] | None:
     """Connect to the console that controls the lab; None if there is none."""
     folder = lab_folder / _FOLDER
     try:
         socket_path = (_read_other_folder(folder) or folder) / _SOCKET
-        return await asyncio.open_unix_connection(socket_path, limit=MAX_LINE_BYTES)
+        return await asyncio.open_unix_connection(socket_path, limit=max_line_bytes)
     except OSError as error:
         _log.debug("no console answers in %s: %s", folder, error)
         return None

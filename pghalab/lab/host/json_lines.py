@@ -103,14 +103,18 @@ async def serve_clients(folder: Path, handler: Handler) -> None:
 
 
 async def keep_connected(
-    lab_folder: Path, handler: Handler, on_disconnected: Callable[[], object] = lambda: None
+    lab_folder: Path,
+    handler: Handler,
+    on_disconnected: Callable[[], object] = lambda: None,
+    *,
+    max_line_bytes: int = ipc.MAX_LINE_BYTES,
 ) -> None:
     """Connect to the console that holds the lab's lock and run `handler`; reconnect until cancelled.
 
     `on_disconnected` is called whenever a connection has ended or an attempt to connect has failed.
     """
     while True:
-        if streams := await ipc.connect(lab_folder):
+        if streams := await ipc.connect(lab_folder, max_line_bytes):
             await JsonLines(*streams).run(handler)
         on_disconnected()
         # A console may start later.

@@ -417,13 +417,15 @@ class StepView(KeyScroll, can_focus=True):
         lines = [*self._run.command.splitlines(), *self._run.buffer.lines]
         return sum(max(1, math.ceil(len(line) / max(1, width))) for line in lines)
 
+    def list_goal_lines(self) -> list[GoalLine]:
+        """Return the goals that the page shows, or else its checks."""
+        return [line for view in self._list_parts(ChecksView) if view.display for line in view.lines]
+
     def create_result(self, width: int) -> CompactResult:
         """Return the goals, the problems and the last hint for the compact step view, which is shown above a shell."""
         goals = [
             GoalLine(line.sign, add_leave_key(self, line.text), [add_leave_key(self, text) for text in line.reasons])
-            for view in self._list_parts(ChecksView)
-            if view.display
-            for line in view.lines
+            for line in self.list_goal_lines()
         ]
         problems = [
             replace(problem, reasons=[add_leave_key(self, advice) for advice in problem.reasons])

@@ -6,16 +6,26 @@ from contextlib import asynccontextmanager, suppress
 from pghalab.classroom.board import Board, BoardRow, LessonCount, Poll, PollOption
 from pghalab.classroom.board_server import BoardServer
 from pghalab.classroom.screens.board import BoardApp
+from pghalab.classroom.status.messages import RecentCommand, ShownGoal
 from pghalab.course.audience_answers import ValueCount
 from tests.support.course.shipped import shipped_course
 
 ADDRESS = "http://192.168.1.20:8080/k7mq2xwp/"
 PAGE = "http://192.168.1.20:8080/s3cr3tbd/"
 CLUSTER = "● 5 of 5 nodes up · etcd 5 of 5, quorum · ★ pgha1 leads, timeline 1, 2 streaming"
+GOALS = (
+    ShownGoal("✓", "etcd is running on pgha1"),
+    ShownGoal("✗", "etcd is running on the other members", ("On pgha3, pgha4 and pgha5, etcd is not running.",)),
+)
+COMMANDS = (
+    RecentCommand("postgres@pgha1", "ssh pgha3 ectd --config-file /pgha/config/etcd.yaml", 127),
+    RecentCommand("postgres@pgha1", "less /var/log/etcd/etcd.log", running=True),
+)
 ROWS = (
     BoardRow(
         7, "Team Lisbon", "class-a7", "here", "8 Start etcd", "Start the members", "3/9", 14, 3, True, 4, 2,
         "● 5 of 5 nodes up · etcd has no quorum: 2 of 5 members alive, 3 needed", "broken", 3,
+        goals=GOALS, commands=COMMANDS,
     ),
     BoardRow(
         2, "Team Malmö", "class-a2", "here", "8 Start etcd", "Look at the status of the cluster", "5/9", 9, 2, True,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -15,7 +16,7 @@ from pghalab.classroom.lab_operations import CREATING, FULL, PAUSED, REMOVED
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.service import ENDED, ClassService
 from pghalab.classroom.status.client import StatusClient
-from pghalab.classroom.status.messages import ParticipantAnswer, ParticipantStatus
+from pghalab.classroom.status.messages import LabProblem, ParticipantAnswer, ParticipantStatus, RecentCommand, ShownGoal
 from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import Answered
 from pghalab.lab.host.paths import lab_folder
@@ -400,3 +401,30 @@ async def test_answered_request_for_help_does_not_return_after_a_kill():
     store.save_statuses({"class-a1": ParticipantStatus("etcd-start", 8, help_since=4500.0)})
     async with running(joined()) as started:
         assert started.service.statuses["class-a1"] == ParticipantStatus("etcd-start", 8)
+
+
+STUCK = ParticipantStatus(step="step", goals=(ShownGoal("✗", "etcd is running"),), commands=(RecentCommand("", "ls"),))
+
+
+@pytest.mark.parametrize(
+    ("status", "problems", "beginning"),
+    [
+        (STUCK, (), "The step is not done"),
+        (ParticipantStatus(), (), "The diagnosis found no known mistake"),
+        (STUCK, (LabProblem("not checked: pgha1", known=False),), "? not checked: pgha1"),
+    ],
+)
+async def test_diagnosis_claims_only_what_was_checked(monkeypatch, status, problems, beginning):
+    monkeypatch.setattr(StatusClient, "diagnose", AsyncMock(return_value=problems))
+    async with running(joined()) as started:
+        await until(lambda: started.service._clients)
+        started.service._state.statuses["class-a1"] = status
+        assert (await started.service.run_command(BoardCommand("diagnose", (1,)))).startswith(beginning)
+
+
+async def test_goals_and_commands_of_a_closed_console_are_not_shown():
+    async with running(joined()) as started:
+        started.service._state.statuses["class-a1"] = STUCK
+        assert (started.rows["A"].goals, started.rows["A"].commands) == (STUCK.goals, STUCK.commands)
+        await started.consoles.close("class-a1", PAUSED)
+        assert started.rows["A"].goals == started.rows["A"].commands == ()

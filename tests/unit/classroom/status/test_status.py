@@ -4,12 +4,19 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import asynccontextmanager, suppress
+from dataclasses import replace
 
 import pytest
 
 from pghalab.classroom.status import client, reporter
 from pghalab.classroom.status.client import StatusClient
-from pghalab.classroom.status.messages import IncompleteStep, LabProblem, ParticipantAnswer, ParticipantStatus
+from pghalab.classroom.status.messages import (
+    IncompleteStep,
+    LabProblem,
+    ParticipantAnswer,
+    ParticipantStatus,
+    RecentCommand,
+)
 from pghalab.lab.host import json_lines
 from pghalab.lab.types import CommandResult, LabError
 from pghalab.session.events import NoticePosted
@@ -301,3 +308,33 @@ async def test_typed_attempt_with_a_late_effect_has_not_failed(harness):
         harness.runner.tracker.mark_done("start")
         reporter._clock.now += 60
         assert reporter.build_status().failures == 0
+
+
+async def test_last_commands_are_reported_without_secrets(harness):
+    harness.lab.settings = replace(harness.lab.settings, password="k7mq2xwp9")
+    async with shell_tester(harness, START) as tester:
+        reporter = reporting(tester.session)
+        tester.session.progress_actions.open_step("start")
+        _, shell = await tester.open("pgha1", "postgres")
+        await tester.type(shell, "too old")
+        await finished(tester.session, tester.published, "start")
+        await tester.type(shell, "PGPASSWORD=hunter2 psql", "", 2)
+        await tester.type(shell, f"echo {'x' * 290}{harness.lab.password}")
+        await tester.type(shell, "ls")
+        shell.begin("nano /tmp/etcd.yaml")
+        await until(tester.session.command_tracker.running_command)
+        run, failed, long, _, editor = reporter.build_status().commands
+    assert run.text == "start etcd"
+    assert failed == RecentCommand("postgres@pgha1", "PGPASSWORD=(removed) psql", 2)
+    assert long.text.endswith("x(rem…")
+    assert editor == RecentCommand("postgres@pgha1", "nano /tmp/etcd.yaml", running=True)
+
+
+async def test_lab_that_cannot_be_reached_has_no_verdict(harness):
+    async with opened(harness, READ) as (session, _):
+        reporting(session)
+        session.progress_actions.open_step("read")
+        async with followed(session, harness) as server:
+            await server.until(lambda seen: seen.step == "read")
+            session.state.lab_error = LabError("The engine does not answer.")
+            assert await server.client.diagnose() == (LabProblem("The engine does not answer.", known=False),)
