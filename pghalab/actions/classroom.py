@@ -1,4 +1,4 @@
-"""The key bindings of the board, the instructor's dashboard of all participants in `pghalab class`."""
+"""The key bindings of `pghalab class`: of the board, the instructor's dashboard, and of a participant's console."""
 
 from __future__ import annotations
 
@@ -35,6 +35,22 @@ KEY_CONTEXTS: dict[str, KeyContext] = {
             Action("page", "b", "page", "Board as a web page", in_footer=False, added=("b",)),
             Action("quit", "q,escape,ctrl+q", "app.quit", "Close", added=("q", "escape", "ctrl+q")),
             Action("help", "question_mark,f1", "app.help", "Help", added=("question_mark", "f1")),
+        ),
+    ),
+    "participant": KeyContext(
+        "A participant's console",
+        (),
+        # It works in a shell too, where a letter would be typed.
+        (
+            Action(
+                "vote",
+                "f10",
+                "app.vote",
+                "Answer the instructor's question",
+                in_footer=False,
+                priority=True,
+                added=("f10",),
+            ),
         ),
     ),
     "class-text": KeyContext(

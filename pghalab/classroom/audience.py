@@ -2,13 +2,13 @@
 
 A vote answers a multiple-choice question. An estimate guesses a number that a later step measures, such as the length
 of an outage. The instructor's console counts both like the answers from the audience's web page (`pghalab serve`), and
-shows the estimates beside the measured value.
+shows the estimates beside the measured value. The participants count as its viewers.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Collection
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -27,10 +27,10 @@ class ClassAudience:
     def __init__(
         self,
         folder: Path,
-        statuses: Callable[[], Iterable[ParticipantStatus]],
+        statuses: Callable[[], Collection[ParticipantStatus]],
         on_question: Callable[[str], Awaitable[object]],
     ) -> None:
-        """`folder` is the folder of the instructor's lab.
+        """`folder` is the folder of the instructor's lab. `statuses` returns one for each participant.
 
         `on_question` is called with the step of each question that opens, and with an empty string when it is closed.
         """
@@ -38,6 +38,7 @@ class ClassAudience:
         self._statuses = statuses
         self._on_question = on_question
         self._open_question: PageEntry | None = None
+        self._reported: Votes | Estimates | None = None
 
     async def run(self) -> None:
         """Follow the instructor's console until cancelled."""
@@ -67,28 +68,34 @@ class ClassAudience:
                 asked = entry.question or entry.estimate
                 if asked is not None and asked.open:
                     self._open_question = entry
+                    # The console forgets the answers when it asks a question again.
+                    self._reported = None
                 elif self._open_question is not None and self._open_question.step == entry.step:
                     self._open_question = None
             case _:
                 pass
 
     async def _report(self, console: JsonLines) -> None:
-        reported = None
+        viewers = 0
         while True:
             await asyncio.sleep(REPORT_INTERVAL)
-            result = self._count_answers()
-            if result is not None and result != reported:
+            statuses = self._statuses()
+            if viewers != len(statuses):
+                viewers = len(statuses)
+                console.send({"viewers": viewers})
+            result = self._count_answers(statuses)
+            if result is not None and result != self._reported:
+                self._reported = result
                 console.send({"votes" if isinstance(result, Votes) else "estimates": to_json(result)})
-            reported = result
 
-    def _count_answers(self) -> Votes | Estimates | None:
+    def _count_answers(self, statuses: Collection[ParticipantStatus]) -> Votes | Estimates | None:
         """Return the answers to the open question; None if there is none."""
         if self._open_question is None:
             return None
         step = self._open_question.step
         question = self._open_question.question
         answers: list[ParticipantAnswer] = [
-            answer for status in self._statuses() for answer in status.answers if answer.step == step
+            answer for status in statuses for answer in status.answers if answer.step == step
         ]
         if question is None:
             return Estimates(step, tuple(answer.estimate for answer in answers if answer.estimate is not None))

@@ -52,7 +52,7 @@ async def serve_class(
     web = ClassServer(service, consoles)
     audience = ClassAudience(
         lab_folder(classroom.instructor_lab),
-        lambda: service.statuses.values(),
+        service.list_statuses,
         lambda step: service.run_command(BoardCommand("question", text=step)),
     )
     await service.open()

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from urllib.parse import urljoin
@@ -212,10 +212,11 @@ class ClassService:
         """Return the lessons to which the class can move, each with id and title."""
         return [(lesson.id, f"{lesson.number} {lesson.title}") for lesson in self._course.teaching_order]
 
-    @property
-    def statuses(self) -> Mapping[str, ParticipantStatus]:
-        """The last report of each participant's console, by lab: their current step and their cluster's state."""
-        return self._state.statuses
+    def list_statuses(self) -> list[ParticipantStatus]:
+        """Return the last report of each participant who has joined, and was not removed."""
+        state = self.read_state()
+        joined = (participant for participant in state.participants if participant.name and not participant.removed)
+        return [state.statuses.get(participant.lab, ParticipantStatus()) for participant in joined]
 
     async def run_command(self, command: BoardCommand) -> str:
         """Run a command of the instructor, or start it if it takes long; raises LabError.

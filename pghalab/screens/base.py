@@ -29,7 +29,6 @@ from pghalab.session.events import (
 )
 from pghalab.text import truncate
 from pghalab.theme import WARN
-from pghalab.widgets.banner import RecordingBanner
 from pghalab.widgets.keys import format_keys, sort_bindings
 from pghalab.widgets.text import plain
 
@@ -108,10 +107,10 @@ class ConsoleScreen(Screen[None]):
         return cast("BaseApp", self.app)
 
     def on_mount(self) -> None:
-        """Subscribe to the session's events, and mark the screen if it replays a recorded run instead of a live lab."""
+        """Subscribe to the session's events, and add the console's banners."""
         self.console.state.bus.listen(self._post_event)
-        if (recorded := self.console.recorded) is not None:
-            self.mount(RecordingBanner(lambda: recorded.title))
+        if banners := self.console.create_banners():
+            self.mount_all(banners)
 
     def on_unmount(self) -> None:
         """Unsubscribe from the session's events."""

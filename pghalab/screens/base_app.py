@@ -40,6 +40,7 @@ from pghalab.session.layout import Layout
 from pghalab.session.state import SessionState
 from pghalab.suggested_commands import NIGHT_LAB, PLAY_LAB
 from pghalab.text import clean
+from pghalab.widgets.banner import Banner, RecordingBanner
 
 if TYPE_CHECKING:
     from pghalab.session.session import Session
@@ -162,6 +163,11 @@ class BaseApp(RootApp):
         self.notice = Notification(text, title, severity, timeout or self.NOTIFICATION_TIMEOUT)
         for screen in self.screen_stack:
             screen.post_message(ConsoleScreen.Notified())
+
+    def create_banners(self) -> list[Banner]:
+        """Return the banners for a screen. One marks a console that replays a recording instead of using a lab."""
+        recorded = self.recorded
+        return [] if recorded is None else [RecordingBanner(lambda: recorded.title)]
 
     def open_step(self, step_id: str) -> None:
         """Show a step."""

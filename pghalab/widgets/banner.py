@@ -92,15 +92,20 @@ def offer_build(node: DOMNode, state: SessionState) -> Content:
     return link_keys(node, "The image takes a few minutes. Press {app.repair} to build it while you read.", ACCENT)
 
 
-class RecordingBanner(StableStatic):
-    """A banner that identifies the recording that replaces the lab, and its playback time. Updated twice a second."""
+class Banner(StableStatic):
+    """A line at the top of a screen. If a screen shows several, the last one covers the others."""
 
     DEFAULT_CSS = """
-    RecordingBanner {
-        dock: top; height: 1; width: 1fr; padding: 0 1; text-wrap: nowrap; text-overflow: ellipsis;
-        background: $warning; color: $background; text-style: bold;
+    Banner {
+        dock: top; height: 1; width: 1fr; padding: 0 1; text-wrap: nowrap; text-overflow: ellipsis; text-style: bold;
     }
     """
+
+
+class RecordingBanner(Banner):
+    """A banner that identifies the recording that replaces the lab, and its playback time. Updated twice a second."""
+
+    DEFAULT_CSS = "RecordingBanner { background: $warning; color: $background; }"
 
     def __init__(self, title: Callable[[], str]) -> None:
         super().__init__("")

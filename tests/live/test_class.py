@@ -16,8 +16,9 @@ import aiohttp
 import pytest
 from yarl import URL
 
-from pghalab.classroom.board_server import read_board
+from pghalab.classroom.board_server import BoardCommand, read_board
 from pghalab.classroom.labs.engine_labs import list_class_labs
+from pghalab.classroom.server_process import send_command
 from pghalab.classroom.store import class_folder, load_classroom
 from tests.support.live.course_lab import PGHALAB, run_class
 from tests.support.paths import ROOT
@@ -26,6 +27,7 @@ from tests.support.web.console_view import ConsoleView
 
 SIZE = (120, 40)
 MAX_WAIT_SECONDS = 180
+F10 = "\x1b[21~"
 NIGHT_SECONDS = 40
 """Longer than Patroni's `ttl`, so that the leader's lease expires as in a real night."""
 
@@ -119,6 +121,34 @@ async def wait_for_board(condition):
     async with asyncio.timeout(MAX_WAIT_SECONDS):
         while not condition(await read_board(class_folder())):
             await asyncio.sleep(0.2)
+
+
+@pytest.mark.parametrize("places", [1])
+async def test_board_shows_a_stuck_participant_who_votes_from_their_shell(address):
+    async with join(address, "Team Lisbon") as (shown, press):
+        await shown.until_shown("○ A replica lists its databases", MAX_WAIT_SECONDS)
+        await press("n")
+        await shown.until_shown("○ The database foobar", MAX_WAIT_SECONDS)
+        await press("s")
+        await shown.until_shown(":~$", MAX_WAIT_SECONDS)
+        await press("PGPASSWORD=hunter2 createdb fubar\r")
+        await wait_for_board(
+            lambda board: board.rows[0].commands and any(goal.messages for goal in board.rows[0].goals)
+        )
+        (row,) = (await read_board(class_folder())).rows
+        assert row.commands[-1].text == "PGPASSWORD=(removed) createdb fubar"
+        assert row.goals[0].text.startswith("The database foobar")
+        assert (await send_command(BoardCommand("diagnose", (row.number,)))).startswith("The step is not done")
+
+        await press("echo half")
+        await send_command(BoardCommand("question", text="quorum-question-three"))
+        await shown.until_shown("Press F10 to answer", MAX_WAIT_SECONDS)
+        await press(f"{F10}dway")
+        await shown.until_shown("echo halfway", MAX_WAIT_SECONDS)
+        await wait_for_board(lambda board: board.polls and board.polls[0].options[3].votes == 1)
+        await send_command(BoardCommand("question"))
+        await shown.until(lambda: "instructor's question" not in shown.text, MAX_WAIT_SECONDS)
+        assert (await read_board(class_folder())).rows[0].lesson == row.lesson
 
 
 async def shut_down(nodes):

@@ -8,19 +8,23 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, ClassVar
 
 from textual import actions
 from textual.actions import ActionParseResult
+from textual.binding import BindingType
 from textual.dom import DOMNode
 
 from pghalab.app import PghalabApp
 from pghalab.classroom.screens.help import ParticipantHelpScreen
+from pghalab.classroom.screens.vote import VoteBanner, VoteDialog, find_unanswered_question
 from pghalab.classroom.status.messages import NAME
 from pghalab.classroom.status.reporter import StatusReporter
 from pghalab.policy import ConsolePolicy
 from pghalab.screens.home import HomeScreen
 from pghalab.session.backend import Connect, RecordingInfo
+from pghalab.widgets.banner import Banner
+from pghalab.widgets.keys import bindings
 
 if TYPE_CHECKING:
     from pghalab.widgets.lesson.checks import GoalLine
@@ -60,6 +64,7 @@ _ACTIONS: Mapping[str, str] = {
     "snapshots": "remove cancel",
     "choose": "cancel",
     "about": "close",
+    "participant": "vote",
 }
 
 PARTICIPANT = ConsolePolicy(
@@ -87,6 +92,8 @@ PARTICIPANT = ConsolePolicy(
 
 class ParticipantApp(PghalabApp):
     """A restricted console that reports its status to the instructor, and whose help screen can ask them for help."""
+
+    BINDINGS: ClassVar[list[BindingType]] = bindings("participant")
 
     def __init__(
         self,
@@ -127,6 +134,27 @@ class ParticipantApp(PghalabApp):
         if not self.policy.allows_call(name, of_app=of_app):
             return False
         return await super().run_action(action, default_namespace, namespaces)
+
+    def create_banners(self) -> list[Banner]:
+        """Add the banner that announces the instructor's question."""
+        return [*super().create_banners(), VoteBanner(self.state)]
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        """Leave the key for voting to the shell, unless the instructor is waiting for the participant's answer."""
+        if action == "vote":
+            return find_unanswered_question(self.state) is not None
+        return super().check_action(action, parameters)
+
+    async def action_vote(self) -> None:
+        """Open the instructor's question above the current screen."""
+        step = find_unanswered_question(self.state)
+        if step is None:
+            return
+        # The next key, which may already be the answer, is dispatched once the dialog is mounted.
+        if isinstance(self.screen, VoteDialog):
+            await self.switch_screen(VoteDialog(self.session, step))
+        else:
+            await self.push_screen(VoteDialog(self.session, step))
 
     def create_help(self) -> ParticipantHelpScreen:
         """Return the help of the current screen, in which participants ask the instructor for help."""

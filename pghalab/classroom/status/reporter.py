@@ -69,6 +69,8 @@ class StatusReporter:
         """Planned seconds of each step of one lesson."""
         self._answers: dict[str, ParticipantAnswer] = {}
         self._all_answers_read = False
+        self._presented: set[str] = set()
+        """The questions that the instructor has presented since the answers were last read."""
         self._opened_lessons: list[str] = []
         """The ids of the lessons opened so far.
 
@@ -170,6 +172,7 @@ class StatusReporter:
             case {"helped": True}:
                 self.end_help()
             case {"question": str(step)}:
+                self._presented.add(step)
                 self._session.progress_actions.set_presented_question(step)
             case _:
                 raise ValueError("unexpected message from the server of the class")
@@ -302,12 +305,17 @@ class StatusReporter:
         return self._planned
 
     def _read_answers(self, lesson: Lesson) -> tuple[ParticipantAnswer, ...]:
-        """Return all answers. Since the last call, only answers in the open lesson can have changed."""
+        """Return all answers.
+
+        Since the last call, only those in the open lesson and to the instructor's questions can have changed.
+        """
         state = self._session.state
         if state.backend is None:
             return ()
-        lessons = (lesson,) if self._all_answers_read else state.course.lessons
+        presented = map(state.course.lesson_of, state.course.to_current_ids(self._presented))
+        lessons = (lesson, *presented) if self._all_answers_read else state.course.lessons
         self._all_answers_read = True
+        self._presented = {state.presented_question}
         for lesson in lessons:
             predictions = {prediction.step: prediction for prediction in state.predictions(lesson)}
             for step in lesson.steps:

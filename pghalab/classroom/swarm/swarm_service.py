@@ -7,7 +7,7 @@ A place is a seat in the class: a lab that one participant can take.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Mapping
+from collections.abc import Awaitable
 from contextlib import closing
 from dataclasses import replace
 from operator import attrgetter
@@ -17,7 +17,6 @@ from pghalab.classroom.board import ClassSnapshot, LabState
 from pghalab.classroom.board_server import BoardCommand
 from pghalab.classroom.models import Participant, SwarmMachine
 from pghalab.classroom.service import ClassService
-from pghalab.classroom.status.messages import ParticipantStatus
 from pghalab.classroom.swarm.global_service import find_problem
 from pghalab.classroom.swarm.machine_client import MachineClient
 from pghalab.lab.docker.client import Engine
@@ -86,11 +85,6 @@ class SwarmService(ClassService):
             for participant in joined
         }
         return ClassSnapshot(joined, last.statuses, labs, problem=self._problems.get(name, ""))
-
-    @property
-    def statuses(self) -> Mapping[str, ParticipantStatus]:
-        """The last status of each participant, by lab."""
-        return self.read_state().statuses
 
     # Participants and commands
 

@@ -41,6 +41,7 @@ from pghalab.screens.lesson.layout import (
 )
 from pghalab.screens.lesson.shells import ShellArea
 from pghalab.theme import QUIET, state_symbol
+from pghalab.widgets.banner import Banner
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import format_keys
@@ -95,8 +96,7 @@ class DisplayController(LessonController):
         focus = screen.focus_manager
         card = self._step.kind.card
         width, height = self.size
-        if screen.console.recorded is not None:
-            # The banner that marks a recording takes one row.
+        if any(isinstance(child, Banner) and child.display for child in screen.children):
             height -= 1
         return ScreenState(
             width,

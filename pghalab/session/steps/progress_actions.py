@@ -202,6 +202,9 @@ class ProgressActions:
                 runner.journal.append(Answered(step_id, choice, right))
 
         self._save(step_id, save, done=completes)
+        if step_id == self._state.presented_question:
+            # The answer may not have changed the step's status.
+            self._state.bus.publish(StatesChanged(frozenset([step_id])))
         return completes
 
     def get_answer(self, step_id: str) -> int | None:

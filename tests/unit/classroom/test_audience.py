@@ -16,6 +16,7 @@ from tests.support.course.sample_steps import ASKS, GUESS, MEASURES
 from tests.support.fake_lab.backend import SessionHarness
 from tests.support.session.lifecycle import opened
 from tests.support.session.page_feed import serve_page
+from tests.support.waiting import until
 
 
 @pytest.fixture
@@ -50,3 +51,21 @@ async def test_votes_and_estimates_of_the_class_reach_the_presentation(harness):
         presented = [call.args[0] for call in on_question.await_args_list]
         # The end of one question and the next one may arrive together.
         assert [step for step in presented if step] == ["asks", "guess"] and presented[-1] == ""
+
+
+async def test_participants_are_viewers_and_their_votes_survive_a_detour(harness):
+    statuses = [ParticipantStatus(answers=(ParticipantAnswer("asks", 1),)), ParticipantStatus()]
+    async with opened(harness, ASKS) as (session, published):
+        serve_page(session)
+        audience = asyncio.ensure_future(ClassAudience(harness.folder, lambda: statuses, AsyncMock()).run())
+        session.progress_actions.open_step("asks")
+        for times in (1, 2):
+            session.bus.publish(QuestionHidden("asks"))
+            session.bus.publish(QuestionShown("asks", "How many?", ("one", "two"), float(times)))
+            await published.until(lambda times=times: published.events.count(VotesCounted("asks", (0, 1))) == times)
+        assert (session.state.viewers, session.state.page_address) == (2, "")
+        statuses.append(ParticipantStatus())
+        await until(lambda: session.state.viewers == 3)
+        audience.cancel()
+        with suppress(asyncio.CancelledError):
+            await audience

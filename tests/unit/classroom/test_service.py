@@ -70,6 +70,10 @@ class Class:
         )
 
     @property
+    def statuses(self):
+        return self.service.read_state().statuses
+
+    @property
     def rows(self):
         return {row.name: row for row in self.service.build_board().rows}
 
@@ -330,9 +334,9 @@ async def test_reset_returns_to_the_start_of_the_lesson_with_help_and_answers():
         await started.service.run_command(BoardCommand("reset", (1,)))
         move = "move", "class-a1", "snapshot of leader"
         await until(lambda: move in started.labs.done and not started.consoles.reasons)
-        assert started.service.statuses["class-a1"] == ParticipantStatus(help_since=4500.0, answers=answers)
+        assert started.statuses["class-a1"] == ParticipantStatus(help_since=4500.0, answers=answers)
         await started.service.run_command(BoardCommand("helped", (1,)))
-        assert not started.service.statuses["class-a1"].help_since
+        assert not started.statuses["class-a1"].help_since
 
 
 async def test_page_asks_for_help_also_while_the_console_is_closed():
@@ -341,7 +345,7 @@ async def test_page_asks_for_help_also_while_the_console_is_closed():
         ada, *_ = started.service.classroom.participants
         service.set_help(ada, needed=True)
         assert service.classroom.find_lab(ada.lab).help_since == 5000.0
-        assert service.statuses[ada.lab] == ParticipantStatus(help_since=5000.0), "the next console continues with it"
+        assert started.statuses[ada.lab] == ParticipantStatus(help_since=5000.0), "the next console continues with it"
         await service.run_command(BoardCommand("helped", (ada.number,)))
         assert not service.classroom.find_lab(ada.lab).help_since
         assert started.consoles.sent == [(ada.lab, "help", True), (ada.lab, "help", False)]
@@ -400,7 +404,7 @@ async def test_statuses_and_answers_are_saved(monkeypatch):
 async def test_answered_request_for_help_does_not_return_after_a_kill():
     store.save_statuses({"class-a1": ParticipantStatus("etcd-start", 8, help_since=4500.0)})
     async with running(joined()) as started:
-        assert started.service.statuses["class-a1"] == ParticipantStatus("etcd-start", 8)
+        assert started.statuses["class-a1"] == ParticipantStatus("etcd-start", 8)
 
 
 STUCK = ParticipantStatus(step="step", goals=(ShownGoal("✗", "etcd is running"),), commands=(RecentCommand("", "ls"),))
@@ -428,3 +432,16 @@ async def test_goals_and_commands_of_a_closed_console_are_not_shown():
         assert (started.rows["A"].goals, started.rows["A"].commands) == (STUCK.goals, STUCK.commands)
         await started.consoles.close("class-a1", PAUSED)
         assert started.rows["A"].goals == started.rows["A"].commands == ()
+
+
+async def test_audience_has_only_the_current_participants():
+    voted = ParticipantStatus(answers=(ParticipantAnswer("question", 1),))
+    async with running(classroom()) as started:
+        for name in ("Ada", "Ben"):
+            await started.service.join(name)
+        started.service._state.statuses["class-a1"] = voted
+        assert started.service.list_statuses() == [voted, ParticipantStatus()]
+        await until(lambda: started.service.build_board().ready == 3)
+        await started.service.run_command(BoardCommand("remove", (1,)))
+        await until(lambda: "Ada" not in started.rows)
+        assert started.service.list_statuses() == [ParticipantStatus()]
