@@ -13,10 +13,11 @@ KEY_CONTEXTS: dict[str, KeyContext] = {
             Action("watch", "o,f3", "watch", "Console", added=("o", "f3")),
             Action("helped", "h,f4", "helped", "Helped", added=("h", "f4")),
             Action("notice", "m,f6", "notice", "Message", added=("m", "f6")),
-            Action("lesson", "a,f5", "move(True)", "All to lesson", added=("a", "f5")),
+            # With priority, the list of lessons opens before a digit that follows at once is dispatched.
+            Action("lesson", "a,f5", "move(True)", "All to lesson", priority=True, added=("a", "f5")),
             Action("answers", "v,f7", "answers", "Votes", added=("v", "f7")),
             Action("notice-one", "M", "notice(False)", "Message to one", in_footer=False, added=("M",)),
-            Action("lesson-one", "l", "move(False)", "One to a lesson", in_footer=False, added=("l",)),
+            Action("lesson-one", "l", "move(False)", "One to a lesson", in_footer=False, priority=True, added=("l",)),
             Action("restore", "u", "restore(False)", "One back to their own state", in_footer=False, added=("u",)),
             Action("restore-all", "U", "restore(True)", "All back to their own state", in_footer=False, added=("U",)),
             Action("pause", "p", "pause(False)", "Pause or resume a lab", in_footer=False, added=("p",)),

@@ -212,6 +212,8 @@ class Choose(ModalScreen[str | None]):
 class ChooseLessonByNumber(Choose):
     """Asks for a lesson; returns its id or None. Digits select a lesson by its number."""
 
+    DEFAULT_CSS = "ChooseLessonByNumber .box OptionList { max-height: 50vh; }"
+
     def __init__(self, question: str, lessons: Sequence[Lesson], text: Callable[[str], str] = str) -> None:
         """`text` fills in the lab's node names."""
         super().__init__(question, [(lesson.id, f"{lesson.number:>2}  {text(lesson.title)}") for lesson in lessons])

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import pytest
 from rich.cells import cell_len
+from textual.events import Key
 from textual.widgets import Input
 
 from pghalab.classroom.board import BoardRow
@@ -175,12 +176,16 @@ def test_activity_is_complete_if_there_is_room():
     assert any("moving to lesson 15" in render_row(row, columns).plain for row in ROWS)
 
 
-@pytest.mark.parametrize(("keys", "numbers"), [(("a", "1", "5", "enter", "y"), ()), (("l", *"715", "enter"), (7,))])
-async def test_list_of_lessons_takes_numbers(folder, keys, numbers):
+@pytest.mark.parametrize(("keys", "confirmation", "numbers"), [("a15", ["y"], ()), ("l715", [], (7,))])
+async def test_list_of_lessons_takes_numbers(folder, keys, confirmation, numbers):
     app = board_app(folder)
     async with served(folder) as server, app.run_test(size=(80, 24)) as pilot:
         await until(pilot, lambda: "Team Lisbon" in shown(app))
-        await pilot.press(*keys)
+        # A busy machine reads several keys at once.
+        for key in keys:
+            app.post_message(Key(key, key))
+        await until(pilot, lambda: "15  Failover" in painted(pilot) and "Enter selects" in painted(pilot))
+        await pilot.press("enter", *confirmation)
         await until(pilot, lambda: server.done)
         assert server.done == [BoardCommand("lesson", numbers, "failover")]
 
