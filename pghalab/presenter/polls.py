@@ -20,9 +20,9 @@ class Polls:
         self.votes_by_step: dict[str, tuple[int, ...]] = {}
         self.estimates_by_step: dict[str, tuple[float, ...]] = {}
 
-    def show(self, step: Step | None) -> None:
-        """Open the poll of a step, if it asks a question, and close any other poll."""
-        poll = None if step is None else self._find_poll(step)
+    def show(self, *steps: Step) -> None:
+        """Open the poll of the first of these steps that asks a question, and close any other poll."""
+        poll = next(filter(None, map(self._find_poll, steps)), None)
         closed = self._open
         if poll is closed:
             return

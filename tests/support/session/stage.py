@@ -253,16 +253,16 @@ class Stage:
         return entries
 
     def vote(self, choice):
-        """Let one more viewer vote, and return whether a vote is open."""
+        """Let one more viewer vote, and return the step whose vote is open; empty if there is none."""
         self.read_page()
         if not self._ballot.step:
-            return False
+            return ""
         self._viewers += 1
         self._ballot.add(str(self._viewers), choice)
         votes = self._ballot.result
         assert isinstance(votes, Votes)
         self.act(self._feed._count_votes, self._server, votes)
-        return True
+        return votes.step
 
 
 class _Connection:

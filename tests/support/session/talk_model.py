@@ -236,11 +236,10 @@ class TalkModel(RuleBasedStateMachine):
 
     # The audience, the lab and the time
 
-    @precondition(lambda self: self.stage.place[0] in ANSWERING_PAGES)
+    @precondition(lambda self: self.stage.place[0] in ANSWERING_PAGES or self.stage.main_place[0] in ANSWERING_PAGES)
     @rule(choice=st.integers(0, 1))
     def vote(self, choice):
-        step = self.stage.place[0]
-        if self.stage.vote(choice):
+        if step := self.stage.vote(choice):
             self.votes_by_step[step] = self.votes_by_step.get(step, 0) + 1
 
     @precondition(lambda self: self.stage.has_running_command)
