@@ -104,7 +104,9 @@ class SessionState:
         self.presented_question = ""
         """The id of the question that the instructor of a class is presenting; empty if there is none."""
         self.viewers = 0
-        """The number of browsers that show the audience's page of a presentation."""
+        """The number of browsers and consoles of a class that follow a presentation."""
+        self.participants = 0
+        """The number of those viewers who are participants of a class, and vote in their consoles."""
         self.page_address = ""
         """The URL of the audience's page; empty if it is not served."""
         self.settings_notices: list[str] = []

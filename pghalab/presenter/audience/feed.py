@@ -112,6 +112,7 @@ class ConnectedServer:
     """What one `pghalab serve` has reported."""
 
     address: str = ""
+    """The URL of its page; empty for the server of a class."""
     viewers: int = 0
     votes_by_step: dict[str, tuple[int, ...]] = field(default_factory=dict)
     estimates_by_step: dict[str, tuple[float, ...]] = field(default_factory=dict)
@@ -379,6 +380,7 @@ class PageFeed:
         """Store the number of all viewers, and the address of the newest server."""
         servers = self._servers.values()
         self._state.viewers = sum(server.viewers for server in servers)
+        self._state.participants = sum(server.viewers for server in servers if not server.address)
         self._state.page_address = next((server.address for server in reversed(servers) if server.address), "")
 
     def _count_votes(self, server: ConnectedServer, votes: Votes) -> None:

@@ -35,11 +35,17 @@ def list_footnote_lines(slide: Slide) -> list[Content]:
 
 def _describe_vote(slide: Slide) -> str:
     step = slide.position.step
-    address = slide.session.state.page_address
-    if not address or slide.position.phase != "text":
+    state = slide.session.state
+    places = []
+    if state.participants:
+        places.append("in your console")
+    if state.page_address:
+        places.append(f"at {state.page_address}")
+    if not places or slide.position.phase != "text":
         return ""
+    where = " or ".join(places)
     if isinstance(step.kind, QuestionStep):
-        return f"Vote at {address} · {format_count(sum(slide.status.votes_by_step.get(step.id, ())), 'vote')}"
+        return f"Vote {where} · {format_count(sum(slide.status.votes_by_step.get(step.id, ())), 'vote')}"
     if isinstance(step.kind, EstimateStep):
-        return f"Answer at {address} · {format_count(len(slide.status.estimates_by_step.get(step.id, ())), 'estimate')}"
+        return f"Answer {where} · {format_count(len(slide.status.estimates_by_step.get(step.id, ())), 'estimate')}"
     return ""

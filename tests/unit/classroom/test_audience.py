@@ -63,7 +63,7 @@ async def test_participants_are_viewers_and_their_votes_survive_a_detour(harness
             session.bus.publish(QuestionHidden("asks"))
             session.bus.publish(QuestionShown("asks", "How many?", ("one", "two"), float(times)))
             await published.until(lambda times=times: published.events.count(VotesCounted("asks", (0, 1))) == times)
-        assert (session.state.viewers, session.state.page_address) == (2, "")
+        assert (session.state.viewers, session.state.participants, session.state.page_address) == (2, 2, "")
         statuses.append(ParticipantStatus())
         await until(lambda: session.state.viewers == 3)
         audience.cancel()

@@ -200,6 +200,7 @@ async def test_votes_are_hidden_until_the_question_is_answered(harness):
         page.send({"viewers": 3})
         page.send({"address": "http://127.0.0.1:1/abcd2345/"})
         await published.until(lambda: session.state.viewers == 3 and session.state.page_address)
+        assert session.state.participants == 0
         assert [event.counts for event in published.events if isinstance(event, VotesCounted)] == [(1, 2)]
         assert page.entries["asks"]["question"]["votes"] == []
         session.bus.publish(QuestionHidden("asks"))
