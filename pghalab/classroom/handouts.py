@@ -61,6 +61,7 @@ def _read_journal(lab: str) -> JournalExport:
         Journal(lab_folder(lab) / "journal", read_only=True),
         settings.password,
         whole=True,
+        progress=Progress.load(lab_folder(lab) / "progress.json", read_only=True),
     )
     if not export.entries:
         raise LabError("There is nothing to download yet.", fix="Run a step first.", kind="not-found")

@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 
 from pghalab import cli
+from pghalab.classroom.handouts import build_handout
 from pghalab.cluster.models import ClusterEvent
 from pghalab.course.events import (
     CommandEnded,
@@ -417,6 +418,7 @@ def test_handout_has_a_lesson_of_only_text_that_was_read(lab, journal, capsys, i
     ran(journal, START.id, "start etcd")
     assert cli.main(["journal", "export", "--format", "html", *options]) == 0
     assert ("Meet the five nodes" in capsys.readouterr().out) is is_included
+    assert ("Meet the five nodes" in build_handout("pgha")) is is_read
 
 
 def runbook(journal, **how):
