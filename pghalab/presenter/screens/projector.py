@@ -195,7 +195,7 @@ class ProjectorView(Vertical):
         slide = self._read_slide()
         views = self.query_one(ClusterViews)
         shown = slide.find_cluster()
-        height = self.screen.size.height - 1 - len(list_footnote_lines(slide))
+        height = self.size.height - 1 - len(list_footnote_lines(slide))
         if shown is None:
             views.hide()
         elif slide.content == "live":
