@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 import shutil
 
 import pytest
 
+from pghalab.course.running.runner import Runner
 from pghalab.course.steps import ReadStep
 from pghalab.presenter.playlist import create_playlist
 from pghalab.presenter.screens.measurement_view import draw_number
@@ -125,6 +127,22 @@ async def test_going_back_shows_each_page_again(crash, tmp_path):
         assert tester.show.position.earlier is None and "pull" not in crash.ran
 
 
+async def test_detour_returns_to_the_same_part_of_a_long_page(crash, tmp_path):
+    paragraphs = "\n\n".join(f"Paragraph {number}." for number in range(20))
+    change_lesson(tmp_path, {"The longest gap is the outage.": paragraphs})
+    async with presentation(crash, (100, 28)) as tester:
+        await kill_leader(tester)
+        for text in (draw_number("27.2", 2), ("Paragraph 0.",), ("Paragraph 19.",)):
+            await tester.until(lambda: tester.show.position.phase == "result")
+            await tester.press("pagedown")
+            await tester.wait_for_text(*text)
+        tester.show.jump("repair")
+        await tester.wait_for_text("EXERCISE  Repair it")
+        await tester.press("escape")
+        await tester.wait_for_text("Paragraph 19.")
+        assert "Paragraph 0." not in tester.text
+
+
 async def test_wide_table_is_cut_while_its_command_runs_and_afterwards(crash, tmp_path, monkeypatch):
     table = f"+------+{'-' * 90}+\n| head |{'index 13':>80}          |\n"
     expected = "command: killall patroni\nexpect: |\n  +---+---+"
@@ -184,6 +202,14 @@ async def test_exercise_shows_its_task_and_then_its_solution(crash):
         await tester.wait_for_text("SOLUTION  Repair it", "start pgbouncer")
         await tester.press("pagedown")
         await tester.wait_for_text("SOLUTION  Repair it", "✓ The pool is running")
+
+
+async def test_solution_does_not_wait_for_the_checks_of_its_exercise(crash, monkeypatch):
+    async with presentation(crash) as tester:
+        await tester.skip_to("repair")
+        monkeypatch.setattr(Runner, "evaluate", lambda *_, **__: asyncio.Event().wait())
+        await tester.press("pagedown")
+        await tester.wait_for_text("SOLUTION  Repair it", "start pgbouncer")
 
 
 @pytest.mark.parametrize(("step", "lessons"), [("kill", ["crash"]), ("", [])], ids=["unfinished", "finished"])
