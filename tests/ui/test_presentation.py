@@ -472,23 +472,23 @@ async def test_list_of_lessons_opens_on_the_current_one(console):
 
 
 @pytest.mark.parametrize(
-    ("address", "participants", "where"),
+    ("address", "participants", "line"),
     [
-        ("http://127.0.0.1:8400/abcdefgh", 0, "at http://127.0.0.1:8400/abcdefgh"),
-        ("", 5, "in your console"),
-        ("http://127.0.0.1:8400/abcdefgh", 5, "in your console or at http://127.0.0.1:8400/abcdefgh"),
+        ("http://127.0.0.1:8400/abcdefgh", 0, "Vote at http://127.0.0.1:8400/abcdefgh · 4 votes"),
+        ("", 5, "Vote in your console · 4 of 5 answered"),
+        ("http://127.0.0.1:8400/abcdefgh", 5, "Vote in your console or at http://127.0.0.1:8400/abcdefgh · 4 votes"),
     ],
 )
-async def test_open_vote_shows_where_to_vote_and_the_number_of_votes(console, address, participants, where):
+async def test_open_vote_shows_where_to_vote_and_the_number_of_votes(console, address, participants, line):
     async with presentation(console, (80, 24)) as tester:
         tester.show.session.state.page_address = address
         tester.show.session.state.participants = participants
         await tester.skip_to("first-question")
         tester.show.session.bus.publish(VotesCounted("first-question", (1, 3, 0)))
-        await tester.wait_for_text(f"Vote {where} · 4 votes")
+        await tester.wait_for_text(line)
         await tester.press("pagedown")
         await tester.wait_for_text("✓ b  five")
-        assert where not in tester.text
+        assert line not in tester.text
 
 
 async def test_preparation_shows_its_last_line_until_it_is_stopped(console, monkeypatch):

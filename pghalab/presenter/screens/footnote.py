@@ -36,16 +36,17 @@ def list_footnote_lines(slide: Slide) -> list[Content]:
 def _describe_vote(slide: Slide) -> str:
     step = slide.position.step
     state = slide.session.state
-    places = []
-    if state.participants:
-        places.append("in your console")
-    if state.page_address:
-        places.append(f"at {state.page_address}")
-    if not places or slide.position.phase != "text":
+    if slide.position.phase != "text" or not (state.page_address or state.participants):
         return ""
-    where = " or ".join(places)
     if isinstance(step.kind, QuestionStep):
-        return f"Vote {where} · {format_count(sum(slide.status.votes_by_step.get(step.id, ())), 'vote')}"
-    if isinstance(step.kind, EstimateStep):
-        return f"Answer {where} · {format_count(len(slide.status.estimates_by_step.get(step.id, ())), 'estimate')}"
-    return ""
+        verb, noun = "Vote", "vote"
+        count = sum(slide.status.votes_by_step.get(step.id, ()))
+    elif isinstance(step.kind, EstimateStep):
+        verb, noun = "Answer", "estimate"
+        count = len(slide.status.estimates_by_step.get(step.id, ()))
+    else:
+        return ""
+    if not state.page_address:
+        return f"{verb} in your console · {count} of {state.participants} answered"
+    console = " in your console or" if state.participants else ""
+    return f"{verb}{console} at {state.page_address} · {format_count(count, noun)}"
