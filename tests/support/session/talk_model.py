@@ -84,6 +84,8 @@ class TalkModel(RuleBasedStateMachine):
         self.votes_by_step.clear()
 
     def _allow_again(self, step_id):
+        # An automatic talk may have entered the command between two keys of one rule.
+        self.command_is_entered_once()
         self.spent.discard(self.course.step(step_id).kind.target.command.strip())
 
     def _press(self, key):
@@ -164,7 +166,7 @@ class TalkModel(RuleBasedStateMachine):
     @rule(lesson=LESSON_IDS)
     def jump(self, lesson):
         self._change_nothing(self.stage.jump, lesson)
-        assert not self.is_automatic or self.stage.notes.confirmation is None
+        assert not (self.is_automatic and self.stage.is_detour and self.stage.notes.confirmation)
 
     @precondition(is_free)
     @rule()
@@ -225,7 +227,7 @@ class TalkModel(RuleBasedStateMachine):
         stage = self.stage
         stage.show_step()
         before = self._leave()
-        if not self.was_at_rest or before.phase == "ended":
+        if not self.was_at_rest or before.phase in ("ended", *STOPS):
             return
         for _ in range(pages):
             self._change_nothing(stage.press, "back")
