@@ -1,7 +1,11 @@
 """The talks that the manual offers, presented with a remote on a new lab."""
 
+import operator
 import re
 import shlex
+from collections import Counter
+from contextlib import asynccontextmanager
+from functools import reduce
 
 import pytest
 from playwright.async_api import expect
@@ -11,7 +15,16 @@ from pghalab.lab.settings import save_settings
 from pghalab.presenter.audience.process import PageProcess
 from pghalab.presenter.warnings import PAUSED
 from tests.recorders.drawing import open_browser
-from tests.support.live.talk import BACK, ESCAPE, MAX_STEP_SECONDS, NEXT, Speaker, measure_waits, open_projector
+from tests.support.live.talk import (
+    BACK,
+    ESCAPE,
+    MAX_STEP_SECONDS,
+    NEXT,
+    Speaker,
+    awaits_click,
+    measure_waits,
+    open_projector,
+)
 from tests.support.paths import ROOT
 
 MANUAL = (ROOT / "docs/presenting.md").read_text(encoding="utf-8")
@@ -52,31 +65,83 @@ def list_findings(projector):
     return {(status.step, finding.problem) for status in projector.received for finding in status.findings}
 
 
-# Beside other proofs, the longer talk would exceed the time limit.
-@pytest.mark.parametrize("minutes", [20, pytest.param(45, marks=pytest.mark.soak)])
-async def test_talk_of_the_manual_fits_its_slot(lab, minutes):
-    assert not list_findings(await give_talk(lab, minutes))
+async def test_talk_of_the_manual_fits_its_slot(lab):
+    assert not list_findings(await give_talk(lab, 20))
 
 
-async def vote(speaker, lab):
-    projector = speaker.projector
+async def begin_detour(projector, lesson):
+    projector.screen.press("j")
+    projector.screen.until(lambda text: "Select a lesson" in text, "the lessons")
+    projector.screen.press(f"{lesson}\r")
+    return await projector.until(lambda now: now.detour, KEY_SECONDS)
+
+
+async def end_detour(projector):
+    projector.screen.press(ESCAPE)
+    return await projector.until(lambda now: not now.detour, KEY_SECONDS)
+
+
+@asynccontextmanager
+async def open_audience_page(lab):
     page_process = PageProcess(lab)
-    await speaker.wait_for_page()
     url, *_ = await page_process.start("127.0.0.1")
     try:
         async with open_browser() as browser:
             page = await browser.new_page()
             await page.goto(url)
-            current = page.locator("article[aria-current]")
-            await expect(current).to_contain_text("Jorge Torralba")
-            projector.screen.until(lambda screen: url in screen, "the address on the title page")
-            await speaker.present_until("failover-question", "text")
-            await current.locator(".question button").nth(1).click()
-            await projector.until(lambda now: now.question.votes == (0, 1, 0), KEY_SECONDS)
-            await speaker.present_until("failover-measure", "result")
-            await expect(current).to_contain_text("longest gap")
+            yield page
     finally:
         await page_process.stop()
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(3600)
+async def test_detours_repeat_no_command_and_keep_the_votes(lab):
+    async def leave_switchover(speaker):
+        projector = speaker.projector
+        speaker.click(await speaker.present_until("switchover-pgha2", "ready"))
+        await projector.until(lambda now: now.phase == "running", KEY_SECONDS)
+        assert "still running" in (await begin_detour(projector, 2)).detour
+        assert (await end_detour(projector)).step == "switchover-pgha2"
+        await speaker.present_until("switchover-pgha2", "result")
+
+    async def leave_vote(speaker):
+        projector = speaker.projector
+        status = await projector.until(lambda now: now.confirmation or awaits_click(now), MAX_STEP_SECONDS)
+        if status.confirmation:
+            projector.screen.press(BACK + BACK)
+        async with open_audience_page(lab) as page:
+            await speaker.present_until("failover-question", "text")
+            await page.locator("article[aria-current] .question button").nth(1).click()
+            await projector.until(lambda now: now.question.votes == (0, 1, 0), KEY_SECONDS)
+            detour = await begin_detour(projector, 2)
+            await expect(page.locator("article[aria-current]")).to_contain_text(detour.title)
+            question = (await end_detour(projector)).question
+            assert (question.votes, question.revealed) == ((0, 1, 0), False)
+            projector.screen.until(lambda text: "1 vote" in text, "the open vote")
+            await expect(page.locator("article[aria-current] .question button")).to_have_count(3)
+
+    for interrupt in (leave_switchover, leave_vote):
+        projector = await give_talk(lab, 45, interrupt)
+        assert not list_findings(projector)
+        # A status has only the last commands.
+        windows = [Counter(command.step for command in status.commands) for status in projector.received]
+        entered = reduce(operator.or_, windows)
+        assert entered["switchover-pgha2"] == 1 == max(entered.values()), entered
+
+
+async def vote(speaker, lab):
+    projector = speaker.projector
+    await speaker.wait_for_page()
+    async with open_audience_page(lab) as page:
+        current = page.locator("article[aria-current]")
+        await expect(current).to_contain_text("Jorge Torralba")
+        projector.screen.until(lambda screen: page.url.rstrip("/") in screen, "the address on the title page")
+        await speaker.present_until("failover-question", "text")
+        await current.locator(".question button").nth(1).click()
+        await projector.until(lambda now: now.question.votes == (0, 1, 0), KEY_SECONDS)
+        await speaker.present_until("failover-measure", "result")
+        await expect(current).to_contain_text("longest gap")
 
 
 async def forget_pause(speaker):
@@ -101,17 +166,13 @@ async def forget_pause(speaker):
 async def take_detour(speaker):
     projector = speaker.projector
     place = await speaker.wait_for_page()
-    projector.screen.press("j")
-    projector.screen.until(lambda text: "Select a lesson" in text, "the lessons")
-    projector.screen.press("14\r")
-    await projector.until(lambda now: now.detour, KEY_SECONDS)
+    await begin_detour(projector, 14)
     while not (status := await speaker.wait_for_page()).confirmation:
         speaker.click(status)
     assert "is unfinished" in status.confirmation.question and status.commands == place.commands
     projector.screen.press(NEXT)
     await projector.until(lambda now: not now.confirmation, KEY_SECONDS)
-    projector.screen.press(ESCAPE)
-    status = await projector.until(lambda now: not now.detour, KEY_SECONDS)
+    status = await end_detour(projector)
     assert (status.step, status.phase) == (place.step, place.phase)
 
 
