@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import re
 import time
 import zlib
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -97,7 +99,10 @@ def test_shipped_recording_has_no_secret(shipped):
 
 
 @pytest.fixture
-def journal(tmp_path):
+def journal(tmp_path, monkeypatch):
+    # The journal stores milliseconds. On a fast machine, all entries of a test would have the same time.
+    clock = itertools.count(time.time() - 60, 0.01)
+    monkeypatch.setattr("pghalab.course.journal.journal.time", SimpleNamespace(time=lambda: next(clock)))
     return Journal(tmp_path / "labs" / "pghr" / "journal")
 
 
@@ -138,8 +143,6 @@ def test_recording_has_the_last_successful_run_of_each_step(journal):
 def test_recording_of_a_quiet_cluster_has_its_state(journal):
     seen = moment("read-only")
     journal.record(*apply(("nodes", seen.nodes)))
-    # Times in the journal are rounded to milliseconds.
-    time.sleep(0.002)
     ran(journal, "names-dns", "getent hosts pghr1", "x\n")
     found = made(journal)
     assert found.head.nodes == 5 and found.timeline.at(time.time()).nodes.value
