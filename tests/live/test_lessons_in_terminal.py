@@ -84,7 +84,7 @@ def check_presented(projector, settings, lessons):
 
 async def present_lessons(settings, lessons, columns, rows):
     async with open_projector(settings.name, *lessons, "--auto", "--instant", size=(columns, rows)) as projector:
-        await projector.until(lambda now: now.phase == "over", 1140)
+        await projector.until(lambda now: now.phase == "ended", 1140)
         check_presented(projector, settings, lessons)
 
 
@@ -94,7 +94,7 @@ async def test_remote_controls_a_presentation(settings):
     async with open_projector(settings.name, *lessons, "--speed", "8") as projector:
         screen = projector.screen
         speaker = Speaker(projector)
-        while (status := await speaker.wait_for_page()).phase != "seen":
+        while (status := await speaker.wait_for_page()).phase != "result":
             speaker.click(status)
         screen.press(BLACK)
         screen.until(lambda text: not text.strip(), "a black screen")
