@@ -95,3 +95,9 @@ def test_page_with_an_explained_answer_has_no_second_explanation(talk):
     experiments = [step for step in list_steps(talk) if list_tested_questions(course, step)]
     on_one_page = [step for step in experiments if not has_explanation_page(course, step, with_correction=False)]
     assert on_one_page and [step.id for step in on_one_page if split_text(step).after] == []
+
+
+@pytest.mark.parametrize("talk", TALKS)
+def test_manual_gives_the_planned_minutes(talk):
+    minutes = round(create_playlist(shipped_course(), talk.split()).planned_seconds_from(0) / 60)
+    assert re.search(rf"`pghalab demo {talk} --minutes \d+` \| {minutes} minutes", MANUAL)
