@@ -100,7 +100,7 @@ async def _complete_steps(tester):
     assert tester.session.state.steps["says"] == "todo"
     began = time.monotonic()
     await tester.enter(ours, "tr a-z a-z </etc/hostname")
-    await until(lambda: tester.session.state.steps["says"] == "done")
+    await until(lambda: bool(tester.session.state.describe_completion("says")))
     assert time.monotonic() - began < 2
     assert tester.session.state.describe_completion("says").startswith(f"done by your command in postgres@{one}, ")
     await until(lambda: (f"postgres@{two}", "sleep 1; hostname", 0) in tester.typed())

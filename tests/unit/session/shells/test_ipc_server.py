@@ -58,7 +58,7 @@ async def test_command_in_another_terminal_counts(harness, depth):
         tester.session.progress_actions.open_step("prints")
         await connected(reporter)
         await type_member(terminal, reporter)
-        await tester.published.until(lambda: tester.session.state.steps["prints"] == "done")
+        await tester.published.until(lambda: tester.session.state.describe_completion("prints"))
         assert tester.session.state.describe_completion("prints").startswith("done by your command in postgres@pgha2")
         events = [event for event in tester.published.events if isinstance(event, CommandTyped)]
         assert [(event.run.node, event.run.user, event.run.command, event.run.status) for event in events] == [

@@ -243,7 +243,8 @@ async def test_effect_of_a_typed_command_is_awaited(harness):
         assert run.activity.startswith("checking · typed in postgres@pgha1 · 0.")
         harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         tester.session.step_watcher.check_soon()
-        await tester.published.until(lambda: tester.session.task_runner.runs["start"].outcome == "done")
+        await tester.published.until(lambda: tester.session.state.describe_completion("start"))
+        assert tester.session.task_runner.runs["start"].outcome == "done"
         assert tester.session.state.describe_completion("start").startswith("done by your command")
 
 
