@@ -6,6 +6,7 @@ import time
 
 from pghalab.course.models import Step
 from pghalab.course.steps import EstimateStep, QuestionStep
+from pghalab.presenter.position import Position
 from pghalab.session.events import EstimatesReceived, QuestionHidden, QuestionShown, SessionEvent, VotesCounted
 from pghalab.session.state import SessionState
 
@@ -20,9 +21,19 @@ class Polls:
         self.votes_by_step: dict[str, tuple[int, ...]] = {}
         self.estimates_by_step: dict[str, tuple[float, ...]] = {}
 
-    def show(self, *steps: Step) -> None:
-        """Open the poll of the first of these steps that asks a question, and close any other poll."""
-        poll = next(filter(None, map(self._find_poll, steps)), None)
+    def follow(self, position: Position) -> None:
+        """Open the poll of a position, and close any other.
+
+        A poll stays open during a detour, unless the detour has one of its own. Closing it would show the answer in
+        the consoles of a class.
+        """
+        self._set_open(self._find_poll(position) or self._find_poll(position.active))
+
+    def close(self) -> None:
+        """Close the open poll."""
+        self._set_open(None)
+
+    def _set_open(self, poll: QuestionShown | None) -> None:
         closed = self._open
         if poll is closed:
             return
@@ -32,7 +43,10 @@ class Polls:
         if poll is not None:
             self._state.bus.publish(poll)
 
-    def _find_poll(self, step: Step) -> QuestionShown | None:
+    def _find_poll(self, position: Position) -> QuestionShown | None:
+        if position.phase != "text":
+            return None
+        step = position.step
         kind = step.kind
         if isinstance(kind, (QuestionStep, EstimateStep)) and step.id not in self._polls_by_step:
             text = self._state.text

@@ -141,7 +141,7 @@ class Presentation:
         """End the presentation."""
         self.session.bus.unlisten(self._on_event)
         self.player.close()
-        self._polls.show()
+        self._polls.close()
         self._preparation.stop()
         self.confirmations.close()
         self._findings.stop()
@@ -563,8 +563,7 @@ class Presentation:
             self._follow_active_step(old.active, position.active)
         if not position.main.is_at(old.main):
             self._save(position.main)
-        # A vote stays open during a detour. Closing it would show the answer in the consoles of a class.
-        self._polls.show(*(shown.step for shown in (position, position.active) if shown.phase == "text"))
+        self._polls.follow(position)
         self._publish_change()
         if not position.is_at(old):
             self._phase_began = self._clock()
