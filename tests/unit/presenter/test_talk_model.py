@@ -10,7 +10,7 @@ from hypothesis.stateful import run_state_machine_as_test
 from tests.support.session.talk_model import SETTINGS, TalkModel
 
 SEED = 1
-TALKS = 50
+TALKS = 60
 
 
 def run_model(number, talks):
