@@ -11,6 +11,7 @@ import pytest
 from pghalab.course.running.runner import Runner
 from pghalab.course.steps import ReadStep
 from pghalab.presenter.playlist import create_playlist
+from pghalab.presenter.screens.audience_widgets import AudiencePage
 from pghalab.presenter.screens.measurement_view import draw_number
 from pghalab.session.events import EstimatesReceived, VotesCounted
 from pghalab.widgets.live_pane import EtcdPane
@@ -125,6 +126,19 @@ async def test_going_back_shows_each_page_again(crash, tmp_path):
                 await tester.wait_for_text(*page)
                 await tester.until(lambda: tester.show.position.phase in ("ready", "result"))
         assert tester.show.position.earlier is None and "pull" not in crash.ran
+
+
+async def test_question_that_would_be_cut_off_moves_to_the_next_page(crash, tmp_path):
+    paragraphs = "".join(f"Paragraph {number}.\n\n" for number in range(7))
+    change_lesson(tmp_path, {"## Predict the outage\n\n": f"## Predict the outage\n\n{paragraphs}"})
+    async with presentation(crash, (80, 24)) as tester:
+        tester.show.session.state.participants = 5
+        await tester.skip_to("predict")
+        await tester.wait_for_text("Paragraph 6.", "0 of 5 answered")
+        await tester.until(lambda: tester.screen.query_one(AudiencePage).is_measured)
+        await tester.until(lambda: "How long" not in tester.text)
+        await tester.press("pagedown")
+        await tester.wait_for_text("How long", "a  A moment.", "b  Half a minute.", "0 of 5 answered")
 
 
 async def test_detour_returns_to_the_same_part_of_a_long_page(crash, tmp_path):

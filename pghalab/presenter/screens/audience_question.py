@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from textual.containers import VerticalGroup
 from textual.content import Content
 from textual.widgets import Static
 
@@ -16,13 +17,14 @@ MAX_BAR_COLUMNS = 20
 """The length of the longest bar in columns."""
 
 
-class AudienceQuestion(Static):
+class AudienceQuestion(VerticalGroup):
     """Shows a question to the audience."""
 
-    DEFAULT_CSS = "AudienceQuestion { height: auto; margin: 1 0 0 0; }"
+    DEFAULT_CSS = "AudienceQuestion { margin: 1 0 0 0; }"
 
     def __init__(self, question: QuestionStep, state: SessionState) -> None:
-        super().__init__("")
+        self._text = Static("")
+        super().__init__(self._text, classes="audience-question")
         self._question = question
         self._state = state
 
@@ -47,7 +49,7 @@ class AudienceQuestion(Static):
             lines.append(paragraph(text(question.explain[question.right])))
         elif is_closed:
             lines.append(paragraph(note).stylize(ACCENT))
-        self.update(Content("\n").join(lines).rstrip())
+        self._text.update(Content("\n").join(lines).rstrip())
 
 
 def _draw_bar(count: int, whole: int) -> Content:

@@ -20,10 +20,11 @@ def find_row(view: Widget, part: Widget) -> int:
 def locate_diagrams(view: Widget) -> dict[Widget, range]:
     """Return the range of rows that each diagram occupies in a view.
 
-    The boxed summary at the end of a lesson counts as a diagram, so that it is not split either.
+    The boxed summary at the end of a lesson and a question on the projector count as diagrams, so that they are not
+    split either.
     """
     rows_by_diagram = {}
-    for diagram in view.query(".-diagram, .conclusion"):
+    for diagram in view.query(".-diagram, .conclusion, .audience-question"):
         top = find_row(view, diagram)
         rows_by_diagram[diagram] = range(top, top + diagram.virtual_region.height)
     return rows_by_diagram
