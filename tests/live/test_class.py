@@ -25,6 +25,9 @@ from tests.support.paths import ROOT
 from tests.support.terminal.program import Terminal
 from tests.support.web.console_view import ConsoleView
 
+# The labs of a class have fixed names, so an engine has only one class at a time.
+pytestmark = pytest.mark.xdist_group("class")
+
 SIZE = (120, 40)
 MAX_WAIT_SECONDS = 180
 F10 = "\x1b[21~"
