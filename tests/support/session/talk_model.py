@@ -130,7 +130,7 @@ class TalkModel(RuleBasedStateMachine):
     @rule()
     def again(self):
         notes = self.stage.notes
-        if notes.phase != "running":
+        if notes.phase not in ("title", "preparing", "running"):
             self._allow_again(notes.looking or notes.step)
             self.votes_by_step.pop(notes.looking or notes.step, None)
         self._press("again")
