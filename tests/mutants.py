@@ -14,7 +14,12 @@ import time
 from collections import Counter
 from pathlib import Path
 
-PACKAGES = {"checks": "pghalab/course/checks", "cluster": "pghalab/cluster", "deploy": "pghalab/lab/deploy"}
+PACKAGES = {
+    "checks": "pghalab/course/checks",
+    "cluster": "pghalab/cluster",
+    "deploy": "pghalab/lab/deploy",
+    "export": "pghalab/config_export",
+}
 GOAL = 0.85
 """The share of tested mutants that has to be detected."""
 SAMPLE = 150

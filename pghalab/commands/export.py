@@ -8,11 +8,11 @@ from pathlib import Path
 
 from pghalab.commands.lab_context import open_lab
 from pghalab.commands.parser import CommandParser, report_ignored_lab
-from pghalab.lab.deploy.config_export.files import make_files
-from pghalab.lab.deploy.config_export.folder import write_folder
-from pghalab.lab.deploy.config_export.machines import describe_widened_networks, parse_networks, warn_about_even_members
-from pghalab.lab.deploy.config_export.passwords import read_passwords
-from pghalab.lab.deploy.config_export.previous_export import PreviousExport, read_earlier_export
+from pghalab.config_export.files import make_files
+from pghalab.config_export.folder import write_folder
+from pghalab.config_export.machines import describe_widened_networks, parse_networks, warn_about_even_members
+from pghalab.config_export.passwords import read_passwords
+from pghalab.config_export.previous_export import PreviousExport, read_earlier_export
 from pghalab.lab.deploy.lab_export import plan_export, to_compose_file, to_shell_script, write_file
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError

@@ -13,8 +13,8 @@ import pytest
 import yaml
 
 from pghalab import cli
-from pghalab.lab.deploy.config_export.files import make_files
-from pghalab.lab.deploy.config_export.machines import parse_machines
+from pghalab.config_export.files import make_files
+from pghalab.config_export.machines import parse_machines
 from tests.support.live.cluster import START_ETCD, START_PATRONI, wait_on_node
 from tests.support.live.debian_machines import Machines
 from tests.support.live.exported_production import OVERRIDDEN, RULE, ExportedProductionCluster

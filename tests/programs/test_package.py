@@ -34,7 +34,7 @@ def test_wheel_has_all_data_files(wheel):
         "lessons": package.glob("lessons/*.md"),
         "image": package.glob("image/**/*"),
         "styles": package.rglob("*.tcss"),
-        "files for own machines": package.glob("lab/deploy/config_export/templates/*"),
+        "files for own machines": package.glob("config_export/templates/*"),
     }
     for kind, paths in kinds.items():
         expected = {

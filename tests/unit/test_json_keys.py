@@ -12,6 +12,7 @@ from pghalab.classroom.status.messages import LabProblem, ParticipantStatus
 from pghalab.classroom.store import ClassAnswers
 from pghalab.cluster.models import ClusterAlert, ClusterEvent, EtcdView, NodeHealth, PatroniView, WriterStatus
 from pghalab.codec import get_json_keys
+from pghalab.config_export.options import ExportOptions
 from pghalab.course import events
 from pghalab.course.journal.journal import Answered, Estimated, LabCommandRan, Versions
 from pghalab.course.journal.reader import GivenAnswer, GivenEstimate, LabCommandRun
@@ -20,7 +21,6 @@ from pghalab.course.recording import RecordingHeader
 from pghalab.course.run import Run
 from pghalab.drill.models import SettingsResult
 from pghalab.drill.process_tree import ProcessTree
-from pghalab.lab.deploy.config_export.options import ExportOptions
 from pghalab.lab.host.process import ProcessIdentity
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.snapshots.store import SnapshotInfo

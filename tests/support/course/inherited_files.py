@@ -5,8 +5,8 @@
 
 import re
 
-from pghalab.lab.deploy.config_export.files import make_files
-from pghalab.lab.deploy.config_export.machines import parse_machines
+from pghalab.config_export.files import make_files
+from pghalab.config_export.machines import parse_machines
 from pghalab.lab.image.sources import IMAGE_FOLDER
 
 FOLDER = IMAGE_FOLDER / "rootfs/usr/share/pghalab/inherited"

@@ -8,7 +8,7 @@ import pytest
 
 from tests.support.paths import ROOT
 
-FOLDERS = ("lessons", "lessons/answers", "nights", "lab/deploy/config_export/templates")
+FOLDERS = ("lessons", "lessons/answers", "nights", "config_export/templates")
 COPY_SETTINGS = ("-c archive_mode=off", "-c max_logical_replication_workers=0")
 KNOWN_COPIES = {
     "23-backup.md": 2,

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import yaml
 
-from pghalab.lab.deploy.config_export.folder import list_current_files, read_digests
+from pghalab.config_export.folder import list_current_files, read_digests
 from pghalab.lab.types import LabError
 
 NAMES = ("superuser", "replication", "restapi", "shop")

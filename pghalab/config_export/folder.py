@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from pghalab.lab.deploy.config_export.options import OPTIONS_FILE
+from pghalab.config_export.options import OPTIONS_FILE
 from pghalab.lab.deploy.lab_export import write_file
 from pghalab.lab.host.files import UnusableFile, open_regular, read_text
 from pghalab.lab.types import LabError

@@ -10,10 +10,10 @@ import pytest
 import yaml
 
 from pghalab import cli
-from pghalab.lab.deploy.config_export.files import make_files
-from pghalab.lab.deploy.config_export.folder import write_folder
-from pghalab.lab.deploy.config_export.machines import parse_machines, parse_networks, warn_about_even_members
-from pghalab.lab.deploy.config_export.passwords import read_passwords as stored_passwords
+from pghalab.config_export.files import make_files
+from pghalab.config_export.folder import write_folder
+from pghalab.config_export.machines import parse_machines, parse_networks, warn_about_even_members
+from pghalab.config_export.passwords import read_passwords as stored_passwords
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.image.sources import IMAGE_FOLDER
 from pghalab.lab.types import LabError

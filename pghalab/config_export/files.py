@@ -6,12 +6,12 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import IPv4Network
 
+from pghalab.config_export.machines import Machine, parse_networks
+from pghalab.config_export.options import OPTIONS_FILE, ExportOptions, encode_options
+from pghalab.config_export.passwords import make_passwords, quote_passwords
+from pghalab.config_export.readme import make_readme
+from pghalab.config_export.templates import render_template
 from pghalab.image.node_programs.paths import PGDATA
-from pghalab.lab.deploy.config_export.machines import Machine, parse_networks
-from pghalab.lab.deploy.config_export.options import OPTIONS_FILE, ExportOptions, encode_options
-from pghalab.lab.deploy.config_export.passwords import make_passwords, quote_passwords
-from pghalab.lab.deploy.config_export.readme import make_readme
-from pghalab.lab.deploy.config_export.templates import render_template
 from pghalab.lab.image.sources import IMAGE_FOLDER
 
 _ALL = ("pgha.sh", "pgha.nft")

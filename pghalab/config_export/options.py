@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from pghalab import __version__
 from pghalab.codec import from_json, to_json
-from pghalab.lab.deploy.config_export.machines import Machine, parse_networks
+from pghalab.config_export.machines import Machine, parse_networks
 from pghalab.lab.host.files import UnusableFile
 
 OPTIONS_FILE = "pghalab-export.json"

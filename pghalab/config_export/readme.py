@@ -9,8 +9,8 @@ import re
 from collections.abc import Iterable, Sequence
 from ipaddress import IPv4Network
 
-from pghalab.lab.deploy.config_export.machines import Machine
-from pghalab.lab.deploy.config_export.templates import render_template
+from pghalab.config_export.machines import Machine
+from pghalab.config_export.templates import render_template
 
 
 def make_readme(machines: Sequence[Machine], networks: Sequence[IPv4Network], requirements: str, *, named: bool) -> str:

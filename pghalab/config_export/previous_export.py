@@ -14,14 +14,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from pghalab.lab.deploy.config_export.existing_config import (
+from pghalab.config_export.existing_config import (
     find_configured_backup_host,
     find_configured_etcd_hosts,
     find_configured_networks,
 )
-from pghalab.lab.deploy.config_export.folder import MAX_FILE_BYTES, Digests, read_digests, read_versions
-from pghalab.lab.deploy.config_export.machines import Machine, parse_hosts, parse_machines
-from pghalab.lab.deploy.config_export.options import OPTIONS_FILE, ExportOptions, decode_options, format_document
+from pghalab.config_export.folder import MAX_FILE_BYTES, Digests, read_digests, read_versions
+from pghalab.config_export.machines import Machine, parse_hosts, parse_machines
+from pghalab.config_export.options import OPTIONS_FILE, ExportOptions, decode_options, format_document
 from pghalab.lab.host.files import UnusableFile, read_json
 from pghalab.lab.types import LabError
 

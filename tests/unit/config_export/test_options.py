@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from pghalab import cli
-from pghalab.lab.deploy.config_export.passwords import read_passwords
+from pghalab.config_export.passwords import read_passwords
 from pghalab.lab.host import files
 from tests.support.cluster.config_export import HOSTS, export, read_all
 

@@ -11,8 +11,8 @@ import re
 from collections import Counter
 from pathlib import Path
 
-from pghalab.lab.deploy.config_export.folder import Digests, list_current_files, read_versions
-from pghalab.lab.deploy.config_export.machines import Machine
+from pghalab.config_export.folder import Digests, list_current_files, read_versions
+from pghalab.config_export.machines import Machine
 
 _ADDRESS = r"\d+(?:\.\d+){3}"
 
