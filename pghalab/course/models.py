@@ -56,6 +56,12 @@ class CheckSpec:
     goal: str = ""
     """The author's sentence that is true when the check passes. Checks with the same sentence form one goal."""
 
+    @property
+    def reads_output(self) -> bool:
+        """Whether it tests the output of the step's command, and not the cluster."""
+        # Not a field of `CheckType`: the first screen needs it, and importing the checks would delay that screen.
+        return self.name == "output"
+
     def max_wait(self, *, failed: bool) -> float:
         """Return how many seconds to wait for the check after the step's command has ended."""
         return min(self.within, MAX_WAIT_AFTER_FAILURE_SECONDS) if failed else self.within
@@ -153,7 +159,7 @@ class Step:
     @property
     def reads_output(self) -> bool:
         """Whether one of its checks needs the output, which is unknown if the command runs in another terminal."""
-        return any(spec.name == "output" for spec in self.checks)
+        return any(spec.reads_output for spec in self.checks)
 
     @property
     def is_unrecorded(self) -> bool:

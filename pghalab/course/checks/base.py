@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any, Literal, TypeVar
 
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.events import CheckResult
@@ -87,10 +87,16 @@ CheckFunction = Callable[[CheckContext, Mapping[str, Any]], Awaitable[Sequence[C
 
 @dataclass(frozen=True, slots=True)
 class CheckType:
-    """A check that lessons can use, and its parameters."""
+    """A check that lessons can use: its function, its parameters, and how pghalab may use it."""
 
     run: CheckFunction
     params: Mapping[str, Param] = field(default_factory=dict)
+    has_side_effects: bool = False
+    """Whether it writes, if only to a log when it fails. Its step is then not polled while it is on the screen."""
+    describes_script: bool = False
+    """Whether its actual and expected values describe the lesson's scripts and patterns, not the cluster."""
+    needs_program: Literal["etcd", "patroni"] | None = None
+    """The program without which it cannot pass. A step stops waiting for the check when that program exits."""
 
 
 async def or_error(answer: Awaitable[T]) -> T | LabError:

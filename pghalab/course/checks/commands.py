@@ -109,5 +109,6 @@ CHECKS = {
             "user": Param((str,), choices=("postgres", "root")),
             "timeout": Param((int, float), maximum=MAX_TIMEOUT_SECONDS),
         },
+        describes_script=True,
     )
 }

@@ -347,8 +347,10 @@ async def etcd_read(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Ch
 CHECKS = {
     "etcd_read": CheckType(etcd_read, {"on": ON}),
     "etcd_space": CheckType(etcd_space, {"full": FLAG}),
-    "etcd": CheckType(etcd, {"members": COUNT, "healthy": COUNT, "quorum": FLAG}),
-    "etcd_member": CheckType(etcd_member, {"on": ON, "state": Param((str,), required=True, choices=tuple(_STATES))}),
+    "etcd": CheckType(etcd, {"members": COUNT, "healthy": COUNT, "quorum": FLAG}, needs_program="etcd"),
+    "etcd_member": CheckType(
+        etcd_member, {"on": ON, "state": Param((str,), required=True, choices=tuple(_STATES))}, needs_program="etcd"
+    ),
     "dcs_key": CheckType(
         dcs_key, {"key": TEXT, "equals": Param((str, int)), "contains": Param((str,)), "present": FLAG}
     ),

@@ -56,4 +56,8 @@ async def output(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Check
     return [CheckResult(OUTPUT_CHECK, not missing, finding, expected)]
 
 
-CHECKS = {"output": CheckType(output, {"contains": TEXTS, "matches": Param((str,)), "words": Param((str,))})}
+CHECKS = {
+    "output": CheckType(
+        output, {"contains": TEXTS, "matches": Param((str,)), "words": Param((str,))}, describes_script=True
+    )
+}

@@ -208,8 +208,9 @@ CHECKS = {
             "role": Param((str,), choices=("leader", "standby_leader", "replica", "member")),
             "state": Param((str,)),
         },
+        needs_program="patroni",
     ),
-    "cluster": CheckType(cluster, {"streaming": COUNT, "max_lag": COUNT}),
+    "cluster": CheckType(cluster, {"streaming": COUNT, "max_lag": COUNT}, needs_program="patroni"),
     "config": CheckType(config, {"values": VALUES}),
     "failover": CheckType(failover),
 }

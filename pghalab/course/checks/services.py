@@ -238,5 +238,5 @@ CHECKS = {
             "log": Param((str,)),
         },
     ),
-    "job": CheckType(job, {"on": ON, "command": TEXT, "running": FLAG}),
+    "job": CheckType(job, {"on": ON, "command": TEXT, "running": FLAG}, describes_script=True),
 }

@@ -440,7 +440,7 @@ def compare_step(
         printed = [line for line in printed if not _JOB_MESSAGE.fullmatch(line.rstrip())]
     comparison = compare(step.expect, drop_node_headings(step, printed), step.match, names, nodes)
     # A `free` rule lets a line be missing, but a step with an `output` check must print at least one line.
-    if all(row.printed is None for row in comparison.rows) and any(check.name == "output" for check in step.checks):
+    if all(row.printed is None for row in comparison.rows) and step.reads_output:
         comparison = compare(step.expect, "", MatchRules(), names, nodes)
     return comparison if step.expect or comparison.rows else None
 

@@ -13,14 +13,13 @@ import re
 from dataclasses import replace
 from typing import Final, Literal
 
+from pghalab.course.checks import CHECKS
 from pghalab.course.events import NO_EXPECTATION, CheckResult
 from pghalab.course.models import CheckSpec, Lesson, Step
 from pghalab.course.progress.concealment import GetRecord, get_concealment, get_setup_concealment, has_concealed_fault
 
 Disclosure = Literal["nothing", "errors", "values"]
 """How much of an observation may be shown. `values` includes the errors."""
-_SCRIPT_CHECKS: Final = ("command", "job", "output")
-"""Checks whose actual and expected values describe the lesson's scripts and patterns, not the cluster."""
 _WORD: Final = re.compile(r"\w+")
 _FILLERS: Final = frozenset({"a", "the", "is", "has", "on", "not", "no", "does", "exist", "exists"})
 
@@ -64,7 +63,7 @@ class FailureMessages:
 
 def _describe_values(spec: CheckSpec, result: CheckResult, otherwise: str) -> str:
     """Return the finding of a check; empty if `otherwise` already has it."""
-    if spec.name in _SCRIPT_CHECKS:
+    if spec.name in CHECKS and CHECKS[spec.name].describes_script:
         return result.observed
     return result.actual if _adds_words(result.actual, otherwise) else ""
 

@@ -52,11 +52,11 @@ class ManualCompletion:
         if step.id != self._step or not step.reads_output or step.keeps:
             return results
         checked = tuple(zip(step.checks, results, strict=True))
-        effects = [result for spec, group in checked if spec.name != "output" for result in group]
+        effects = [result for spec, group in checked if not spec.reads_output for result in group]
         self._failed = any(result.verdict == "fails" for result in effects) or (self._typed and self._failed)
         if not (self._typed and self._failed and effects and all(result.ok for result in effects)):
             return results
-        return tuple(_accept_output(group) if spec.name == "output" else group for spec, group in checked)
+        return tuple(_accept_output(group) if spec.reads_output else group for spec, group in checked)
 
 
 def _accept_output(results: Sequence[CheckResult]) -> tuple[CheckResult, ...]:

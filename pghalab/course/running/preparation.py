@@ -133,7 +133,7 @@ def _find_steps_for(course: Course, condition: ClusterPrecondition) -> list[Step
 
 async def _check_effect(runner: Runner, step: Step) -> list[CheckResult]:
     """Run the checks of a step, apart from those of its output."""
-    specs = [spec for spec in step.checks if spec.name != "output"]
+    specs = [spec for spec in step.checks if not spec.reads_output]
     return [result for group in await runner.evaluator.wait_for_checks(specs) for result in group]
 
 

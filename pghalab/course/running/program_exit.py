@@ -10,16 +10,16 @@ import time
 from contextlib import aclosing
 from typing import Final
 
+from pghalab.course.checks import CHECKS
 from pghalab.course.checks.probe import LABELS
 from pghalab.course.checks.program_logs import PROGRAMS, read_exit
 from pghalab.course.diagnostics.base import UNKNOWN, result_or_unknown
-from pghalab.course.models import Step
+from pghalab.course.models import CheckSpec, Step
 from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.course.running.manual_completion import Results
 
 CHECK_EXIT_EVERY: Final = 2.0
 """Seconds between two checks for an exit; long enough for a background program to appear in the process list."""
-_PROGRAMS_BY_CHECK: Final = {"patroni": "patroni", "cluster": "patroni", "etcd": "etcd", "etcd_member": "etcd"}
 
 
 async def describe_awaited_exit(evaluator: StepEvaluator, step: Step, groups: Results, began: float) -> str:
@@ -27,7 +27,7 @@ async def describe_awaited_exit(evaluator: StepEvaluator, step: Step, groups: Re
     nodes = evaluator.lab.nodes
     awaited = {(evaluator.names.adapt_text(name), "patroni") for name in step.kind.starts_patroni_on}
     for spec, group in zip(step.checks, groups, strict=True):
-        program = spec.params["name"] if spec.name == "service" else _PROGRAMS_BY_CHECK.get(spec.name)
+        program = _get_needed_program(spec)
         for result in group:
             if program and result.verdict == "fails":
                 if result.node:
@@ -41,6 +41,13 @@ async def describe_awaited_exit(evaluator: StepEvaluator, step: Step, groups: Re
             if ended is not UNKNOWN and ended is not None and ended.age <= time.monotonic() - began + 1:
                 return f"{LABELS[program]} on {name} {ended.describe()}"
     return ""
+
+
+def _get_needed_program(spec: CheckSpec) -> str | None:
+    """Return the program without which a check cannot pass, if there is one."""
+    if spec.name == "service":
+        return str(spec.params["name"])
+    return CHECKS[spec.name].needs_program if spec.name in CHECKS else None
 
 
 def list_starting(step: Step, groups: Results) -> set[tuple[str | None, str]]:

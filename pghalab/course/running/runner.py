@@ -251,7 +251,7 @@ class Runner:
         Return whether it does. Otherwise, the earlier output stays.
         """
         step = self.course.step(step_id)
-        specs = [spec for spec in step.checks if spec.name == "output"]
+        specs = [spec for spec in step.checks if spec.reads_output]
         groups = await self.evaluator.run_checks(specs, output)
         if not specs or not all(result.ok for group in groups for result in group):
             return False

@@ -529,7 +529,7 @@ class StepExecution:
 def _has_wrong_output(step: Step, groups: Sequence[Sequence[CheckResult]]) -> bool:
     """Return whether a check of the output fails, which no waiting changes."""
     pairs = zip(step.checks, groups, strict=True)
-    return any(spec.name == "output" and not all(result.ok for result in group) for spec, group in pairs)
+    return any(spec.reads_output and not all(result.ok for result in group) for spec, group in pairs)
 
 
 def _describe_failure(run: Run, step: Step, *, is_slow: bool) -> str:

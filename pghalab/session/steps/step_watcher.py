@@ -15,6 +15,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from pghalab.cluster.models import ClusterEvent, ClusterState
+from pghalab.course.checks import CHECKS
 from pghalab.course.events import explain
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import has_begun
@@ -44,8 +45,6 @@ MAX_PAUSE_SECONDS = 20.0
 """Longest pause in seconds after a check."""
 MAX_LATE_EFFECT_SECONDS = 600.0
 """How long a step is checked again after its command while the nodes answer slowly, even if the user moves on."""
-_WITH_SIDE_EFFECTS = ("login", "marker")
-"""Checks with side effects: they write to the database, or to its log when they fail."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -288,8 +287,9 @@ def _is_at_start(backend: Backend, lesson: Lesson) -> bool:
 
 def _can_recheck(step: Step) -> bool:
     """Return whether a step's checks can change from outside and have no side effects."""
-    names = {spec.name for spec in step.checks}
-    return bool(names - {"output"}) and names.isdisjoint(_WITH_SIDE_EFFECTS)
+    if all(spec.reads_output for spec in step.checks):
+        return False
+    return not any(CHECKS[spec.name].has_side_effects for spec in step.checks if spec.name in CHECKS)
 
 
 def _summarise_cluster(cluster: ClusterState) -> object:
