@@ -6,6 +6,11 @@ diagnosis says where to look next. Most mistakes need no detector: `service_erro
 `config_drift.py` shows the line that differs from the last known-good file. Add an entry to `MISTAKES` only for a
 mistake that needs specific advice. `contradictions.py` withdraws a mistake whose effects the cluster contradicts,
 and `least_harm.py` chooses between fixes.
+
+A *mistake* is a common error in the lab's setup. Its *detector* is a coroutine that returns None or no symptoms if the
+mistake is absent. A *symptom* has the affected nodes and a *detail*, the text that fills `{detail}` in the mistake's
+message. A detector for one node returns only the detail, which can be empty. *Advice* is the instructions for the
+repair.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The parts of a diagnosis: the mistake, how and where it is detected, and the texts shown to the user.
 
-A detector is a coroutine that queries the lab through a `ClusterProbe`, the caching client for the nodes, and returns
-symptoms. A `MistakeType` pairs a detector with message templates, and a `Diagnosis` is the finished message.
+A detector queries the lab through a `ClusterProbe`. A `MistakeType` pairs a detector with message templates, and a
+`Diagnosis` is the finished message.
 """
 
 from __future__ import annotations

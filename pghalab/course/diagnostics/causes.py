@@ -1,7 +1,6 @@
 """Tell causes from their effects, so that each cause is reported once.
 
-A mistake is a common error in the lab's setup that pghalab can detect. An alert is an observed problem of the cluster,
-such as a missing leader. Either can be the effect of a mistake.
+Both an alert and another mistake can be the effect of a mistake.
 """
 
 from __future__ import annotations

@@ -1,9 +1,6 @@
 """Attach evidence to diagnoses: the program's error message, and the configuration drift that may have caused it.
 
-A file (etcd.yaml or patroni.yaml) has drifted if it differs from its reference, the last known-good copy. Drift is only
-a clue: it is shown beside a problem, and is never a problem itself.
-
-A diagnosis is the message about a detected mistake, with its evidence and its fix.
+Drift of etcd.yaml or patroni.yaml is only a clue: it is shown beside a problem, and is never a problem itself.
 """
 
 from __future__ import annotations

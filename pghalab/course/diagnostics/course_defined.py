@@ -1,7 +1,7 @@
 """Common mistakes that a course defines in its `course.yaml`.
 
-The author describes each mistake with checks (assertions about the cluster) that all pass if a learner has made it.
-This module turns them into a detector, a coroutine that returns the nodes on which the mistake is present.
+The author describes each mistake with checks that all pass if a learner has made it. This module turns them into a
+detector that returns the nodes on which the mistake is present.
 """
 
 from __future__ import annotations

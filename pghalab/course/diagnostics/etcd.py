@@ -1,8 +1,4 @@
-"""Mistakes in starting etcd, in its data, and in its member list.
-
-A detector returns None or no symptoms if its mistake is absent. Otherwise it can provide a *detail*, a text that is
-inserted into the message about the mistake. *Advice* is the instructions for the repair.
-"""
+"""Mistakes in starting etcd, in its data, and in its member list."""
 
 from __future__ import annotations
 

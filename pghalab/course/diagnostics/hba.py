@@ -1,8 +1,4 @@
-"""Detect common mistakes of learners in the pg_hba rules.
-
-Each function whose docstring begins with “Detect” returns the symptoms (affected nodes and evidence) of one mistake, or
-nothing if the mistake is absent.
-"""
+"""Detect common mistakes of learners in the pg_hba rules."""
 
 from __future__ import annotations
 

@@ -1,10 +1,7 @@
 """Check a whole lab for common mistakes, whatever step is open.
 
-The lab is the set of containers with the cluster. A detector is a function that searches for one known mistake, and a
-diagnosis is a mistake that was found, with its evidence and fix.
-
-The result is shown by `pghalab doctor --lab` and `pghalab status`. It is merged with the alerts, the problems that the
-cluster monitor observes, so that an alert is omitted if a diagnosis explains it.
+The result is shown by `pghalab doctor --lab` and `pghalab status`. It is merged with the cluster monitor's alerts, so
+that an alert is omitted if a diagnosis explains it.
 """
 
 from __future__ import annotations

@@ -5,9 +5,6 @@ The course's script /etcdSetup.sh writes etcd.yaml and patroniVars, a file of sh
 
 NODELIST is the environment variable with the `name:address` pairs that /etcdSetup.sh reads. createRoles.sh is Patroni's
 post-bootstrap script. The etcd aliases are host names such as `etcd1`.
-
-A detector for one node returns a text with the evidence, which can be empty, or None if the mistake is absent. A
-detector for all nodes returns a list of symptoms, which is empty if the mistake is absent.
 """
 
 from __future__ import annotations

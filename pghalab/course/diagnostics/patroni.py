@@ -1,7 +1,6 @@
 """Detect mistakes in starting Patroni, and replicas that cannot follow the leader.
 
-A detector returns a `Symptom` if it finds its mistake. A symptom has the affected nodes, and a `detail` that is
-inserted into the message for the user. The step's nodes are those that the current step of the lesson is about.
+The step's nodes are those that the current step of the lesson is about.
 """
 
 from __future__ import annotations

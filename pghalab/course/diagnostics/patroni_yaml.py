@@ -1,8 +1,4 @@
-"""Values in patroni.yaml that do not fit the node or the other nodes.
-
-A function that detects a mistake returns None or an empty sequence if the mistake is absent. The detail of a result is
-the text that fills `{detail}` in the message about that mistake.
-"""
+"""Values in patroni.yaml that do not fit the node or the other nodes."""
 
 from __future__ import annotations
 

@@ -1,9 +1,6 @@
 """Detect faults of a running PostgreSQL server: split brain, hangs, failing WAL archiving and unused slots.
 
-This module also checks where the writer is running, the sample workload with which lessons measure write outages.
-
-A detector returns None or no symptoms if its fault is absent. Otherwise it provides the *detail*, a text that is
-inserted into the message about the fault. Some also provide *advice*, the instructions for the repair.
+This module also checks where the shop's `writer` is running.
 """
 
 from __future__ import annotations

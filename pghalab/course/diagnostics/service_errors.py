@@ -1,8 +1,4 @@
-"""Generic detectors that quote the error with which etcd or Patroni has exited, or which it keeps logging.
-
-A detector tests a node for one fault. If the fault is present, it provides the *detail*, a text that is inserted into
-the message about the fault.
-"""
+"""Generic detectors that quote the error with which etcd or Patroni has exited, or which it keeps logging."""
 
 from __future__ import annotations
 

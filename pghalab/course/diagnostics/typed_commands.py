@@ -1,7 +1,4 @@
-"""Mistakes in typed commands that show in the command itself or in its output.
-
-A diagnosis describes one such mistake and its fix.
-"""
+"""Mistakes in typed commands that show in the command itself or in its output."""
 
 from __future__ import annotations
 

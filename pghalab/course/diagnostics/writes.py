@@ -1,8 +1,4 @@
-"""Reasons why a leader that runs accepts no writes.
-
-A function that detects a mistake returns None or an empty sequence if the mistake is absent. The detail of a result is
-the text that fills `{detail}` in the message about that mistake.
-"""
+"""Reasons why a leader that runs accepts no writes."""
 
 from __future__ import annotations
 

@@ -1,9 +1,8 @@
 """Poll the checks of the step on the screen until they pass, and check whether its lesson can begin.
 
-A check is a test of the live cluster. Polling detects a step that the user completes in any terminal.
+Polling detects a step that the user completes in any terminal.
 
-The open step is the step on the screen. A lesson can begin when the cluster meets its precondition and no other lesson
-is unfinished, with changes that are not reverted yet.
+A lesson can begin when the cluster meets its precondition and no other lesson is unfinished.
 """
 
 from __future__ import annotations
