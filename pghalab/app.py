@@ -1,8 +1,7 @@
 """The console's Textual app: global keys, notifications, and opening and closing of the session.
 
-The session (`self.session`) has the console's state and its connection to the lab, the set of containers on which the
-lessons run. Some actions close this app so that another one can open: a recording (a saved run of the course that needs
-no lab), another course, a night (an on-call exercise) or "What if?" (the failure sandbox).
+The session (`self.session`) has the console's state and its connection to the lab. Some actions close this app so that
+another one can open: a recording, another course, a night or "What if?".
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The failures that pghalab can inject into a cluster, with the shell commands that cause and undo them.
 
-Two features share this table: `pghalab play`, the sandbox in which the user injects failures, and `pghalab drill`, a
-failover test of the user's application. The commands work both as root and in a learner's shell as postgres.
+Two features share this table: `pghalab play` and `pghalab drill`. The commands work both as root and in a learner's
+shell as postgres.
 """
 
 from __future__ import annotations

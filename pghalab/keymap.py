@@ -1,8 +1,7 @@
 """Parse the user's custom key bindings from the `[keymap]` section of the settings file.
 
-A keymap assigns keys to action ids such as `lesson.run`. The part before the dot is the key context: the screen, dialog
-or widget in which the action is available. Two actions conflict if they share a key and their contexts can be active at
-the same time.
+A keymap assigns keys to action ids such as `lesson.run`. The part before the dot is the key context. Two actions
+conflict if they share a key and their contexts can be active at the same time.
 """
 
 from __future__ import annotations

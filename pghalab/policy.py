@@ -1,7 +1,6 @@
 """Allowlists that restrict the features of a console, such as the browser console of a participant in a class.
 
-A console is pghalab's terminal interface. An action is a function of it that a key can invoke, and is identified by an
-id such as `lesson.wide`. The lab menu has the operations on the lab's containers.
+Actions are named by their ids, such as `lesson.wide`.
 """
 
 from __future__ import annotations

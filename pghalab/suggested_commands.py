@@ -1,7 +1,7 @@
 """Rewrite the pghalab commands that messages and lessons suggest, so that the user can paste them.
 
-A suggestion such as `pghalab up` gets the program's path and the current `--lab` and `--course` where it needs them. A
-lab is a named set of containers, and some commands have a separate lab with a fixed name.
+A suggestion such as `pghalab up` gets the program's path and the current `--lab` and `--course` where it needs them.
+Some commands have a separate lab with a fixed name.
 """
 
 from __future__ import annotations

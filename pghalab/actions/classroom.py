@@ -1,4 +1,4 @@
-"""The key bindings of `pghalab class`: of the board, the instructor's dashboard, and of a participant's console."""
+"""The key bindings of `pghalab class`: of the board, and of a participant's console."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The key bindings of the main console, by key context: the screen, dialog or widget in which they work."""
+"""The key bindings of the main console, by key context."""
 
 from __future__ import annotations
 

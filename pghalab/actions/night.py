@@ -1,4 +1,4 @@
-"""The key bindings of a night, the on-call incident exercise of `pghalab night`."""
+"""The key bindings of a night (`pghalab night`)."""
 
 from __future__ import annotations
 

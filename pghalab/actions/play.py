@@ -1,4 +1,4 @@
-"""The key bindings of “What if?” (`pghalab play`), the sandbox in which the user injects failures."""
+"""The key bindings of “What if?” (`pghalab play`)."""
 
 from __future__ import annotations
 

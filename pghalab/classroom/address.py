@@ -1,8 +1,4 @@
-"""The URLs of a class, and the TLS certificate for HTTPS.
-
-A class is a training in which participants use their consoles in a browser. It can span several machines. The board is
-the instructor's dashboard.
-"""
+"""The URLs of a class, and the TLS certificate for HTTPS."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
 """The participants as the audience of the instructor's presentation: their answers are its votes and estimates.
 
-A vote answers a multiple-choice question. An estimate guesses a number that a later step measures, such as the length
-of an outage. The instructor's console counts both like the answers from the audience's web page (`pghalab serve`), and
-shows the estimates beside the measured value. The participants count as its viewers.
+The instructor's console counts both like the answers from the audience's web page (`pghalab serve`), and shows the
+estimates beside the measured value. The participants count as its viewers.
 """
 
 from __future__ import annotations

@@ -1,9 +1,8 @@
 """The data model of the instructor's board: the participants, the group's progress and the answers to questions.
 
-The board is the dashboard of a class. The terminal, the web page and `--json` all show the same `Board`.
+The terminal, the web page and `--json` all show the same `Board`.
 
-Each participant works in a separate lab, a set of containers. A participant's status is their position and progress in
-the course. A question is a step of a lesson that asks for one of several options, or for a numeric estimate.
+A question is a step of a lesson that asks for one of several options, or for a numeric estimate.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Send the board, the instructor's dashboard of a class, to terminals, and accept commands from them.
+"""Send the board to terminals, and accept commands from them.
 
 A terminal connects to the socket in the class's folder. It receives `{"board": …}` after each change, and sends
 commands such as `{"do": {"action": "notice", "text": "Lunch"}, "id": 1}`. The answer to that is

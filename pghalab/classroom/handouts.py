@@ -1,11 +1,6 @@
 """Build and save the participants' handouts, with the votes and estimates of the class.
 
-A handout is an HTML page of the work done in one lab. It is made from the lab's journal, the log of its commands and
-answers.
-
-A class is a training in which each participant has a lab. Its votes are the participants' answers to multiple-choice
-questions, and its estimates are their guesses at a number, such as the length of an outage. A participant's result is a
-summary of what they have done, such as the completed steps.
+Each handout is made from the journal of the participant's lab.
 """
 
 from __future__ import annotations

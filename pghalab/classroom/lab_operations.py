@@ -1,8 +1,4 @@
-"""Create, move, pause and remove the participants' labs. Meanwhile, their consoles are closed.
-
-To move a lab means to restore it to the start of a lesson, after saving its state as a snapshot. The board is the
-instructor's dashboard.
-"""
+"""Create, move, pause and remove the participants' labs. Meanwhile, their consoles are closed."""
 
 from __future__ import annotations
 

@@ -1,9 +1,4 @@
-"""A class and its participants, as the server saves them.
-
-A place is a seat in the class: a lab that one participant can take. A code is the secret with which a URL path begins.
-To move a lab means to restore it to the start of a lesson. With Docker's Swarm, a class spans several machines; the
-first one is where the instructor started it.
-"""
+"""A class and its participants, as the server saves them."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """How fast the group works, compared with the minutes that the lessons plan, and where it will be at lunch.
 
-The group is the participants of a class, each of whom works in a separate lab. A position in the course is measured in
-planned seconds: the sum of the planned durations of all earlier steps.
+A position in the course is measured in planned seconds: the sum of the planned durations of all earlier steps.
 """
 
 from __future__ import annotations

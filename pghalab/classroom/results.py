@@ -1,8 +1,4 @@
-"""The results of a class on one page, for the customer who has booked it: `results.html` and `results.csv`.
-
-Each participant has a lab, whose journal records the steps that ran and the answers that were given. A handout is an
-HTML page of one participant's work.
-"""
+"""The results of a class on one page, for the customer who has booked it: `results.html` and `results.csv`."""
 
 from __future__ import annotations
 

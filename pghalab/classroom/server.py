@@ -1,7 +1,4 @@
-"""The server process of a class: it runs the labs and consoles, the instructor's dashboard and the web pages.
-
-A class is a training session in which each participant uses their own lab (set of containers) through a browser.
-"""
+"""The server process of a class: it runs the labs and consoles, the board and the web pages."""
 
 from __future__ import annotations
 

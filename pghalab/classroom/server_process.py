@@ -1,8 +1,4 @@
-"""Start the server of a class in the background, and find out whether it is running.
-
-A class is a training session in which each participant has their own cluster. Its server is the process that runs these
-clusters and the participants' consoles.
-"""
+"""Start the server of a class in the background, and find out whether it is running."""
 
 from __future__ import annotations
 
@@ -63,7 +59,7 @@ def _is_running() -> bool:
 
 
 async def ensure_server() -> Board:
-    """Start the server unless it is running, and return its board, the instructor's dashboard; raises LabError."""
+    """Start the server unless it is running, and return its board; raises LabError."""
     if (board := await read_board(class_folder())) is not None:
         return board
     output = create_folder(class_folder()) / _OUTPUT

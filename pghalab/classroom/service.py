@@ -1,8 +1,4 @@
-"""The server of a class: participants join, their labs are created and changed, and the board shows all of them.
-
-The board is the instructor's dashboard. A place is a seat in the class: a lab that one participant can take. To move a
-lab means to restore it to the start of a lesson. A handout is an HTML page of a participant's work.
-"""
+"""The server of a class: participants join, their labs are created and changed, and the board shows all of them."""
 
 from __future__ import annotations
 

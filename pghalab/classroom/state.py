@@ -1,8 +1,4 @@
-"""The state of a class in memory, which is saved so that a restarted server can continue the class.
-
-A participant's status is the last report of their console: their position in the course, and the state of their
-cluster.
-"""
+"""The state of a class in memory, which is saved so that a restarted server can continue the class."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
 """The web server of a class: the page to join, the participants' consoles, and the instructor's board.
 
-Every URL path begins with a secret code: that for joining, of a participant, or of the board, which is the instructor's
-dashboard. In a class on several machines, the first machine has another code to control the others. A place is a seat
-in the class: a lab that one participant can take.
+Every URL path begins with a secret code: that for joining, of a participant, or of the board. In a class on several
+machines, the first machine has another code to control the others.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Render a help article of `pghalab ask` (an answer) in colour for a terminal, keeping its commands copyable."""
+"""Render an answer of `pghalab ask` in colour for a terminal, keeping its commands copyable."""
 
 from __future__ import annotations
 

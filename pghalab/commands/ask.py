@@ -1,6 +1,6 @@
 """`pghalab ask` prints the answer to a question, or to the messages in a log.
 
-An answer is a help article of the course, whose title is a question. Its page is its formatted text.
+An answer's page is its formatted text.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """`pghalab class prepare` and `pghalab class plan`: the lessons of a class, before it begins or while it runs.
 
-In a class, each participant has a lab. `prepare` builds the cluster for a lesson in advance, and `plan` prints a
-timetable. A route is a named selection of lessons.
+`prepare` builds the cluster for a lesson in advance, and `plan` prints a timetable.
 """
 
 from __future__ import annotations

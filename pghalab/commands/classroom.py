@@ -1,6 +1,6 @@
 """`pghalab class`: every participant has a lab and a console in the browser, and the instructor has a board.
 
-The board is the instructor's dashboard, with each participant's progress. A background server runs the class.
+A background server runs the class.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
-"""Open the console, pghalab's full-screen terminal app, on a live lab or on a recording.
+"""Open the console on a live lab or on a recording.
 
-The console closes to run a night (an on-call exercise) or "What if?" (the failure sandbox), and then opens again.
-
-A recording is a saved run of a course on a real cluster. Replaying it needs no containers.
+The console closes to run a night or "What if?", and then opens again.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""`pghalab course` lists the installed courses, creates a new one, tries a lesson, or tests a course.
-
-To prove a step is to verify that its checks (assertions about the live cluster) fail before it and pass after it, that
-its output is as expected, and that it is idempotent.
-"""
+"""`pghalab course` lists the installed courses, creates a new one, tries a lesson, or tests a course."""
 
 from __future__ import annotations
 

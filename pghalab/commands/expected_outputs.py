@@ -1,7 +1,6 @@
 """Compare the expected outputs of lessons with the last outputs of a lab, and update them.
 
-A lesson's file has the expected output of each step's command. A lab (a set of containers) saves the actual output
-whenever a step runs on it.
+A lesson's file has the expected output of each step's command. A lab saves the actual output of each step that it runs.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""`pghalab night` runs a night, an on-call exercise: the user gets an alert and a shell, but no list of steps."""
+"""`pghalab night` runs a night: the user gets an alert and a shell, but no list of steps."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Load the nights (on-call exercises), and open their lab and screen, for `pghalab night` and for the console."""
+"""Load the nights, and open their lab and screen, for `pghalab night` and for the console."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Open the lab and the screen of "What if?", the failure sandbox, for `pghalab play` and for the console."""
+"""Open the lab and the screen of "What if?" for `pghalab play` and for the console."""
 
 from __future__ import annotations
 

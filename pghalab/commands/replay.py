@@ -1,7 +1,4 @@
-"""`pghalab replay` opens a recording in the console.
-
-A recording is a saved run of a course on a real cluster. The console plays it back without containers.
-"""
+"""`pghalab replay` opens a recording in the console."""
 
 from __future__ import annotations
 

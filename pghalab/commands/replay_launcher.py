@@ -1,7 +1,4 @@
-"""Open a recording in place of a lab, for `pghalab replay` and for the console.
-
-A recording is a saved run of a course on a real cluster. Replaying it needs no containers.
-"""
+"""Open a recording in place of a lab, for `pghalab replay` and for the console."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """`pghalab status` shows the nodes, etcd and Patroni.
 
-An alert is an observed problem of the cluster, such as a missing leader. A mistake is a likely cause that pghalab has
-detected on the nodes, such as a wrong setting.
+A mistake is a likely cause that pghalab has detected on the nodes, such as a wrong setting.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""The state and the result of one attempt at a night (an on-call exercise).
+"""The state and the result of one attempt at a night.
 
-The player gets an alert, and repairs the cluster until they "go to bed" or time runs out. Then the ending, a scripted
-failure, tests the repair, and the last step counts the damage. The shop is the sample workload, which inserts orders.
+The player gets an alert, and repairs the cluster until they "go to bed" or time runs out. Then the ending tests the
+repair, and the last step counts the damage.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Format the debrief after a night (an on-call exercise): the result, what is still broken, and the timeline."""
+"""Format the debrief after a night: the result, what is still broken, and the timeline."""
 
 from __future__ import annotations
 

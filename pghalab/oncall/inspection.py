@@ -1,9 +1,6 @@
-"""Find what the player of a night (an on-call exercise) has left broken.
+"""Find what the player of a night has left broken.
 
 Every night needs one leader and streaming replicas, and a night's file can add checks under `still_broken`.
-
-An attempt is one play of a night. It begins with the alert that pages the player. Bedtime is when the player stops
-working. The ending is the scripted failure that then tests the cluster, and the debrief is the final report.
 """
 
 from __future__ import annotations

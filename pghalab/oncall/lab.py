@@ -1,7 +1,6 @@
-"""Put the lab of the nights (on-call exercises) into the initial state of one night.
+"""Put the lab of the nights into the initial state of one night.
 
-The lab is the set of containers with the cluster. The initial state is the cluster as it is before the night's alert,
-the message that reports the incident to the player.
+The initial state is the cluster as it is before the night's alert.
 """
 
 from __future__ import annotations

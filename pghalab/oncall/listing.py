@@ -1,4 +1,4 @@
-"""List the nights (on-call exercises) that the console offers, with their best results."""
+"""List the nights that the console offers, with their best results."""
 
 from __future__ import annotations
 

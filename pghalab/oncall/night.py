@@ -1,8 +1,8 @@
-"""Nights: on-call exercises in which the player resolves an incident without instructions.
+"""The lesson format of a night, in which the player resolves an incident without instructions.
 
 A night is a lesson with exactly five steps, in this order: the preparation of the cluster, the alert, a reference
 solution, a test of the repair, and the debrief, which shows what was lost. Such a lesson is recognized by its key
-`moments`, which holds the debrief's comments on the player's commands. The shop is the sample workload.
+`moments`, which holds the debrief's comments on the player's commands.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
-"""Watch the lab during a night (an on-call exercise), and add events to the timeline of its debrief.
+"""Watch the lab during a night, and add events to the timeline of its debrief.
 
-Such an event is a mark. It comes from the shop, the sample workload that inserts orders, or from the `marks` in the
-night's file, each a check with a sentence. Bedtime is when the player stops working, and the ending is the scripted
-failure that follows.
+Such an event is a mark. It comes from the shop, or from the `marks` in the night's file, each a check with a sentence.
 """
 
 from __future__ import annotations

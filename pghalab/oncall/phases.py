@@ -1,8 +1,6 @@
-"""Run the phases of a night (an on-call exercise): the alert, the player's time, the ending, and the count.
+"""Run the phases of a night: the alert, the player's time, the ending, and the count.
 
-The alert reports the incident. The player then works on it until they "go to bed", which ends their turn. An attempt
-(`NightAttempt`) holds the state and the result of one play of a night. The ending is a scripted failure that tests the
-repair, and the count measures the outage and the lost orders of the shop, the sample workload.
+The phases record their state and the result in a `NightAttempt`.
 """
 
 from __future__ import annotations

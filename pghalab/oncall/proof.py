@@ -1,7 +1,4 @@
-"""Test a night (an on-call exercise): doing nothing must lose, and the author's solution must win.
-
-A night is won if the sample workload can write at the end, and has lost no confirmed row.
-"""
+"""Test a night: doing nothing must lose, and the author's solution must win."""
 
 from __future__ import annotations
 

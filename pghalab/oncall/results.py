@@ -1,7 +1,4 @@
-"""Save the best result of each night (on-call exercise), in the state directory of the nights' lab.
-
-An attempt is one play of a night. It is won if the sample workload can write at the end, and has lost no confirmed row.
-"""
+"""Save the best result of each night, in the state directory of the nights' lab."""
 
 from __future__ import annotations
 
@@ -30,7 +27,7 @@ class NightResult:
     summary: str
     """The first line that the night's last step has printed. It is shown, but not used for ranking."""
     seconds: int | None = None
-    """The outage of the shop (the sample workload); None if the night does not measure it."""
+    """The outage of the shop; None if the night does not measure it."""
     broken: int = 0
     unchecked: int = 0
     hints: int = 0

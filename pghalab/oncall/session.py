@@ -1,7 +1,4 @@
-"""Run one attempt at a night (an on-call exercise) for a screen, from preparing the lab to stopping its nodes.
-
-The player works in a shell until they "go to bed". Then the ending, a scripted failure, tests the repair.
-"""
+"""Run one attempt at a night for a screen, from preparing the lab to stopping its nodes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The player's shell during a night (an on-call exercise). Its commands are recorded for the debrief."""
+"""The player's shell during a night. Its commands are recorded for the debrief."""
 
 from __future__ import annotations
 

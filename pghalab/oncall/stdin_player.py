@@ -1,4 +1,4 @@
-"""Play a night (an on-call exercise) without a screen: the player's commands come from standard input."""
+"""Play a night without a screen: the player's commands come from standard input."""
 
 from __future__ import annotations
 

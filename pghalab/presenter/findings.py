@@ -1,6 +1,6 @@
 """Diagnose a step that has failed or keeps waiting, and collect the findings for the presenter's notes.
 
-The diagnosis is that of `pghalab doctor`, "the doctor", which checks the lab for common mistakes.
+The diagnosis is that of `pghalab doctor`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The numbers that a step has measured, such as outage and lost rows, with the audience's guesses about them.
 
-Before a failure, a lesson can ask for an estimate (a number) or for a vote on several choices. The step that measures
-the failure then shows these guesses beside the result.
+Before a failure, a lesson can ask for an estimate or for a vote on several choices. The step that measures the failure
+then shows these guesses beside the result.
 """
 
 from __future__ import annotations

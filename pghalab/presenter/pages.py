@@ -2,8 +2,7 @@
 
 The division does not depend on the terminal's size, so a talk takes the same key presses as its rehearsal. A step with
 a command has two pages: its text with the typed command, and its result with the explanation. A text that is too long
-for that gets a separate page. The map, a drawing of the cluster, and the measured outage and lost rows leave less room
-for text.
+for that gets a separate page. The map and the measured outage and lost rows leave less room for text.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Run `pghalab play` in the terminal of a presentation.
 
-That command opens "What if?", the sandbox for injecting failures. It runs as a child process, so the presentation keeps
-its shells, its running step, its notes and its audience.
+It runs as a child process, so the presentation keeps its shells, its running step, its notes and its audience.
 """
 
 from __future__ import annotations

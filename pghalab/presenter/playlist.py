@@ -138,7 +138,7 @@ def create_playlist(
 ) -> Playlist:
     """Return the playlist of the named lessons, by default of all; raises LabError.
 
-    A name can also be a range of lessons, or a route: a named selection of lessons.
+    A name can also be a range of lessons, or a route.
     """
     lessons = find_lessons(course, names) if names else course.lessons
     if not lessons:

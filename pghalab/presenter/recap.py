@@ -1,6 +1,6 @@
 """The recap with which a presentation ends, divided into pages that fit the smallest projector.
 
-It lists each lesson's rule to remember, which is the lesson's one-sentence takeaway.
+It lists each lesson's rule to remember.
 """
 
 from __future__ import annotations

@@ -36,7 +36,7 @@ class ShownCluster:
 
     cluster: ClusterState
     has_story: bool
-    """Whether to show the story, the narrated log of Patroni's decisions during a failure."""
+    """Whether to show the story."""
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,6 @@
 """Stand-ins for the lab, its nodes and its monitor while a recording of the course is replayed.
 
-A real lab is a set of containers (nodes), and its monitor polls the cluster's state. The stand-ins publish the recorded
-states of the cluster, and raise LabError for any command.
+The stand-ins publish the recorded states of the cluster, and raise LabError for any command.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Connect a session to a recording of the course, and replay the recorded steps instead of running them.
 
-A recording has the commands, the output and the cluster states from running the course on a real lab. A run is one
-recorded command with its result. The playback position is the time in the recording that the console shows.
+A run is one recorded command with its result. The playback position is the time in the recording that the console
+shows.
 """
 
 from __future__ import annotations

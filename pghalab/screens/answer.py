@@ -1,4 +1,4 @@
-"""The screen that shows an answer: the course's how-to page for one question, as found by the search."""
+"""The screen that shows an answer that the search has found."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""The base class of the screens, and the session's events as Textual messages.
-
-The session holds the console's state and runs its commands, independently of any screen.
-"""
+"""The base class of the screens, and the session's events as Textual messages."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""The base class of the console's app, which gives the screens the session, navigation, dialogs and the clipboard.
-
-The session holds the console's state and runs commands on the lab, the containers on which the cluster runs. A
-recording can replace the lab, so that the lessons can be replayed without a container engine.
-"""
+"""The base class of the console's app, which gives the screens the session, navigation, dialogs and the clipboard."""
 
 from __future__ import annotations
 
@@ -295,7 +291,7 @@ class BaseApp(RootApp):
 
     @property
     def offers_play(self) -> bool:
-        """Whether the user can open "What if?", the failure sandbox.
+        """Whether the user can open "What if?".
 
         It needs a terminal and a second lab on the user's machine.
         """

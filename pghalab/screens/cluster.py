@@ -1,7 +1,4 @@
-"""The full-screen view of the live cluster.
-
-Live panes show the current state of the cluster, such as its map and the members of Patroni and etcd.
-"""
+"""The full-screen view of the live cluster."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""The base class of the apps other than the console, such as the presenter's notes and the dashboard of a class.
-
-The console is pghalab's main terminal app, in which the user takes the lessons.
-"""
+"""The base class of the apps other than the console, such as the presenter's notes and the dashboard of a class."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """The summary screen after the last lesson of the course or of a route.
 
-A route is a named selection of lessons. It can end with a night, an on-call incident exercise, or offer a further
-lesson.
+A route can end with a night, or offer a further lesson.
 """
 
 from __future__ import annotations

@@ -1,9 +1,4 @@
-"""The doctor screen, which lists problems of this machine and of the lab, with commands that fix them.
-
-The lab is the set of containers (nodes) on which the cluster runs.
-
-A finding is the result of one check of `pghalab doctor`, whether it passed or not.
-"""
+"""The doctor screen, which lists problems of this machine and of the lab, with commands that fix them."""
 
 from __future__ import annotations
 

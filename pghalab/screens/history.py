@@ -1,7 +1,6 @@
 """The history screen, which steps back through the recorded states of the cluster.
 
-The journal is the log of the commands that ran and of the cluster's states. A moment is a point in time in that journal
-to which the user can move.
+A moment is a point in time in the journal to which the user can move.
 """
 
 from __future__ import annotations

@@ -1,8 +1,6 @@
 """The home screen: the health of the lab, where to start or continue, and the lessons.
 
-The lab is the set of containers (nodes) on which the cluster runs. A route is a named selection of lessons. A night is
-an on-call incident exercise (`pghalab night`). The "first failure" is the introductory lesson in which the user kills a
-leader.
+The "first failure" is the introductory lesson in which the user kills a leader.
 """
 
 from __future__ import annotations

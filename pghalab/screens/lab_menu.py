@@ -1,7 +1,4 @@
-"""The lab menu: commands that create, change and remove the lab, with their output.
-
-The lab is the set of containers (nodes) on which the cluster runs.
-"""
+"""The lab menu: commands that create, change and remove the lab, with their output."""
 
 from __future__ import annotations
 

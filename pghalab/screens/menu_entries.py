@@ -1,6 +1,6 @@
 """The entries of the lab menu, which are in the command palette too.
 
-They create, change and remove the lab, the set of containers (nodes) on which the cluster runs.
+They create, change and remove the lab.
 """
 
 from __future__ import annotations

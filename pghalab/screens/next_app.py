@@ -14,7 +14,7 @@ class OpenCourse:
 
 @dataclass(frozen=True, slots=True)
 class OpenNight:
-    """Run a night (an on-call incident exercise), and then return to the console."""
+    """Run a night, and then return to the console."""
 
     name: str
 

@@ -1,8 +1,5 @@
 """The base class of the screens with live panes.
 
-Live panes show the current state of the cluster, such as its map and the members of Patroni and etcd. The story is the
-narrated log of Patroni's decisions during a failure.
-
 The layout is the user's saved choice of the panes that are hidden and shown.
 """
 

@@ -1,7 +1,7 @@
 """The dialog that offers to reset the lab, so that the user can do a lesson that pghalab has already done for them.
 
 To prepare a later lesson, pghalab runs the lessons that build the cluster. To do one of those manually, the user needs
-the lab (the cluster's containers and data) as it was before: from a snapshot, or newly created.
+the lab as it was before: from a snapshot, or newly created.
 """
 
 from __future__ import annotations

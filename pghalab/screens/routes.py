@@ -1,4 +1,4 @@
-"""Let the user choose a route: a named selection of lessons.
+"""Let the user choose a route.
 
 The console's Continue command, which opens the next lesson, then picks it from that route.
 """

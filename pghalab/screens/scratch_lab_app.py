@@ -1,7 +1,6 @@
 """The base class of an app that runs on a scratch lab, and exits only when that lab's nodes have stopped.
 
-A scratch lab is a disposable set of containers (nodes), separate from those of the user's course. The on-call exercises
-and the failure sandbox each use one.
+The nights and “What if?” each have such an app.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""The dialogs that save, restore and remove snapshots, and that restart a lesson.
-
-A snapshot holds the data of the lab's containers and the user's progress in the course.
-"""
+"""The dialogs that save, restore and remove snapshots, and that restart a lesson."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""Encode keys, mouse events, pastes and focus changes for a program, according to the terminal modes that it set.
-
-The engine is libghostty-vt, the C library that emulates the terminal.
-"""
+"""Encode keys, mouse events, pastes and focus changes for a program, according to the terminal modes that it set."""
 
 from __future__ import annotations
 

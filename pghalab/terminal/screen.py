@@ -1,7 +1,6 @@
 """The screen of an in-memory terminal, with its scrollback.
 
-The engine is libghostty-vt, the C library that emulates the terminal. A run is a sequence of neighbouring cells with
-the same style.
+A run is a sequence of neighbouring cells with the same style.
 """
 
 from __future__ import annotations

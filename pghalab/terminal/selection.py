@@ -1,7 +1,4 @@
-"""Select and search text on a terminal screen.
-
-The engine is libghostty-vt, the C library that emulates the terminal.
-"""
+"""Select and search text on a terminal screen."""
 
 from __future__ import annotations
 

@@ -1,8 +1,6 @@
 """The banners of a screen: the lab's most severe problem, key hints, and the notice that a recording is playing.
 
-The lab is the set of containers (nodes) on which the cluster runs. A recording is a saved run of the course that is
-replayed without a lab. In this module, a `node` parameter is a Textual DOM node, through which the user's key bindings
-are found.
+In this module, a `node` parameter is a Textual DOM node, through which the user's key bindings are found.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""The widget that draws the map of the cluster: a text diagram with a box for each node.
-
-The strip is the map's compact form, with a few lines and no boxes.
-"""
+"""The widget that draws the map of the cluster: a text diagram with a box for each node."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Format the evidence and the fix of a diagnosis, a common mistake that pghalab has found in the cluster."""
+"""Format the evidence and the fix of a diagnosis."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """Textual bindings for `pghalab.actions`, placeholders for keys in texts, and the key bar at the bottom of a screen.
 
-An action is an operation that a key triggers. A key context, such as `lesson` or `shell`, is the group of actions of
-one screen or widget. An action's id is `context.name`.
+An action's id is `context.name`.
 """
 
 from __future__ import annotations
@@ -57,8 +56,7 @@ def key(node: DOMNode, name: str) -> str:
 def format_keys(node: DOMNode, text: str) -> str:
     """Replace each placeholder such as `{lesson.hint}` with the current key of that action.
 
-    Also add `--lab NAME` to the pghalab commands in the text, unless the lab (the set of containers) is the default
-    one.
+    Also add `--lab NAME` to the pghalab commands in the text, unless the lab is the default one.
     """
     return add_lab_option(_NAMED.sub(lambda match: key(node, match.group(1)), text))
 

@@ -1,8 +1,6 @@
 """The live panes, which show the cluster's current state: the map, Patroni, etcd, nodes, writes and events.
 
-The last three are optional panes, which appear only if the user or the step asks for them. Each pane shows a reading:
-the latest value from one monitored source, with its age and error. A writer is the sample workload, which inserts
-numbered rows. The story is the narrated log of Patroni's decisions during a failure.
+The last three are optional panes, which appear only if the user or the step asks for them. Each pane shows a reading.
 """
 
 from __future__ import annotations

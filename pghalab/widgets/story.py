@@ -1,4 +1,4 @@
-"""The widget that shows the story: the narrated log of Patroni's decisions during a failure."""
+"""The widget that shows the story."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """The WebSocket connection of a browser that shows a participant's console.
 
 Besides the participant's own browser, the instructor's browsers can show the console. These watchers are read-only,
-unless the participant allows one to type. A handout is an HTML page of the participant's work.
+unless the participant allows one to type.
 """
 
 from __future__ import annotations

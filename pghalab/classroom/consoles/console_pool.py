@@ -1,8 +1,4 @@
-"""The consoles of all participants.
-
-In a class, each participant has a lab (a set of containers). Their console is a process that runs pghalab's terminal
-interface for that lab, and they use it through a web page.
-"""
+"""The consoles of all participants."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """Create and restore the labs of a class. Each is a clone of one snapshot, so that all are ready soon.
 
-A class is a training in which each participant has a lab: a set of containers (nodes) with a cluster. Every function
-can be retried after an interruption, and resumes where it stopped.
+Every function can be retried after an interruption, and resumes where it stopped.
 """
 
 from __future__ import annotations

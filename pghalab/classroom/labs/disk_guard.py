@@ -1,4 +1,4 @@
-"""Pause the labs (each participant's set of containers) that fill the disk of the container engine, such as Docker.
+"""Pause the labs that fill the disk of the container engine.
 
 Docker limits the disk space of containers only on XFS with project quotas, and the size of volumes hardly anywhere. So
 the free space is checked, which costs nothing, and the labs are measured only when it runs out. Between two checks,

@@ -1,7 +1,6 @@
 """The labs of a class on this machine's container engine.
 
-To move a lab means to restore it to the start of a lesson, after saving its state as a snapshot. Each class on the
-engine has a letter, its group, which is part of its labs' names, as in `class-a1`.
+Each class on the engine has a letter, its group, which is part of its labs' names, as in `class-a1`.
 """
 
 from __future__ import annotations

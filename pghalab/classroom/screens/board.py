@@ -1,9 +1,7 @@
 """The instructor's board in the terminal: a dashboard of the participants, with commands for their labs.
 
-In a class, each participant has their own lab (a cluster in containers). The class's server process runs these labs and
-sends the board its data. The folder of the class is the directory with that server's state and socket.
-
-To move a lab means to restore it to the start of a lesson, after saving its state as a snapshot.
+The class's server process runs the labs and sends the board its data. The folder of the class is the directory with
+that server's state and socket.
 """
 
 from __future__ import annotations

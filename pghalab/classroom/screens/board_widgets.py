@@ -1,4 +1,4 @@
-"""Render the text of the board, the instructor's dashboard of a class, for any terminal width."""
+"""Render the text of the board for any terminal width."""
 
 from __future__ import annotations
 

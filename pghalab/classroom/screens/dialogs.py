@@ -1,4 +1,4 @@
-"""The dialogs of the board, the instructor's dashboard of a class."""
+"""The dialogs of the instructor's board."""
 
 from __future__ import annotations
 

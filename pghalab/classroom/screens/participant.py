@@ -1,7 +1,7 @@
 """The console of a participant in a class.
 
-A class is a training session in which all consoles run on the instructor's server. A participant can access their own
-lab (a cluster in containers), and nothing else of that server: no file, program or setting, and no other lab.
+All consoles run on the instructor's server. A participant can access their own lab, and nothing else of that server: no
+file, program or setting, and no other lab.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Follow the participants' consoles from the server of the class.
-
-A console is the terminal app in which a participant works on their own lab.
-"""
+"""Follow the participants' consoles from the server of the class."""
 
 from __future__ import annotations
 

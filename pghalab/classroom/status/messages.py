@@ -1,11 +1,10 @@
 """What a participant's console reports to the server of the class, and the notices that it receives.
 
-A class is a training in which each participant has a console and a lab (a cluster in containers). Its server connects
-to the console's control socket under the client name `class`, and sends `{"last": …}`, the last status that it knows,
-or null. It then receives `{"status": …}` after each change. It may send `{"notice": TEXT}`, `{"help": true}` or
-`{"helped": true}` to set or clear the participant's request for help, `{"question": STEP}` while the instructor
-presents the quiz question with this step id, and `{"diagnose": true}`, which makes the console look for mistakes in the
-lab and reply with `{"problems": …}`.
+The server connects to the console's control socket under the client name `class`, and sends `{"last": …}`, the last
+status that it knows, or null. It then receives `{"status": …}` after each change. It may send `{"notice": TEXT}`,
+`{"help": true}` or `{"helped": true}` to set or clear the participant's request for help, `{"question": STEP}` while
+the instructor presents the quiz question with this step id, and `{"diagnose": true}`, which makes the console look for
+mistakes in the lab and reply with `{"problems": …}`.
 """
 
 from __future__ import annotations

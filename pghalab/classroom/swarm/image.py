@@ -1,8 +1,7 @@
 """The image with which Docker's Swarm runs the servers of a class on other machines.
 
-A class is a training in which each participant works in a browser on a cluster of their own. The image is a layer over
-the nodes' image, so that copying it to a machine transfers both. It contains the code of the running pghalab and the
-class's course.
+The image is a layer over the nodes' image, so that copying it to a machine transfers both. It contains the code of the
+running pghalab and the class's course.
 """
 
 from __future__ import annotations

@@ -1,9 +1,4 @@
-"""The HTTP client with which the first machine of a class follows and controls the server on another machine.
-
-A place is a seat in the class: a lab that one participant can take. A handout is an HTML page of a participant's work.
-
-A class can spread its labs over several machines. The first machine coordinates the others.
-"""
+"""The HTTP client with which the first machine of a class follows and controls the server on another machine."""
 
 from __future__ import annotations
 

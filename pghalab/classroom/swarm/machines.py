@@ -1,7 +1,6 @@
 """`pghalab class start --swarm`: start, serve and end a class on the other machines of Docker's Swarm.
 
-A class is a training in which each participant gets a lab. The other machines run its web server as a Swarm service. A
-place is a seat in the class: a lab that one participant can take. A handout is an HTML page of a participant's work.
+The other machines run the class's web server as a Swarm service.
 """
 
 from __future__ import annotations

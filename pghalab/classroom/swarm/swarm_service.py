@@ -1,8 +1,4 @@
-"""A class on several machines, as its first machine sees it.
-
-The first machine is the one on which the instructor started the class; it shows the board, the instructor's dashboard.
-A place is a seat in the class: a lab that one participant can take.
-"""
+"""A class on several machines, as its first machine sees it."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""The data model of the audience's web page, which has one entry for each step.
-
-A goal is the author's sentence that labels some checks of a step. A prediction is a question whose answer a later step,
-its experiment, reveals. An estimate is a question for a number that a later step measures.
-"""
+"""The data model of the audience's web page, which has one entry for each step."""
 
 from __future__ import annotations
 

@@ -1,8 +1,5 @@
 """The console's side of the audience's page: sends its content to every `pghalab serve` and receives votes.
 
-The audience's page is a web page on which viewers follow the lesson in their browsers, and `pghalab serve` is its web
-server. The page has an entry for each step, with that step's content.
-
 `pghalab serve` connects to the console's Unix socket as `viewers`. It receives `{"page": …}` with the state of the
 cluster and the current step, `{"entry": …}` for each step that changed, and `{"handout": …}` with the lessons to offer.
 Secrets are removed before anything is sent. It may send `{"votes": …}`, `{"estimates": …}`, `{"viewers": NUMBER}`

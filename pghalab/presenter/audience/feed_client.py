@@ -1,8 +1,4 @@
-"""The connection of `pghalab serve` to the console.
-
-The console runs a presentation. `pghalab serve` is a separate process that shows it to the audience on a web page,
-where viewers can also answer the lesson's questions.
-"""
+"""The connection of `pghalab serve` to the console."""
 
 from __future__ import annotations
 

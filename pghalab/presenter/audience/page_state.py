@@ -1,7 +1,6 @@
 """The content of the audience's page, and the viewers' answers.
 
-The audience's page is a web page on which viewers follow a presentation and answer its questions. It has a status line,
-and an entry for each step that was shown. The presenter's console supplies both.
+The page has a status line, and an entry for each step that was shown. The presenter's console supplies both.
 
 The content is stored as server-sent events, each with a version number, so a viewer receives only what has changed.
 """

@@ -1,7 +1,4 @@
-"""Run `pghalab serve` as a child process of the console.
-
-That command serves the web page on which the audience follows a presentation in their browsers.
-"""
+"""Run `pghalab serve` as a child process of the console."""
 
 from __future__ import annotations
 

@@ -2,8 +2,6 @@
 
 It refuses all other requests, rate-limits wrong codes, caps the connections, and adds security headers, such as a
 strict Content Security Policy, to every response.
-
-A viewer is a browser that has opened one of its pages.
 """
 
 from __future__ import annotations

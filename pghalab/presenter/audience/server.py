@@ -1,7 +1,4 @@
-"""The web server of the audience's page: static files, changes as server-sent events, and the viewers' answers.
-
-The audience's page is a web page on which viewers follow a presentation and answer its questions.
-"""
+"""The web server of the audience's page: static files, changes as server-sent events, and the viewers' answers."""
 
 from __future__ import annotations
 

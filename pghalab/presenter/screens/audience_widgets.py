@@ -1,7 +1,6 @@
 """The widgets that the audience of a presentation sees.
 
-An output that does not fit is folded: lines that the step's text does not mention are collapsed. The map is the drawing
-of the cluster below these widgets.
+An output that does not fit is folded: lines that the step's text does not mention are collapsed.
 """
 
 from __future__ import annotations

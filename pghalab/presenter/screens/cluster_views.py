@@ -1,8 +1,7 @@
 """Lay out the views of the cluster around a presented step: the map, the story and the tables.
 
-A presented step is the section of a lesson that the projector shows. The map is a drawing of the nodes as boxes, or a
-compact strip if the terminal has too few rows. The story is the narrated log of Patroni's decisions during a failure.
-Each table, such as Patroni's member list, is a pane with live data.
+The map becomes a strip if the terminal has too few rows. Each table, such as Patroni's member list, is a pane with live
+data.
 """
 
 from __future__ import annotations

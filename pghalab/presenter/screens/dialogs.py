@@ -1,7 +1,4 @@
-"""The dialogs of a presentation.
-
-The presenter's notes are a view in a second terminal, from which the presentation can also be controlled.
-"""
+"""The dialogs of a presentation."""
 
 from __future__ import annotations
 

@@ -1,10 +1,7 @@
 """How the step, the map and the tables share the rows of the projector.
 
-The map is a drawing of the cluster. It shows the nodes as boxes in one of several sizes, or as a compact strip if rows
-are short. The story, the narrated log of Patroni's decisions during a failure, can take rows too.
-
-The tables show the status of the cluster, such as Patroni's members. A row is a line of the terminal. A step's phase is
-what the audience sees of it, such as the typed command or its result.
+The map shows the nodes as boxes in one of several sizes, or as a compact strip if rows are short. The story can take
+rows too.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The screen that the audience sees while a presentation is connecting to its lab (the cluster's containers)."""
+"""The screen that the audience sees while a presentation is connecting to its lab."""
 
 from __future__ import annotations
 

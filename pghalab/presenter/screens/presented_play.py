@@ -1,4 +1,4 @@
-"""The app of `pghalab play`, the sandbox for injecting failures, when a presentation has started it.
+"""The app of `pghalab play` when a presentation has started it.
 
 A presentation shows lessons on a projector, so private data, such as the database password and this machine's names,
 must not appear. The presentation runs in another process, to which this app is connected by a socket.

@@ -1,8 +1,4 @@
-"""The alerts of the lesson screen: status and warning messages, which all appear in one area above the key bar.
-
-The lab is the set of containers (nodes) on which the cluster runs. A page is a step that the learner sees. A setup step
-is a script that pghalab runs between two pages.
-"""
+"""The alerts of the lesson screen: status and warning messages, which all appear in one area above the key bar."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""Handle the continue key (Ctrl+O by default), with which a learner advances without leaving the shell.
-
-A page is a step that the learner sees.
-"""
+"""Handle the continue key (Ctrl+O by default), with which a learner advances without leaving the shell."""
 
 from __future__ import annotations
 

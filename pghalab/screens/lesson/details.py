@@ -1,8 +1,4 @@
-"""Show the details of a step: its output, its checks, its “Why?” section and the presenter's notes.
-
-A goal is the author's sentence that labels some checks of a step. The tutorial is the published training that the
-course follows.
-"""
+"""Show the details of a step: its output, its checks, its “Why?” section and the presenter's notes."""
 
 from __future__ import annotations
 

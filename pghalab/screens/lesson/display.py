@@ -1,12 +1,7 @@
 """Update the panes, the alerts and the key bar of the lesson screen from the session's state.
 
-A page is the full view of a step. The compact step view shows a step's text, command and goals in a few rows, and
-replaces the full page while the learner types in a shell. A goal is the author's sentence that labels some checks of a
-step.
-
-Live panes show the current state of the cluster, such as its map and the members of Patroni and etcd. A step can ask to
-"watch" some of them, and they are copied below its page when the cluster's column is hidden. The story is the narrated
-log of Patroni's decisions during a failure.
+A step can ask to "watch" some of the live panes, and they are copied below its page when the cluster's column is
+hidden.
 """
 
 from __future__ import annotations

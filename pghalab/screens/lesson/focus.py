@@ -1,8 +1,4 @@
-"""Track which area of the lesson screen has the keyboard focus: the lesson, the shell, the live cluster or the outline.
-
-A page is the full view of a step. The compact step view shows a step's text, command and goals in a few rows, and
-replaces the full page while the learner types in a shell.
-"""
+"""Track the focused area of the lesson screen: the lesson, the shell, the live cluster or the outline."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""Show hints and diagnoses for a step.
-
-A diagnosis inspects the lab (the cluster's containers) for the mistakes that learners commonly make in that step.
-"""
+"""Show hints and diagnoses for a step."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
 """Decide what Enter does in a lesson, and which key hints the key bar shows.
 
-A page is a step that the learner sees. A setup step is a script that pghalab runs between two pages. In a hint, a
-placeholder such as `{lesson.next}` stands for the key that is bound to the action with that id, which the user can
-remap.
+In a hint, a placeholder such as `{lesson.next}` stands for the key that is bound to the action with that id, which the
+user can remap.
 """
 
 from __future__ import annotations

@@ -1,9 +1,4 @@
-"""Decide which panes the lesson screen shows, and how many rows each part gets.
-
-A page is the full view of a step. The compact step view shows a step's text, command and goals in a few rows, and
-replaces the full page while the learner types in a shell. A goal is the author's sentence that labels some checks of a
-step. The story is the narrated log of Patroni's decisions during a failure.
-"""
+"""Decide which panes the lesson screen shows, and how many rows each part gets."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """Move between the pages and lessons of a course.
 
-A page is a step that the learner sees. A setup step is a script that pghalab runs between two pages. A route is a named
-selection of lessons. The user's position is the step at which they continue the course.
+The user's position is the step at which they continue the course.
 """
 
 from __future__ import annotations

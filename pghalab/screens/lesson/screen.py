@@ -1,10 +1,5 @@
 """The lesson screen: one step of a lesson, the shells, and panes with the live state of the cluster.
 
-A page is a step that the learner sees. A setup step is a script that pghalab runs between two pages. The compact step
-view shows a step's text, command and goals in a few rows, and replaces the full page while the learner types in a
-shell. A goal is the author's sentence that labels some checks of a step. The lab is the set of containers on which the
-cluster runs.
-
 The screen has four areas that can get the focus: the lesson, the shells, the live panes and the course's outline.
 """
 
@@ -309,7 +304,7 @@ class LessonScreen(PaneScreen):
         self._show_command()
 
     def has_story(self, cluster: ClusterState) -> bool:
-        """Return whether to show the story, the narrated log of Patroni's decisions: only during a failure."""
+        """Return whether to show the story: only during a failure."""
         return is_failure_under_way(self.console.session.state, cluster)
 
     def on_resize(self, event: Resize) -> None:

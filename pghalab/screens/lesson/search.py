@@ -1,6 +1,6 @@
 """Show the results of the course's search in Textual's command palette.
 
-The results are lessons, steps and answers. An answer is the course's how-to page for one question.
+The results are lessons, steps and answers.
 """
 
 from __future__ import annotations

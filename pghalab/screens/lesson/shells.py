@@ -1,8 +1,4 @@
-"""The SSH shells on the lab's nodes: embedded beside a lesson, or run in the user's whole terminal.
-
-The lab is the set of containers (nodes) on which the cluster runs. A setup step is a script that pghalab runs before a
-step that the learner sees.
-"""
+"""The SSH shells on the lab's nodes: embedded beside a lesson, or run in the user's whole terminal."""
 
 from __future__ import annotations
 

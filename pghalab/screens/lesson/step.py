@@ -1,9 +1,4 @@
-"""Run, edit, copy and insert the command of the open step.
-
-A step is one section of a lesson, and the open step is the one on the screen. Its checks are assertions about the live
-cluster that decide whether it is done. The lab is the set of containers on which the cluster runs. A page is a step
-that the learner sees. A setup step is a script that pghalab runs between two pages.
-"""
+"""Run, edit, copy and insert the command of the open step, which is the one on the screen."""
 
 from __future__ import annotations
 

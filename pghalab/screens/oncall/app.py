@@ -1,9 +1,9 @@
-"""The app of a night (on-call incident exercise), which shows the screen for each phase of an attempt.
+"""The app of a night, which shows the screen for each phase of an attempt.
 
-It exits only when the exercise's containers (nodes) have stopped.
+It exits only when the night's nodes have stopped.
 
-An attempt is one try at the exercise. Its phases are the setup of the cluster (`preparing`), the incident (`awake`),
-the evaluation (`ending`, `counting`) and the result (`over`).
+The phases are the setup of the cluster (`preparing`), the incident (`awake`), the evaluation (`ending`, `counting`) and
+the result (`over`).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The base class of the screens of a night (on-call incident exercise)."""
+"""The base class of the screens of a night."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The screens after a night (on-call incident exercise): the debrief, and a sample solution."""
+"""The screens after a night: the debrief, and a sample solution."""
 
 from __future__ import annotations
 

@@ -1,10 +1,9 @@
-"""The last phase of a night (on-call incident exercise), which the player only watches.
+"""The last phase of a night, which the player only watches.
 
 After the player's time, a script plays the rest of the night to test whether the cluster is safe. A chart shows the
-orders, the rows that the sample workload inserts.
+shop's orders.
 
-If the workload does not recover, the player is paged again and gets more time. The debrief is the final review of the
-night, with its result and timeline.
+If the workload does not recover, the player is paged again and gets more time.
 """
 
 from __future__ import annotations

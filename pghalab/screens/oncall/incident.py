@@ -1,8 +1,6 @@
-"""The incident screen of a night (on-call exercise): the alert, the shell, a chart of orders and the time left.
+"""The incident screen of a night: the alert, the shell, a chart of orders and the time left.
 
-Orders are the rows that the sample workload inserts. Pages are the documents beside the shell, such as the alert, the
-runbook and the hints. The player "goes to bed" to declare the incident resolved. If the workload is down after that, a
-"second call" alerts them again.
+If the shop is down after the player has gone to bed, a "second call" alerts them again.
 """
 
 from __future__ import annotations

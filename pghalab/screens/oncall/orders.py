@@ -1,7 +1,4 @@
-"""A chart of the orders during a night (on-call incident exercise), with a bar for each second.
-
-The shop is the sample workload, which inserts numbered rows (orders).
-"""
+"""A chart of the orders during a night, with a bar for each second."""
 
 from __future__ import annotations
 

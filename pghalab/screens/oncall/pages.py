@@ -1,4 +1,4 @@
-"""The documents (pages) beside the shell in a night, an on-call incident exercise.
+"""The documents (pages) beside the shell in a night.
 
 They are the alert that has woken the player, the exercise's text files (a note and the runbook), the hints from a
 simulated colleague, and the solution.

@@ -1,4 +1,4 @@
-"""The screen on which the player waits while the cluster for a night (on-call incident exercise) is set up."""
+"""The screen on which the player waits while the cluster for a night is set up."""
 
 from __future__ import annotations
 

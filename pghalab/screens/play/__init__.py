@@ -1,4 +1,4 @@
-"""The screens of “What if?” (`pghalab play`), the sandbox in which the user injects failures into a cluster.
+"""The screens of “What if?” (`pghalab play`).
 
 Start with `app.py`, which starts the cluster and then refreshes the main screen, `playground.py`, several times a
 second. That screen queues each failure, repair and change of a setting as a job, which `pghalab.play` carries out. The

@@ -1,4 +1,4 @@
-"""The app of “What if?” (`pghalab play`), the sandbox in which the user injects failures into a cluster."""
+"""The app of “What if?” (`pghalab play`)."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""The dialogs of “What if?”, the failure sandbox: a node's menu of moves, the field for a guess, and the help.
-
-A move is an action on one node, such as cutting its power or bringing it back.
-"""
+"""The dialogs of “What if?”: a node's menu of moves, the field for a guess, and the help."""
 
 from __future__ import annotations
 

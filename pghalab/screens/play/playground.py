@@ -1,8 +1,7 @@
-"""The main screen of “What if?”, the sandbox in which the user injects failures into a cluster.
+"""The main screen of “What if?”.
 
-It shows a map of the cluster, Patroni's settings, the story and the measured result. The story is the narrated log of
-Patroni's decisions during a failure. A move is an action on one node (a "machine" on the map), such as a power cut. A
-question is an experiment that the screen suggests: a "what if" with the moves that answer it.
+It shows a map of the cluster, Patroni's settings, the story and the measured result. The map calls a node a "machine".
+A question is an experiment that the screen suggests: a "what if" with the moves that answer it.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Draw the result of a failure experiment in “What if?”, the failure sandbox.
+"""Draw the result of a failure experiment in “What if?”.
 
 It has a summary, a bar that divides the outage into phases, and a comparison with an earlier result.
 """

@@ -1,4 +1,4 @@
-"""An SSH shell on one node, beside the map of the cluster in “What if?”, the failure sandbox."""
+"""An SSH shell on one node, beside the map of the cluster in “What if?”."""
 
 from __future__ import annotations
 

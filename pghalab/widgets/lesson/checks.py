@@ -1,7 +1,6 @@
 """The goals of a step, and the results of its checks.
 
-A check tests the live cluster, and its finding is the value that it observed. A goal is the author's sentence that
-labels some checks of a step. The author can also replace the finding of a failed check with a custom message.
+The author can replace the finding of a failed check with a custom message.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """A short summary of a changing cluster, shown inside the lesson pane.
 
-It has two parts. The changes are the status lines of the cluster map (the console's diagram of the nodes): the sample
-workload's writes, an expiring or missing leader key, and current problems. The story is the narrated log of Patroni's
-decisions during a failure.
+It has two parts, the changes and the story. The changes are the status lines of the cluster map: the shop's writes, an
+expiring or missing leader key, and current problems.
 """
 
 from __future__ import annotations

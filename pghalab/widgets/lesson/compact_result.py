@@ -1,7 +1,4 @@
-"""Fit a step's goals, the reason for a failure, the advice and the last hint into the few rows above a shell.
-
-A goal is the author's sentence that labels some checks of a step.
-"""
+"""Fit a step's goals, the reason for a failure, the advice and the last hint into the few rows above a shell."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """The compact step view, which replaces a step's full page above the shell while the user is typing.
 
-A goal is the author's sentence that labels some checks of a step. The result is the part below the command: the goals
-with their state, the problems that were found, and the last hint.
+The result is the part below the command: the goals with their state, the problems that were found, and the last hint.
 """
 
 from __future__ import annotations

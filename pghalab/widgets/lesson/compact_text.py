@@ -3,8 +3,7 @@
 Paragraphs and diagrams can be left out, but never the command, or a paragraph with a value that the learner needs to
 type it.
 
-A step is one section of a lesson. In an exercise, the learner has to work out the command, so none is shown. A block is
-a top-level Markdown element, such as a paragraph or a table.
+An exercise shows no command. A block is a top-level Markdown element, such as a paragraph or a table.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""A question that asks for a number, and the measured value beside the user's estimate.
-
-The user guesses a number, such as the seconds that a failover will take. That guess is the estimate. A later step of
-the lesson measures the real value on the cluster.
-"""
+"""A question that asks for a number, and the measured value beside the user's estimate."""
 
 from __future__ import annotations
 

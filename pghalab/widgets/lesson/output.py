@@ -1,7 +1,6 @@
 """The output of a command, and its comparison with the expected output.
 
-The command belongs to a step, which is one section of a lesson. A long output can be folded: lines that the step's text
-and checks (its assertions about the result) do not refer to are replaced by a count.
+A long output can be folded: lines that the step's text and checks do not refer to are replaced by a count.
 """
 
 from __future__ import annotations

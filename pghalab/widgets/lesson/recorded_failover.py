@@ -1,9 +1,9 @@
 """An animation of a failover, played at the beginning of lesson 1.
 
-Its data comes from the course's recording, a saved run of the lessons on a real cluster.
+Its data comes from the course's recording.
 
-It shows the roles of three servers, and a strip with the orders: the rows that the sample workload inserts. The outage
-is cut to a fixed length, because a later lesson asks the learner to predict it.
+It shows the roles of three servers, and a strip with the shop's orders. The outage is cut to a fixed length, because a
+later lesson asks the learner to predict it.
 """
 
 from __future__ import annotations

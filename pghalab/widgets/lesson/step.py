@@ -1,12 +1,6 @@
 """The full page of one step of a lesson: its text, command, output, checks, hints and explanation.
 
-A goal is the author's sentence that labels some checks of a step. A diagnosis is a common mistake that pghalab has
-found in the lab, the containers on which the cluster runs. “Why?” is a collapsible section with answers to common
-questions.
-
-An exercise is a step whose command, the solution, is hidden at first. A prediction is a multiple-choice question whose
-answer a later step reveals. An estimate is the user's guess of a number that a later step measures. The conclusion is
-the summary at the end of a lesson.
+“Why?” is a collapsible section with answers to common questions.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The card of a step that runs something: a block with its command, buttons, status and output.
 
 A long output is folded: only some of its lines are shown. In an exercise, the user has to find the commands, so the
-step's own command is the solution. A check is a test of the live cluster that decides whether the step is done.
+step's own command is the solution.
 """
 
 from __future__ import annotations

@@ -24,7 +24,7 @@ class TopLine(StableStatic):
     def show(self, title: str, place: str, step: str, *, lab: str, cluster: ClusterState | None) -> None:
         """Show the lesson's title, its position among the lessons (`place`) if that fits, and the step's number.
 
-        The right end has a summary of `cluster`, or else the name of the lab (the set of containers).
+        The right end has a summary of `cluster`, or else the name of the lab.
         """
         width = self.app.size.width - self.styles.padding.width
         if cluster is not None and cluster.nodes.value is not None:

@@ -1,8 +1,7 @@
 """Copies of the live panes that a lesson's step asks the learner to watch.
 
-Live panes show the current state of the cluster, such as its map and the members of Patroni and etcd. They normally
-have their own column beside the lesson. If that column is hidden, the copies appear below the step. The strip is the
-map's compact form, without a box for each node.
+The live panes normally have their own column beside the lesson. If that column is hidden, the copies appear below the
+step.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The pane with the SSH shells on the cluster's nodes, each in a tab.
 
-The session is the console's state behind the screens. It owns the shells, and this pane only displays them.
+The session owns the shells, and this pane only displays them.
 """
 
 from __future__ import annotations

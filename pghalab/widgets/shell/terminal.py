@@ -1,7 +1,7 @@
 """A terminal widget, which draws a program's output and sends it the user's input.
 
 It does not know where the output comes from: pass it to `feed`, and give the widget a function that sends the input.
-`Resized` reports the size. The engine is libghostty-vt, the C library that emulates the terminal.
+`Resized` reports the size.
 """
 
 from __future__ import annotations

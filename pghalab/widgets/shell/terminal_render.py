@@ -1,7 +1,4 @@
-"""Render a terminal's rows as Textual strips.
-
-The engine is libghostty-vt, the C library that emulates the terminal.
-"""
+"""Render a terminal's rows as Textual strips."""
 
 from __future__ import annotations
 
