@@ -11,6 +11,7 @@ from functools import partial
 from pghalab.lab.container_events import Change, ContainerWatcher
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.deploy.access_control import AccessControl
+from pghalab.lab.deploy.published_port import require_published
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import FoundContainer
 from pghalab.lab.lab_lock import fetch_controller
@@ -31,7 +32,7 @@ MAX_SLOW_SILENCE_SECONDS = 60.0
 """Seconds for which the connection to an unresponsive node stays open while the machine is overloaded."""
 MAX_SAMPLED_NODES = 2
 """Nodes that measure the CPU load in parallel. One may be frozen, but more than two would slow each other down."""
-_NEEDS_USER: frozenset[ErrorKind] = frozenset({"not-running", "paused", "no-network", "refused"})
+_NEEDS_USER: frozenset[ErrorKind] = frozenset({"not-running", "paused", "no-network", "no-port", "refused"})
 """Errors that only the user can fix, so that waiting for the node is pointless."""
 
 
@@ -253,6 +254,7 @@ class NodePool:
         if container.state != "running":
             return None
         lifecycle.require_connected(self._settings(), name, container)
+        require_published(name, container)
         await self._access.pin_host_key(engine, name, container)
         return container.ssh_port
 

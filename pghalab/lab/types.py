@@ -73,7 +73,7 @@ ErrorKind = Literal[
 - `connecting`: the connection is being opened; `unreachable`: the node does not answer; `refused`: the node refuses
   the login or has another host key; `busy`: all sessions are in use.
 - `ulimit-refused`: a container cannot start, because one of its ulimits exceeds the engine's own.
-- `no-port`: the node's sshd is listening, but its published port does not lead to it.
+- `no-port`: the engine has not published a running node's SSH port, or that port does not lead to its sshd.
 - `no-answer`: a service on a node accepted the connection, but did not answer.
 - `reported`: the task has reported the cause already, so a caller that shows its output need not show the error.
 """

@@ -11,6 +11,7 @@ import tarfile
 from dataclasses import replace
 from pathlib import Path
 
+import docker
 import pytest
 
 from pghalab.lab import doctor
@@ -386,8 +387,41 @@ async def test_node_that_exits_at_once_is_removed_and_its_log_shown(lab, engine,
     monkeypatch.setattr(lab._access, "ensure_key", no_key)
     with pytest.raises(LabError, match="PGHALAB_AUTHORIZED_KEY") as caught:
         await lab.up()
-    assert "pghalab build" in caught.value.fix
+    assert caught.value.fix == "Check this machine: pghalab doctor. Then try again: pghalab up"
     assert await objects(engine, lab.name) == set()
+
+
+async def test_node_without_a_published_port_is_restarted(lab, monkeypatch):
+    """The engine lists no port until the restart, as Docker Desktop sometimes does."""
+    restarted = []
+    list_containers = docker.APIClient.containers
+    restart = docker.APIClient.restart
+
+    def list_without_ports(api, **options):
+        return [raw if raw["Id"] in restarted else raw | {"Ports": []} for raw in list_containers(api, **options)]
+
+    def note_restart(api, container, **options):
+        restart(api, container, **options)
+        restarted.append(container)
+
+    monkeypatch.setattr(docker.APIClient, "containers", list_without_ports)
+    monkeypatch.setattr(docker.APIClient, "restart", note_restart)
+    await lab.up()
+    assert len(restarted) == 1
+    assert links(lab) == {"up"}
+
+
+async def test_port_that_is_never_published_is_named(lab, engine, monkeypatch):
+    create_host_config = docker.APIClient.create_host_config
+
+    def without_ports(api, **options):
+        return create_host_config(api, **options | {"port_bindings": None})
+
+    monkeypatch.setattr(docker.APIClient, "create_host_config", without_ports)
+    with pytest.raises(LabError, match=f"has not published the SSH port of {lab.settings.node_names[0]}") as caught:
+        await lab.up()
+    assert "build" not in caught.value.fix
+    assert not await ids(engine, lab.settings)
 
 
 async def test_nodes_remain_connected_while_the_engine_is_away(gate, make_settings, engine):

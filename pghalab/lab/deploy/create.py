@@ -1,4 +1,4 @@
-"""Create a lab's network, volumes and containers (nodes) on Docker or Podman, and roll back if that fails."""
+"""Create a lab's network, volumes and containers, and roll back if that fails."""
 
 from __future__ import annotations
 
@@ -83,7 +83,7 @@ async def create(
         ]
         await lifecycle.run_all([*creations, *starts])
         progress.next("logging in on every node")
-        return await _wait_ready(engine, settings, created, can_log_in)
+        return await _wait_ready(engine, settings, created, report, can_log_in)
     except BaseException as error:
         try:
             await finish_uncancelled(_undo(engine, created, report))
@@ -97,15 +97,18 @@ async def create(
 
 
 async def _wait_ready(
-    engine: Engine, settings: LabSettings, created: _Created, can_log_in: lifecycle.LoginCheck
+    engine: Engine, settings: LabSettings, created: _Created, report: Report, can_log_in: lifecycle.LoginCheck
 ) -> dict[str, FoundContainer]:
     try:
-        return await lifecycle.wait_ready(engine, settings, settings.node_names, can_log_in)
+        return await lifecycle.wait_ready(engine, settings, settings.node_names, report, can_log_in)
     except LabError as error:
-        if not created.containers or error.kind == "no-port":
+        if not created.containers or error.kind not in ("timeout", "not-running"):
             raise
-        # The original advice is to read the logs of containers that are about to be removed.
-        fix = "Rebuild the image: pghalab build, then pghalab up. `pghalab doctor` checks this machine."
+        # These errors advise reading the logs of containers that are about to be removed.
+        if await find_mismatch(engine, settings.image):
+            fix = "The image is of another release or architecture. Rebuild it: pghalab build, then pghalab up"
+        else:
+            fix = "Check this machine: pghalab doctor. Then try again: pghalab up"
         raise LabError(error.what, node=error.node, fix=fix, kind=error.kind) from error
 
 

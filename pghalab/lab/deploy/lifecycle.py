@@ -1,4 +1,4 @@
-"""Start, stop and remove a lab's containers (nodes), network and volumes, which are found by the lab's label.
+"""Start, stop and remove a lab's containers, network and volumes, which are found by the lab's label.
 
 A node's changed files outside its volumes would be lost with its container. They are therefore archived on a shared
 volume before the container is stopped or removed, and extracted into the container that replaces it.
@@ -14,7 +14,7 @@ from typing import Any
 
 from pghalab.lab.deploy import node_dns, node_files
 from pghalab.lab.deploy.planning import NodeSpec, by_number
-from pghalab.lab.deploy.published_port import require_reachable
+from pghalab.lab.deploy.published_port import lacks_port, require_reachable
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.engine_kind import is_podman
 from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer
@@ -35,6 +35,10 @@ READY_SECONDS = 60.0
 """Time to wait for SSH on one node."""
 READY_PER_NODE = 5.0
 """Additional seconds for each further node."""
+PORT_SECONDS = 4.0
+"""Time to wait for the engine to publish the SSH port of a running node."""
+MAX_PORT_RESTARTS = 3
+"""Docker Desktop sometimes starts a container without its random port, and a restart gives it another try."""
 POLL_SECONDS = 0.2
 MAX_POLL_SECONDS = 0.3
 """Longest delay between login attempts. It is short, because a slow attempt means that logins have begun to work."""
@@ -81,7 +85,7 @@ async def start(engine: Engine, settings: LabSettings, report: Report, can_log_i
 
     await run_all(start_container(name, container) for name, container in existing.items())
     progress.next("logging in on every node")
-    await wait_ready(engine, settings, tuple(existing), can_log_in)
+    await wait_ready(engine, settings, tuple(existing), report, can_log_in)
 
 
 async def stop(
@@ -130,7 +134,7 @@ async def restart(engine: Engine, settings: LabSettings, report: Report, can_log
 
     await run_sequentially(restart_container(name, container) for name, container in existing.items())
     progress.next("logging in on every node")
-    await wait_ready(engine, settings, tuple(existing), can_log_in)
+    await wait_ready(engine, settings, tuple(existing), report, can_log_in)
 
 
 async def remove(engine: Engine, settings: LabSettings, report: Report) -> None:
@@ -316,12 +320,13 @@ async def explain_start_error(engine: Engine, error: LabError, name: str, addres
 
 
 async def wait_ready(
-    engine: Engine, settings: LabSettings, names: tuple[str, ...], can_log_in: LoginCheck
+    engine: Engine, settings: LabSettings, names: tuple[str, ...], report: Report, can_log_in: LoginCheck
 ) -> dict[str, FoundContainer]:
     """Wait until SSH login works on each node, then restore the archived files of the node's previous container.
 
-    Raises LabError at the timeout, or at once if a node stopped.
+    A node without its SSH port is restarted. Raises LabError at the timeout, or at once if a node stopped.
     """
+    await _ensure_ports(engine, settings, names, report)
     deadline = Deadline(READY_SECONDS + READY_PER_NODE * (len(names) - 1), engine.speed)
     waiting = set(names)
     ready: dict[str, FoundContainer] = {}
@@ -353,6 +358,38 @@ async def wait_ready(
         ) from error
     await run_all(node_files.restore_files(engine, container) for container in ready.values())
     return ready
+
+
+async def _ensure_ports(engine: Engine, settings: LabSettings, names: tuple[str, ...], report: Report) -> None:
+    """Restart the nodes whose SSH port the engine has not published; raises LabError if that does not help."""
+    for attempt in range(1, MAX_PORT_RESTARTS + 1):
+        without_port = await _wait_for_ports(engine, settings, names)
+        if not without_port:
+            return
+        # One at a time, for the reason in `run_sequentially`.
+        for name, container in without_port.items():
+            report(f"{name} has no published SSH port; restarting it ({attempt} of {MAX_PORT_RESTARTS})\n")
+            await engine.call(f"Restarting {name}", engine.api.restart, container.id, timeout=STOP_SECONDS)
+    if without_port := await _wait_for_ports(engine, settings, names):
+        raise LabError(
+            f"The container engine has not published the SSH port of {join_names(without_port)} on 127.0.0.1, "
+            f"even after {MAX_PORT_RESTARTS} restarts.",
+            fix="Try again: pghalab up. If that fails too, restart or update the engine, such as Docker Desktop.",
+            kind="no-port",
+        )
+
+
+async def _wait_for_ports(engine: Engine, settings: LabSettings, names: tuple[str, ...]) -> dict[str, FoundContainer]:
+    """Return the running nodes that still have no SSH port after `PORT_SECONDS`; raises LabError if one stopped."""
+    deadline = Deadline(PORT_SECONDS, engine.speed)
+    while True:
+        containers = await fetch_nodes(engine, settings)
+        for name in names:
+            await _require_alive(engine, settings, name, containers.get(name))
+        without_port = {name: containers[name] for name in names if lacks_port(containers[name])}
+        if not without_port or await deadline.is_over():
+            return without_port
+        await asyncio.sleep(POLL_SECONDS)
 
 
 def require_connected(settings: LabSettings, name: str, container: FoundContainer) -> None:

@@ -1,15 +1,32 @@
-"""Detect that a node's published SSH port is unreachable from here, for example from inside a dev container."""
+"""Detect that a node's SSH port is not published, or is unreachable from here, as from inside a dev container."""
 
 from __future__ import annotations
 
 import asyncio
 from contextlib import closing
 
+from pghalab.lab.docker.resources import FoundContainer
 from pghalab.lab.types import LabError
 
 LISTENING = "Server listening on"
 GREETING = b"SSH-"
 MAX_GREETING_SECONDS = 10.0
+
+
+def lacks_port(container: FoundContainer) -> bool:
+    """Return whether a node's container is running, but the engine has not published its SSH port."""
+    return container.state == "running" and container.ssh_port is None
+
+
+def require_published(node: str, container: FoundContainer) -> None:
+    """Raise LabError if a running node has no SSH port."""
+    if lacks_port(container):
+        raise LabError(
+            "the container is running, but the engine has not published its SSH port.",
+            node=node,
+            fix="Run `pghalab start`, which restarts this node.",
+            kind="no-port",
+        )
 
 
 async def require_reachable(node: str, port: int, log: str) -> None:

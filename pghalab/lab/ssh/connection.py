@@ -1,4 +1,4 @@
-"""An SSH connection to a node (a lab's container) that reconnects automatically, with exponential backoff."""
+"""An SSH connection to a node that reconnects automatically, with exponential backoff."""
 
 from __future__ import annotations
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import tarfile
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import count
@@ -98,6 +99,8 @@ class FakeDocker:
         self.answers: Callable[[str, list[str]], tuple[int, str]] = lambda *_: (0, "")
         """What such a command ends with, and prints, by the container and the command."""
         self._asked: dict[str, tuple[str, list[str]]] = {}
+        self.starts_without_port: Counter[str] = Counter()
+        """How many of a container's next starts publish no port, as can happen with Docker Desktop."""
         self.gone = False
         """It does not answer any more."""
         self._numbers = count(1)
@@ -291,8 +294,15 @@ class FakeDocker:
             for other in list(self.held.values()):
                 if other is not one and other.state == "running" and other.networks.get(network) == address:
                     raise refusal(403, "failed to set up container networking: Address already in use")
-        one.state = "running"
-        one.port = next(self._ports)
+        self._run(one)
+
+    def _run(self, container: FakeContainer) -> None:
+        container.state = "running"
+        if self.starts_without_port[container.name]:
+            self.starts_without_port[container.name] -= 1
+            container.port = 0
+        else:
+            container.port = next(self._ports)
 
     def stop(self, container: str, *, timeout: int) -> None:
         """Stop a container."""
@@ -308,8 +318,7 @@ class FakeDocker:
         self._may("restart", one.name)
         if one.state == "paused":
             raise refusal(409, "container is paused")
-        one.state = "running"
-        one.port = next(self._ports)
+        self._run(one)
 
     def pause(self, container: str) -> None:
         """Freeze a container."""

@@ -285,6 +285,15 @@ async def test_connecting_to_a_stopped_node_fails_at_once(lab, docker, state, wh
     assert (refused.value.node, refused.value.what, refused.value.fix) == ("pgha1", what, fix)
 
 
+async def test_connecting_names_a_missing_port(lab, docker):
+    docker.named("pgha1").port = 0
+    with pytest.raises(LabError) as refused:
+        async with asyncio.timeout(30):
+            await lab.connect("pgha1", 3600)
+    assert refused.value.what == "the container is running, but the engine has not published its SSH port."
+    assert refused.value.fix == "Run `pghalab start`, which restarts this node."
+
+
 @pytest.fixture
 async def lost_race(docker, lab, monkeypatch):
     """An engine that gives the subnet to another network, and lists that one later."""

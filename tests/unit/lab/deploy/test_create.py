@@ -3,11 +3,13 @@
 import asyncio
 import threading
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
 
 from pghalab.lab.deploy import create, lifecycle, planning
 from pghalab.lab.deploy.planning import plan_deployment
+from pghalab.lab.docker.resources import RELEASE_LABEL
 from pghalab.lab.settings import NodeLimits, default_settings
 from pghalab.lab.types import LabError, ProgressLine
 from tests.support.fake_lab.engine import FakeDocker, refusal
@@ -227,7 +229,39 @@ async def test_unreachable_new_nodes_are_rolled_back(docker, output, monkeypatch
     with pytest.raises(LabError) as caught:
         await up(docker, output, can_log_in=never)
     assert caught.value.kind == "timeout" and "pgha1, pgha2" in caught.value.what
-    assert caught.value.fix.startswith("Rebuild the image: pghalab build, then pghalab up")
+    assert caught.value.fix == "Check this machine: pghalab doctor. Then try again: pghalab up"
+    assert everything(docker) == (set(), set(), set())
+
+
+async def test_rebuild_is_advised_for_an_image_of_another_release(docker, output, monkeypatch):
+    monkeypatch.setattr(lifecycle, "READY_SECONDS", 0.05)
+    monkeypatch.setattr(lifecycle, "READY_PER_NODE", 0.0)
+    docker.images[SETTINGS.image]["Config"]["Labels"][RELEASE_LABEL] = "0.1.0"
+    with pytest.raises(LabError) as caught:
+        await up(docker, output, can_log_in=AsyncMock(return_value=False))
+    assert caught.value.fix.endswith("Rebuild it: pghalab build, then pghalab up")
+
+
+async def test_new_node_without_a_port_is_restarted(docker, output, monkeypatch):
+    monkeypatch.setattr(lifecycle, "PORT_SECONDS", 0.01)
+    docker.starts_without_port["pgha2"] = 3
+    ready = await up(docker, output)
+    assert all(container.ssh_port for container in ready.values())
+    assert [line for line in output if "restarting" in line] == [
+        f"pgha2 has no published SSH port; restarting it ({attempt} of 3)\n" for attempt in (1, 2, 3)
+    ]
+
+
+async def test_port_that_stays_missing_is_named(docker, output, monkeypatch):
+    monkeypatch.setattr(lifecycle, "PORT_SECONDS", 0.01)
+    docker.starts_without_port["pgha2"] = 4
+    with pytest.raises(LabError) as caught:
+        await up(docker, output)
+    assert caught.value.kind == "no-port"
+    assert caught.value.what == (
+        "The container engine has not published the SSH port of pgha2 on 127.0.0.1, even after 3 restarts."
+    )
+    assert "build" not in caught.value.fix
     assert everything(docker) == (set(), set(), set())
 
 

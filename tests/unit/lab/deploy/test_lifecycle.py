@@ -154,7 +154,7 @@ async def test_wait_ready_polls_each_node_until_login(docker, soon):
         asked.append(name)
         return asked.count(name) > (2 if name == "pgha2" else 0)
 
-    ready = await lifecycle.wait_ready(docker.engine(), SETTINGS, ("pgha1", "pgha2"), slowly)
+    ready = await lifecycle.wait_ready(docker.engine(), SETTINGS, ("pgha1", "pgha2"), quiet, slowly)
     assert {name: found.ssh_port for name, found in ready.items()} == {
         name: docker.named(name).port for name in ("pgha1", "pgha2")
     }
@@ -171,7 +171,7 @@ async def test_login_timeout_shows_last_log_lines(docker, soon, monkeypatch):
         return name not in ("pgha2", "pgha3")
 
     with pytest.raises(LabError) as caught:
-        await lifecycle.wait_ready(docker.engine(), SETTINGS, SETTINGS.node_names, all_but_two)
+        await lifecycle.wait_ready(docker.engine(), SETTINGS, SETTINGS.node_names, quiet, all_but_two)
     error = caught.value
     assert (error.kind, error.fix) == ("timeout", "Read the log: docker logs pgha2")
     assert error.what == (
@@ -183,25 +183,51 @@ async def test_wait_ready_fails_at_once_for_a_stopped_node(docker, soon):
     docker.named("pgha2").state = "exited"
     docker.named("pgha2").printed = "no such file\n"
     with pytest.raises(LabError) as caught:
-        await lifecycle.wait_ready(docker.engine(), SETTINGS, ("pgha1", "pgha2"), never)
+        await lifecycle.wait_ready(docker.engine(), SETTINGS, ("pgha1", "pgha2"), quiet, never)
     assert (caught.value.node, caught.value.kind) == ("pgha2", "not-running")
     assert caught.value.what == "the container stopped right after its start. Last log lines: no such file"
     assert caught.value.fix == "Read the log: docker logs pgha2"
     docker.named("pgha2").printed = ""
     with pytest.raises(LabError, match=r"Last log lines: \(none\)"):
-        await lifecycle.wait_ready(docker.engine(), SETTINGS, ("pgha2",), never)
+        await lifecycle.wait_ready(docker.engine(), SETTINGS, ("pgha2",), quiet, never)
     docker.remove_container(docker.named("pgha2").id, force=True, v=True)
     with pytest.raises(LabError) as caught:
-        await lifecycle.wait_ready(docker.engine(), SETTINGS, ("pgha2",), never)
+        await lifecycle.wait_ready(docker.engine(), SETTINGS, ("pgha2",), quiet, never)
     assert (caught.value.node, caught.value.kind) == ("pgha2", "not-found")
     assert caught.value.what == "the container was removed while it started."
     assert caught.value.fix == "Create it again: pghalab up"
 
 
+async def test_start_restarts_only_the_running_node_without_a_port(docker, output, soon, monkeypatch):
+    monkeypatch.setattr(lifecycle, "PORT_SECONDS", 0.01)
+    first_port = docker.named("pgha1").port
+    docker.named("pgha2").port = 0
+    await lifecycle.start(docker.engine(), SETTINGS, collect_text(output), reached)
+    assert output == ["pgha2 has no published SSH port; restarting it (1 of 3)\n"]
+    assert docker.named("pgha1").port == first_port
+    assert docker.named("pgha2").port
+
+
+async def test_port_that_is_published_late_needs_no_restart(docker, output, soon, monkeypatch):
+    monkeypatch.setattr(lifecycle, "PORT_SECONDS", 3600)
+    docker.named("pgha2").port = 0
+    fetch_nodes = lifecycle.fetch_nodes
+
+    async def publish_after_first_listing(engine, settings):
+        containers = await fetch_nodes(engine, settings)
+        docker.named("pgha2").port = 2200
+        return containers
+
+    monkeypatch.setattr(lifecycle, "fetch_nodes", publish_after_first_listing)
+    ready = await lifecycle.wait_ready(docker.engine(), SETTINGS, ("pgha2",), collect_text(output), reached)
+    assert ready["pgha2"].ssh_port == 2200
+    assert output == []
+
+
 async def test_wait_ready_fails_at_once_for_a_disconnected_node(docker, soon):
     docker.named("pgha2").networks.clear()
     with pytest.raises(LabError) as caught:
-        await lifecycle.wait_ready(docker.engine(), SETTINGS, SETTINGS.node_names, never)
+        await lifecycle.wait_ready(docker.engine(), SETTINGS, SETTINGS.node_names, quiet, never)
     assert (caught.value.node, caught.value.kind) == ("pgha2", "no-network")
     assert caught.value.what == "the container is not connected to the lab's network pghanet."
     lifecycle.require_connected(SETTINGS, "pgha1", await one(docker, "pgha1"))
@@ -415,4 +441,6 @@ async def test_late_start_fails_on_an_idle_machine(docker):
 async def test_login_gets_more_time_on_an_overloaded_machine(docker, monkeypatch):
     monkeypatch.setattr(lifecycle, "READY_SECONDS", 0.02)
     with pytest.raises(LabError, match=r"within 0\.1 s on this slow machine"):
-        await lifecycle.wait_ready(create_engine(docker, load=20), SETTINGS, ("pgha1",), AsyncMock(return_value=False))
+        await lifecycle.wait_ready(
+            create_engine(docker, load=20), SETTINGS, ("pgha1",), quiet, AsyncMock(return_value=False)
+        )
