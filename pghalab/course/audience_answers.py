@@ -1,8 +1,4 @@
-"""The answers of an audience or a class: votes, and estimates beside the measured value.
-
-A vote is a viewer's choice in a multiple-choice question. An estimate is a viewer's guess of a number that a later step
-measures, such as the seconds of an outage.
-"""
+"""The answers of an audience or a class: votes, and estimates beside the measured value."""
 
 from __future__ import annotations
 

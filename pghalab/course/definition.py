@@ -1,7 +1,6 @@
 """Read `course.yaml`, the file that defines a course: its id, parts, routes, lab requirements and search index.
 
-A course consists of lessons, and each section of a lesson is a step. Parts are the chapters that group the lessons. The
-search index lists the phrases under which the console's search finds a lesson or step.
+The search index lists the phrases under which the console's search finds a lesson or step.
 """
 
 from __future__ import annotations

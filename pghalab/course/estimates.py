@@ -1,7 +1,6 @@
 """Pair a learner's estimates with the measured values.
 
-An estimate step asks the learner to guess a number, such as the seconds of an outage. A later step prints the real
-value, and a regular expression finds it in that step's output.
+A later step prints the real value, and a regular expression finds it in that step's output.
 """
 
 from __future__ import annotations

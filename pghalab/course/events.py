@@ -1,7 +1,4 @@
-"""The events of a running step, as the console, the journal and `pghalab run` use them.
-
-The journal is the lab's persistent log of commands and results.
-"""
+"""The events of a running step, as the console, the journal and `pghalab run` use them."""
 
 from __future__ import annotations
 

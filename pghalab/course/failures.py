@@ -1,6 +1,6 @@
 """List the failures that a course lets the learner cause, with the outage and lost rows measured in their lab.
 
-The lab's test client `writer` inserts numbered rows, and `writer report` prints both numbers, the *figures*.
+`writer report` prints both numbers; see `figures.py`.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Read the measured outage and lost rows (the *figures*) from a node.
 
-The lab's programs `writer report` and `shop count` measure them for the sample workload, the shop, which inserts
-numbered rows. Both save them as JSON in their user's home directory, keyed by the output line that shows them. Only
-lines that occur in the step's output count, because a step can filter the report, and the file can be from another run.
+The lab's programs `writer report` and `shop count` measure them for the shop. Both save them as JSON in their user's
+home directory, keyed by the output line that shows them. Only lines that occur in the step's output count, because a
+step can filter the report, and the file can be from another run.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Work out which goals of a step are reached.
 
-A step is one section of a lesson, and its checks are assertions about the live cluster. A goal is a sentence by the
-lesson's author that labels one or more checks. It is reached when they all pass.
+A goal can label several checks, and is reached when they all pass.
 """
 
 from __future__ import annotations

@@ -1,11 +1,7 @@
 """Immutable classes for the course, its lessons, steps, checks and answer pages.
 
-A *page* is a step that the learner sees. A *setup step* (kind `lab`) is a script that pghalab runs for the learner;
-without text or a result to show, it is not a page. A *night* is an on-call incident exercise that is written as a
-lesson and ends with a debrief. A *route* is a named selection of lessons.
-
-A *check* is an assertion about the live cluster. An *answer page* is a help article about one question. A *part* is a
-group of lessons under one heading. A *key* is a setting in the YAML block of a step or lesson.
+A setup step has the kind `lab`. Without text or a result to show, it is not a page. A night is written as a lesson, and
+ends with a debrief.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Copy the files of a course to the nodes: `files/usr/local/bin/report` becomes `/usr/local/bin/report`.
 
-Courses are written with default node names and addresses. In text files, these are replaced with the lab's names: the
-ones that this lab actually uses.
+Courses are written with default node names and addresses. In text files, these are replaced with the lab's own.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Link the questions that ask for a prediction to the later steps that test them.
 
 Such a later step is the prediction's *experiment*, and the correct answer stays hidden until it has run. Many
-experiments print `writer report`, which shows the outage and the lost rows of the sample workload.
+experiments print `writer report`, which shows the outage and the lost rows of the shop.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """`Run` collects the events of one run of a step, or of a command that the user typed, in a single object.
 
-A step is one section of a lesson. The events report the progress of its command, such as its output and its end.
+The events report the progress of the command, such as its output and its end.
 """
 
 from __future__ import annotations

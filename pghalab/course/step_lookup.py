@@ -1,7 +1,6 @@
 """Find a lesson or a step by the name that a user typed: `9`, `09-patroni-config`, `patroni-config` or a step's id.
 
-It also resolves the references to lessons and steps in `course.yaml` and in answer pages, the course's help articles. A
-step is one section of a lesson. A route is a named selection of lessons.
+It also resolves the references to lessons and steps in `course.yaml` and in answer pages.
 """
 
 from __future__ import annotations

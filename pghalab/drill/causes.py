@@ -1,4 +1,4 @@
-"""Diagnose why the user's program recovered late, or not at all, after a failure in a drill (a failover test).
+"""Diagnose why the user's program recovered late, or not at all, after a failure in a drill.
 
 The evidence is the program's TCP connections, exit status and output, and the errors in the servers' logs.
 """

@@ -1,7 +1,6 @@
 """The cluster of a drill: its configuration, its logs, and its repair between two failures.
 
-A drill is a failover test of the user's application ("the program"). Each injected failure hits the first server, the
-node with the lowest number, which is made the leader beforehand.
+Each injected failure hits the first server, the node with the lowest number, which is made the leader beforehand.
 """
 
 from __future__ import annotations

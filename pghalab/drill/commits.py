@@ -1,4 +1,4 @@
-"""Collect the commits on all servers during a drill (a failover test), to measure outages and lost commits.
+"""Collect the commits on all servers during a drill, to measure outages and lost commits.
 
 The node program `watch-commits` reports them. It reads the commits of the user's program from the WAL, and makes five
 heartbeat commits a second, which show when the cluster accepts writes.

@@ -1,7 +1,6 @@
-"""Run the user's application for a drill (a failover test) in a container on the lab's network.
+"""Run the user's application for a drill in a container on the lab's network.
 
-A second container, the holder, owns the network namespace. It lists the application's sockets and sends the probe, an
-optional test request that shows whether the application is working.
+A second container, the holder, owns the network namespace. It lists the application's sockets and sends the probe.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Create and query the database and the role of the user's program in a drill (a failover test).
+"""Create and query the database and the role of the user's program in a drill.
 
-The program is the application that `pghalab drill` tests. The option `--init` names an SQL file that creates its
-schema, and `--check` one whose queries return no rows if its data is correct. Functions raise LabError.
+The option `--init` names an SQL file that creates its schema, and `--check` one whose queries return no rows if its
+data is correct. Functions raise LabError.
 """
 
 from __future__ import annotations

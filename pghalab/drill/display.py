@@ -1,7 +1,7 @@
-"""Show the progress of a drill (a failover test): live on a terminal, otherwise as a line for each change.
+"""Show the progress of a drill: live on a terminal, otherwise as a line for each change.
 
-A trial is one failure of the drill. It is drawn as strips: rows with a cell for each second, green if a write succeeded
-in that second and red if none did.
+A trial is drawn as strips: rows with a cell for each second, green if a write succeeded in that second and red if none
+did.
 """
 
 from __future__ import annotations

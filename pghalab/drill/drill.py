@@ -1,6 +1,6 @@
-"""Run a whole drill, a failover test of the user's program: set up the cluster, then try each failure.
+"""Run a whole drill: set up the cluster, then try each failure.
 
-A trial causes one failure and measures it. The cluster is repaired between two trials.
+The cluster is repaired between two trials.
 """
 
 from __future__ import annotations

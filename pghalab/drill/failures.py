@@ -1,4 +1,4 @@
-"""Cause each failure of a drill (a failover test) on the first server, which is the leader.
+"""Cause each failure of a drill on the first server, which is the leader.
 
 The order of the servers is that of `DrillCluster.servers`: the first is the leader, and the others are its replicas.
 """

@@ -1,4 +1,4 @@
-"""Run the user's program for a drill (a failover test) as a child process on this Linux machine."""
+"""Run the user's program for a drill as a child process on this Linux machine."""
 
 from __future__ import annotations
 

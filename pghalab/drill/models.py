@@ -1,9 +1,4 @@
-"""The data types of a drill: what is tested, what was observed, and the result.
-
-A drill is a failover test of the user's application ("the program"), and a trial is one of its failures. The probe is
-an optional test request that the drill sends to the program again and again. The program's "work" is its writes and its
-answers to the probe; it is "back" when it has recovered from a failure.
-"""
+"""The data types of a drill: what is tested, what was observed, and the result."""
 
 from __future__ import annotations
 

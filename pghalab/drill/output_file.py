@@ -1,4 +1,4 @@
-"""The log file with the whole output of the user's program during a drill (a failover test).
+"""The log file with the whole output of the user's program during a drill.
 
 The drill can start the program several times. Each start begins a run, which has its own heading in the file.
 """

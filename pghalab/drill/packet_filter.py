@@ -1,7 +1,4 @@
-"""Let the user's program through the nodes' firewall (nftables or iptables) during a drill.
-
-A drill is a failover test of the user's own application, the program.
-"""
+"""Let the user's program through the nodes' firewall (nftables or iptables) during a drill."""
 
 from __future__ import annotations
 

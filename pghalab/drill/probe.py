@@ -1,8 +1,6 @@
-"""Send the probe: the request with which a drill (a failover test) checks that the user's program answers.
+"""Send the probe: the request with which a drill checks that the user's program answers.
 
 A probe is either an HTTP GET, which uses no proxy and follows no redirects, or a shell command.
-
-The user's program is the database application whose behaviour during a failover is being tested.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Validate, open and clean up the user's program for a drill (a failover test), in a container or on the host."""
+"""Validate, open and clean up the user's program for a drill, in a container or on the host."""
 
 from __future__ import annotations
 

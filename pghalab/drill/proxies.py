@@ -1,4 +1,4 @@
-"""Start HAProxy, and optionally PgBouncer in front of it, for a drill (a failover test of the user's program).
+"""Start HAProxy, and optionally PgBouncer in front of it, for a drill.
 
 The option `--via` selects how the program connects: `direct`, `haproxy` or `pgbouncer`. The proxies' settings are those
 of the course's lesson on clients.

@@ -1,7 +1,6 @@
 """After a failure in a drill: wait until the user's program recovers, and collect evidence if it does not.
 
-A drill is a failover test, and a trial is one of its failures. The program's "work" is its writes and its answers to
-the probe, an optional test request. It has recovered when its work is comparable to that before the failure.
+The program has recovered when its work is comparable to that before the failure.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Recommend driver settings for the cause of a slow recovery that a drill (a failover test) has found.
+"""Recommend driver settings for the cause of a slow recovery that a drill has found.
 
 Each remedy needs two cases in tests/support/live/drill_cases.py: a client that fails without it, and one that passes
 with it.

@@ -1,7 +1,6 @@
-"""Format the result of a drill (a failover test of the user's program) as text, JSON and JUnit XML.
+"""Format the result of a drill as text, JSON and JUnit XML.
 
-A drill injects several failures into the cluster, one after the other. The report's table has a row for each failure,
-with the outage and the lost rows.
+The report's table has a row for each failure, with the outage and the lost rows.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The notes in the report of a drill (a failover test), which explain and qualify the outages and lost commits."""
+"""The notes in the report of a drill, which explain and qualify the outages and lost commits."""
 
 from __future__ import annotations
 

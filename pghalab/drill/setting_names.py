@@ -1,6 +1,6 @@
 """Recognize Patroni settings that have no effect, because they are misspelled or in the wrong section.
 
-`pghalab drill` tests an application in failures, optionally with the Patroni settings of the user's own cluster.
+The settings are those of the user's own cluster, which a drill can apply.
 """
 
 from __future__ import annotations

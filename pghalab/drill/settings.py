@@ -1,4 +1,4 @@
-"""Select the user's Patroni settings that a drill (a failover test) can apply, and find Patroni's corrections.
+"""Select the user's Patroni settings that a drill can apply, and find Patroni's corrections.
 
 The settings come from a file in which the user has the Patroni configuration of their own cluster. A correction is a
 value that Patroni changes by itself and logs, such as a `loop_wait` that is too long for the `ttl`.

@@ -1,8 +1,4 @@
-"""Before a failure in a drill: run the setup command, wait for the user's program, and explain start errors.
-
-A drill is a failover test of the user's program, a database application. The program "works" when it writes to its
-database, or when it answers the probe, an optional test request that the drill sends to it.
-"""
+"""Before a failure in a drill: run the setup command, wait for the user's program, and explain start errors."""
 
 from __future__ import annotations
 

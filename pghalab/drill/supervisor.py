@@ -1,8 +1,4 @@
-"""Run the user's program for one trial: start it, probe it, restart it if asked to, and record its work.
-
-A trial is one failure of a drill (a failover test). The probe is an optional test request, which is sent again and
-again. The program's "work" is its writes and its answers to the probe.
-"""
+"""Run the user's program for one trial: start it, probe it, restart it if asked to, and record its work."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One trial of a drill (a failover test): start the user's program, cause a failure, and measure the recovery."""
+"""One trial of a drill: start the user's program, cause a failure, and measure the recovery."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
-"""Decide whether each failure of a drill (a failover test) has passed, and give the reasons if it has not.
+"""Decide whether each failure of a drill has passed, and give the reasons if it has not.
 
-A drill causes a planned list of failures, one after the other, while the user's application (the program) runs against
-the cluster. The limits are the longest outage and the most lost commits that the user accepts.
+The limits are the longest outage and the most lost commits that the user accepts.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Learn the workload of the user's program before a failure, and compare it with the workload afterwards.
 
 The kinds of "work" are the program's writes, its writes to each table, its inserts, updates and deletes in each table,
-and its answers to the probe (a test request that the drill sends). The program has recovered when each kind that it did
-regularly has returned to a third of its rate.
+and its answers to the probe. The program has recovered when each kind that it did regularly has returned to a third of
+its rate.
 """
 
 from __future__ import annotations

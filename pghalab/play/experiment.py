@@ -1,8 +1,4 @@
-"""Track an experiment in the "What if?" sandbox, and decide when its result can be measured.
-
-An experiment is all moves since the cluster was last healthy, and a move causes or undoes a failure on one node. "The
-key" is Patroni's leader key in etcd. Orders are the rows that the shop, a sample workload, inserts.
-"""
+"""Track an experiment in the "What if?" sandbox, and decide when its result can be measured."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""Remember the suggested question, the user's guesses and the earlier results in the "What if?" sandbox.
-
-A question is a predefined experiment: a list of moves (injected failures) with values for Patroni settings such as
-`ttl`. A guess is the user's prediction of its result.
-"""
+"""Remember the suggested question, the user's guesses and the earlier results in the "What if?" sandbox."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""Detect which failures of the "What if?" sandbox a node has now, even if the user changed it in a shell.
-
-In the sandbox, the user causes failures on a node, such as a power cut, a frozen server or a stopped etcd.
-"""
+"""Detect which failures of the "What if?" sandbox a node has now, even if the user changed it in a shell."""
 
 from __future__ import annotations
 

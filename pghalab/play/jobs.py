@@ -1,8 +1,4 @@
-"""Queue the user's requests in the "What if?" sandbox and run them one at a time, so that the UI never blocks.
-
-A move causes or undoes a failure on one node. A question is a suggested experiment: a list of moves with Patroni
-settings. A repair undoes all failures, so that the cluster is healthy again.
-"""
+"""Queue the user's requests in the "What if?" sandbox and run them one at a time, so that the UI never blocks."""
 
 from __future__ import annotations
 

@@ -1,8 +1,6 @@
 """The moves of the "What if?" sandbox: their labels, when they are possible, and their shell commands.
 
-A move causes or undoes a failure on one node. The user chooses it from that node's menu.
-
-The sandbox is a cluster on which the user tries out failures freely, without a lesson.
+The user chooses a move from a node's menu.
 """
 
 from __future__ import annotations

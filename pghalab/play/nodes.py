@@ -1,7 +1,4 @@
-"""Select the nodes of the "What if?" sandbox by role, and run commands on them.
-
-In the sandbox, the user causes failures on the nodes of a cluster and watches their effects.
-"""
+"""Select the nodes of the "What if?" sandbox by role, and run commands on them."""
 
 from __future__ import annotations
 

@@ -1,9 +1,7 @@
 """Reduce the cluster's state to the few facts on which a result in the "What if?" sandbox depends.
 
-The shop is the sample workload, and its orders are the rows that it inserts. "The key" is Patroni's leader key.
-
-In that sandbox, the user injects a failure, and pghalab reports its result once the cluster has become stable.
-Protection is how a new order is replicated: synchronously, only asynchronously, or not at all.
+A result is reported once the cluster has become stable. Protection is how a new order is replicated: synchronously,
+only asynchronously, or not at all.
 """
 
 from __future__ import annotations

@@ -1,9 +1,4 @@
-"""The running "What if?" sandbox: make moves, change Patroni's settings, repair, and measure the results.
-
-A move causes or undoes a failure on one node, and an experiment is all moves since the cluster was last healthy. The
-shop is the sample workload, whose outage and lost rows are the result. The story is the event log on the screen, which
-narrates the user's moves and Patroni's decisions.
-"""
+"""The running "What if?" sandbox: make moves, change Patroni's settings, repair, and measure the results."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""The questions that the "What if?" sandbox suggests: predefined experiments whose result the user can guess.
-
-Each has a list of moves, and a move causes or undoes a failure on one node.
-"""
+"""The questions that the "What if?" sandbox suggests: predefined experiments whose result the user can guess."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""The measured result of an experiment in the "What if?" sandbox, and the sentences that describe it.
-
-The shop is the sample workload, and its orders are the rows that it inserts. "The key" is Patroni's leader key.
-"""
+"""The measured result of an experiment in the "What if?" sandbox, and the sentences that describe it."""
 
 from __future__ import annotations
 

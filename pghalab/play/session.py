@@ -1,7 +1,6 @@
 """One visit to the "What if?" sandbox: restore its cluster, run the user's requests, and stop the nodes.
 
-In the sandbox, the user injects failures into a live cluster. A request is, for example, such a failure, a change of
-Patroni's settings, or a repair.
+A request is, for example, a move, a change of Patroni's settings, or a repair.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Start and measure the shop, the sample workload of the "What if?" sandbox.
+"""Start and measure the shop in the "What if?" sandbox.
 
-The shop is the program `writer`, which runs on a node and inserts numbered rows ("orders"). An order is confirmed once
-the server has acknowledged its commit. Its outages and lost rows are the result of each experiment.
+An order is confirmed once the server has acknowledged its commit. The shop's outages and lost rows are the result of
+each experiment.
 """
 
 from __future__ import annotations

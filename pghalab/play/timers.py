@@ -1,8 +1,7 @@
 """The timers of etcd, Patroni and PostgreSQL that can still change a result in the "What if?" sandbox.
 
-In that sandbox, the user injects failures, and the result is the outage and the lost rows. It is measured only after
-the timers have run out. Each timer is an upper limit, and is dropped as soon as the cluster's state shows that the
-awaited event has happened. A move is a failure that the user causes or undoes. Source: ha.py of Patroni 4.1.
+A result is measured only after the timers have run out. Each timer is an upper limit, and is dropped as soon as the
+cluster's state shows that the awaited event has happened. Source: ha.py of Patroni 4.1.
 """
 
 from __future__ import annotations

@@ -5,4 +5,7 @@ Start with `session.py`: `Session` creates the other parts, and screens call it.
 command at a time, and refuses to change the lab while another console controls it. A session runs in one event loop,
 and this package does not import Textual. `lesson_start.py`, `scratch_lab.py` and `lab_owner.py` also prepare labs for
 commands that have no console.
+
+A *task* is a long operation on the lab, such as a step or a snapshot. The user's *position* is the step at which they
+resume the course. The lab is *open* once the console has connected to it.
 """

@@ -1,9 +1,6 @@
 """The interfaces through which a console's session uses a real lab or a recording.
 
-A lab is a named set of containers (nodes). Only one console controls a lab at a time, and any other is read-only.
-
-The session is the console's state behind its screens. The runner runs and checks the steps of lessons, and the monitor
-polls the cluster.
+The runner runs and checks the steps of lessons, and the monitor polls the cluster.
 """
 
 from __future__ import annotations

@@ -1,10 +1,6 @@
 """Run the cluster monitor, store its reports in the session's state, and publish them as events.
 
-The monitor polls the nodes, etcd and Patroni. The session's state is the data that all screens of the console share,
-including the panes, which are live views such as Patroni's member list.
-
-Anything that would give away the answer to an exercise or a question is removed first. That includes the story, the
-narrated log of Patroni's decisions.
+Anything that would give away the answer to an exercise or a question is removed first. That includes the story.
 """
 
 from __future__ import annotations

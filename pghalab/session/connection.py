@@ -1,8 +1,6 @@
 """Connect a console's session to a real lab, and take the lab's lock unless another console holds it.
 
-A console is one running instance of pghalab's terminal interface, and its session is its state apart from the screens.
-A real lab is a set of containers, as opposed to a recording. Only the console that holds the lock controls the lab; all
-others are read-only.
+Only the console that holds the lock controls the lab; all others are read-only.
 """
 
 from __future__ import annotations

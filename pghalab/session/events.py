@@ -1,9 +1,6 @@
 """The events that a console's session publishes, and the bus that delivers them to the screens.
 
-The console is the interactive pghalab app, and its session holds the state of the course and the lab apart from any
-screen. The lab is the set of containers on which the cluster runs, and only one console at a time controls (may change)
-it. Packages that build on the session define further events. A lab command is an operation on the whole lab, such as
-`up` or a restore.
+Packages that build on the session define further events.
 """
 
 from __future__ import annotations

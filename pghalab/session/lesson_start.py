@@ -1,9 +1,6 @@
 """Put a lab into the state in which a lesson starts, with a snapshot as a cache.
 
-Without that snapshot, the lab is prepared: the earlier steps that the lesson depends on are run, and the result is
-saved.
-
-The lab is the set of containers (nodes) on which the cluster runs, and a snapshot is a saved copy of their data.
+Without that snapshot, the lab is prepared, and the result is saved.
 """
 
 from __future__ import annotations

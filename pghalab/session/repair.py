@@ -1,11 +1,4 @@
-"""Find the lab's most severe problem, and the repair that the console offers for it.
-
-To prepare a lesson is to run the earlier steps that it depends on. A lesson is unfinished while its last step, which
-reverts the lesson's changes, has not run.
-
-The open lesson is the one on the screen. The image is the container image of the nodes, which a step of the course
-builds.
-"""
+"""Find the lab's most severe problem, and the repair that the console offers for it."""
 
 from __future__ import annotations
 

@@ -1,11 +1,6 @@
 """The session: one console's connection to one lab, independent of any screen.
 
-Screens call it and listen to its events. To prepare the lab is to run the earlier steps that a lesson or a step depends
-on. A lesson is unfinished while its last step, which reverts the lesson's changes, has not run. A notice is a short
-message for the user.
-
-A console is one running instance of pghalab's terminal app. Only one console controls a lab, and any others are
-read-only. The open step is the one on the screen. A task is a long operation on the lab, such as a step or a snapshot.
+Screens call it and listen to its events.
 """
 
 from __future__ import annotations

@@ -1,10 +1,8 @@
 """Save and restore snapshots of the lab together with the user's progress in the course.
 
-The lab is the set of containers (nodes) on which the cluster runs, and a snapshot is a saved copy of their data. A
-snapshot is also saved automatically before a lesson's first command, so that the lesson can be restarted.
+A snapshot is also saved automatically before a lesson's first command, so that the lesson can be restarted.
 
-The console is the interactive pghalab app, and only one console at a time controls (may change) a lab. Commands such as
-`pghalab restore` use the `*_without_console` functions instead. The journal is the log of the commands that ran.
+Commands such as `pghalab restore` use the `*_without_console` functions.
 """
 
 from __future__ import annotations

@@ -1,12 +1,6 @@
 """The state of a lab and its course, as one console knows it. Screens read it, and the session changes it.
 
-The user's position is the step that Continue opens; browsing another lesson does not move it. A route is a named
-selection of lessons. To prepare the lab is to run the steps that a lesson depends on automatically. A prediction is a
-question that a later step, its experiment, answers.
-
-An estimate is the user's guess at a number that a later step measures, such as an outage. An exercise is a step that
-the user solves without being given the command, such as repairing a fault. The open step and the open lesson are those
-on the screen, while the lab is open once the console has connected to it.
+Continue opens the step at the user's position, and browsing another lesson does not move it.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Run one step or one lab command at a time, and tasks in the background.
-
-A step is one section of a lesson, usually with a command. A lab command is an operation on the whole lab (the
-containers of the cluster), such as `up` or a restore. A notice is a short message for the user.
-"""
+"""Run one step or one lab command at a time, and tasks in the background."""
 
 from __future__ import annotations
 

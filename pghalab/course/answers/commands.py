@@ -1,7 +1,7 @@
 """Resolve a reference to a step's command, so that an answer page or the cheat sheet can quote it.
 
-An answer page is a help article of `pghalab ask`. A reference is the id of a lesson's step, optionally with words that
-select a part of its command. Values that exist only in the lab are replaced by generic names, such as `LEADER`.
+A reference is the id of a lesson's step, optionally with words that select a part of its command. Values that exist
+only in the lab are replaced by generic names, such as `LEADER`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Decide with an allowlist whether a shell command in a built-in help article is read-only.
+"""Decide with an allowlist whether a shell command in a built-in answer is read-only.
 
 An unknown command counts as a change.
 """

@@ -1,7 +1,6 @@
 """Write an expected output into a lesson file, and change nothing else in it.
 
-Each step (section) of a lesson has a YAML block with its id and its command. The key `expect` in that block has the
-output that the command should print.
+The expected output is the key `expect` in the step's YAML block.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Print test results as TAP version 14; see https://testanything.org.
-
-A *proof* is the result of testing one step of a lesson or of a night (on-call exercise) on a lab.
-"""
+"""Print test results as TAP version 14; see https://testanything.org."""
 
 from __future__ import annotations
 

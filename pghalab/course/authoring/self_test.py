@@ -1,7 +1,6 @@
 """Test the steps of a course on a lab: their checks fail before the run and pass after it, and they are idempotent.
 
-A check is an assertion about the cluster, and a goal is the sentence that labels it. A `wait` step only waits for its
-checks to pass.
+A `wait` step only waits for its checks to pass.
 
 A successful step must not trigger the diagnosis of a common mistake either. `tests/live/test_diagnoses.py` tests that
 real mistakes are found.

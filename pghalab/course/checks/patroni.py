@@ -1,7 +1,4 @@
-"""Checks of Patroni: members, replication and dynamic configuration.
-
-A check is an assertion about the live cluster that a lesson's step names. The step is done when its checks pass.
-"""
+"""Checks of Patroni: members, replication and dynamic configuration."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """Checks of running processes, and that a service does not exit soon after its start.
 
-A check is an assertion about the live cluster that decides whether a step of a lesson is done. A service is etcd,
-Patroni or PostgreSQL on a node, and a member is one node's part of the etcd or Patroni cluster.
+A service is etcd, Patroni or PostgreSQL on a node.
 """
 
 from __future__ import annotations

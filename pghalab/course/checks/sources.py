@@ -1,7 +1,4 @@
-"""The network requests to etcd, Patroni and PostgreSQL that `ClusterProbe` makes for the checks.
-
-A check is an assertion about the live cluster that must pass for a step of a lesson to be done.
-"""
+"""The network requests to etcd, Patroni and PostgreSQL that `ClusterProbe` makes for the checks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Find the lines in which a YAML file differs from its reference, a known-good copy.
+"""Find the lines in which a YAML file differs from its reference.
 
 One wrong line, such as a misspelt section key or a wrong indentation, can change many values or make the whole file
 invalid. So the comparison first tries out corrections of single lines (*trials*), and reports those that bring the file

@@ -1,4 +1,4 @@
-"""Rank the differences between a configuration file and its known-good copy, and format them as a short diff."""
+"""Rank the differences between a configuration file and its reference, and format them as a short diff."""
 
 from __future__ import annotations
 

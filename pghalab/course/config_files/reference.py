@@ -1,4 +1,4 @@
-"""Read a node's `etcd.yaml` and `patroni.yaml` together with their references, the last known-good copies.
+"""Read a node's `etcd.yaml` and `patroni.yaml` together with their references.
 
 At first, the reference is what the lab's setup scripts write. Once a different file has worked, that file becomes the
 reference. It is saved on the node's volume, so snapshots contain it, and a cloned lab gets it with the clone's IP

@@ -1,4 +1,4 @@
-"""The journal, a lab's persistent log of commands, results and cluster states, and its export formats.
+"""A lab's journal, and its export formats.
 
 `journal.jsonl` has the commands and results, and `lab.jsonl` the cluster states, each as one JSON event a line; `logs/`
 has the outputs. Start with `journal.py` and `cluster_history.py`, which write them. `reader.py` reads them back, and

@@ -1,8 +1,7 @@
 """Find out from a journal which steps were done, and by which commands.
 
-The journal is a lab's persistent log of commands and results. A step is done when the console has found it done, never
-because a command has succeeded. The journal stores each typed command under the step that was open, so most of them are
-not the command of that step.
+A step is done when the console has found it done, never because a command has succeeded. The journal stores each typed
+command under the step that was open, so most of them are not the command of that step.
 
 A verdict is the journal's record that the console checked a step and found it done or not done. A run is one command
 with its result.

@@ -4,9 +4,6 @@
 …}}`, and changes, `{"event": "ClusterMoved", "source": "etcd", "number": 8, "change": …}`. A change is a nested mapping
 of the changed keys or list indexes; each new value is in a list of one. Numbers are consecutive, so that a change after
 a lost line can be ignored.
-
-A source is one part of the monitored state, such as etcd, Patroni or the writers (the sample workload). A reading is
-the latest value of a source, with its time and error.
 """
 
 from __future__ import annotations

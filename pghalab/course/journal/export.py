@@ -1,7 +1,4 @@
-"""Select the part of a journal to export, and export it as JSON.
-
-The journal is a lab's log of the commands that ran (runs), the user's answers and the events of the cluster.
-"""
+"""Select the part of a journal to export, and export it as JSON."""
 
 from __future__ import annotations
 

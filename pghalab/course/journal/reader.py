@@ -1,8 +1,4 @@
-"""Read commands, outputs and results back from a journal.
-
-The journal is the on-disk log of a lab (set of containers). One file records the commands and the user's answers in
-lessons. Another records the cluster's events and the state of each source: the nodes, etcd, Patroni and the workload.
-"""
+"""Read commands, outputs and results back from a journal."""
 
 from __future__ import annotations
 

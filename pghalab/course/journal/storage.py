@@ -1,7 +1,6 @@
 """Append-only files of JSON lines and logs, with a limited size and age.
 
-They make up a lab's journal, the persistent log of its commands, their results and its cluster's states. An entry is
-one line of JSON.
+They make up a lab's journal. An entry is one line of JSON.
 """
 
 from __future__ import annotations

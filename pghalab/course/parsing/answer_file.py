@@ -1,6 +1,6 @@
 """Parse the answers of a course, and append them to the steps that show them.
 
-An answer is a Markdown help article about one question, in the course's directory `answers`.
+Each answer is a Markdown file in the course's directory `answers`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Lint a course's answers, its help articles: their commands must be tested, and must fit any cluster.
+"""Lint a course's answers: their commands must be tested, and must fit any cluster.
 
 A command counts as tested if a step of the course runs it, or if the answer's key `tested_by` maps the command's first
 words to a test that runs it.

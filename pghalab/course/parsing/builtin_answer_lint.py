@@ -1,4 +1,4 @@
-"""Lint pghalab's built-in answers, the help articles whose commands readers run on their real clusters.
+"""Lint pghalab's built-in answers, whose commands readers run on their real clusters.
 
 An answer must either be read-only, or be a procedure with fixed sections, the first of which verifies that the
 procedure applies to the reader's cluster.

@@ -1,9 +1,6 @@
-"""Parse the directory of a course: `course.yaml`, the lessons, and the answers (help articles).
+"""Parse the directory of a course: `course.yaml`, the lessons, and the answers.
 
 A course that extends the built-in one is merged with it here.
-
-A lesson is a Markdown file, and each of its sections is a step. A cheat sheet is the list of the course's commands that
-a user can export.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Parse a lesson file: its front matter, and a step for each `##` section.
 
-A *night* is a lesson that is played as an on-call incident exercise. It ends with a debrief, a report that comments on
-what the player did. A check is an assertion about the cluster.
+A night is parsed as a lesson too. It ends with a debrief, a report that comments on what the player did.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Lint a course: find the errors that parsing alone does not detect, such as unknown checks and broken references.
 
-Words in backticks, such as `keeps`, are mostly keys in a lesson file; docs/course-reference.md describes them. A check
-is an assertion about the live cluster, and a placeholder is a name such as `{{leader}}` that pghalab fills in.
+Words in backticks, such as `keeps`, are mostly keys in a lesson file; docs/course-reference.md describes them.
 """
 
 from __future__ import annotations

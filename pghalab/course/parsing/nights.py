@@ -1,4 +1,4 @@
-"""Load the nights of a course: the on-call incident exercises, which are written like lessons."""
+"""Load the nights of a course, which are written like lessons."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""Check that a built-in lesson's diagrams fit every screen, and that each step shows the live panes it mentions.
-
-The live panes are the parts of the lesson screen that show the cluster's current state.
-"""
+"""Check that a built-in lesson's diagrams fit every screen, and that each step shows the live panes it mentions."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
 """List which of the course's `questions` the user can answer by now, having worked through the lessons on them.
 
 These are the practical questions that the course promises to answer, not the quizzes in its lessons. The key
-`questions` of `course.yaml` maps each one to the lesson or step that teaches its answer. An exercise is a step in which
-the user solves a task without being shown the command.
+`questions` of `course.yaml` maps each one to the lesson or step that teaches its answer.
 """
 
 from __future__ import annotations

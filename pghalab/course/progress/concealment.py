@@ -1,11 +1,10 @@
 """Decide what an exercise hides from the learner, so that screens, checks and diagnoses all hide the same.
 
-An exercise is a step of a lesson that the learner must solve. Its checks are assertions about the cluster, and a
-diagnosis is a mistake that pghalab has detected, with its evidence and fix. Both could give the answer away.
+Both a check and a diagnosis could give the answer away.
 
 An exercise hides its solution until its last hint is shown. If pghalab has injected a fault for it, the cause is part
-of that solution. If the exercise directly follows a disruption (a step that breaks something on purpose), the views of
-the cluster also hide the fault until it is repaired.
+of that solution. If the exercise directly follows a disruption, the views of the cluster also hide the fault until it
+is repaired.
 """
 
 from __future__ import annotations

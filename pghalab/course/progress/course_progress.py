@@ -1,10 +1,4 @@
-"""The state of each lesson, the next step, and a summary of the course.
-
-A *route* is a named selection of lessons, and a *page* is a step that the learner sees.
-
-A *setup step* is a hidden script between two pages, and a *lab command* is a step that manages the containers. A *part*
-is a group of lessons in the course.
-"""
+"""The state of each lesson, the next step, and a summary of the course."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
 """The progress of whole lessons: which have begun or ended, and what stays done when the lab's data is replaced.
 
 A lesson can name a cleanup step (`Lesson.end`) that reverts its changes. From its first command until that step, the
-lesson is *unfinished*. A *setup step* is a script that pghalab runs for the learner, and a *preparation* is pghalab
-running earlier steps to bring the lab into the state that a lesson needs.
+lesson is *unfinished*.
 
 To *reopen* a step is to mark it as not done because its effect is gone, while remembering that the user had done it.
 """

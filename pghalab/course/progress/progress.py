@@ -1,10 +1,8 @@
 """Load and save the user's progress in the course.
 
-The file has a `Record` for each step. It tells the user's work from that of a *preparation*, in which pghalab runs
-earlier steps to bring the lab into the state that a lesson needs.
+The file has a `Record` for each step. It tells the user's work from that of a preparation.
 
-A *notice* is a message for the user about a problem with the file. It is added to `Progress.notices` instead of being
-raised.
+A problem with the file is added to `Progress.notices` instead of being raised.
 """
 
 from __future__ import annotations

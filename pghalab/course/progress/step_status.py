@@ -1,7 +1,4 @@
-"""The in-memory status of each step, shared by the console, presentations, the audience's page and the subcommands.
-
-A step is one section of a lesson. Its checks are assertions about the live cluster, and it is done when they pass.
-"""
+"""The in-memory status of each step, shared by the console, presentations, the audience's page and the subcommands."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""Restart the stopped nodes and services when `pghalab run` finds that all requested steps are already done.
-
-A disruption is a step that breaks the cluster on purpose. A lesson is unfinished until its last step has reverted its
-changes.
-"""
+"""Restart the stopped nodes and services when `pghalab run` finds that all requested steps are already done."""
 
 from __future__ import annotations
 

@@ -1,10 +1,9 @@
 """Diagnose a lab, leaving out the faults that the open lessons cause on purpose or that an exercise conceals.
 
-The open lessons are the one with the current step, and any lesson whose changes were not yet reverted. "The doctor" is
-the whole-lab diagnosis of `pghalab doctor --lab`.
+The open lessons are the one with the current step, and any unfinished lesson. "The doctor" is the whole-lab diagnosis
+of `pghalab doctor --lab`.
 
-To diagnose is to search the lab for known mistakes, such as a wrong setting. An exercise is a step in which the user
-has to find and repair a fault. It conceals that fault, so that a diagnosis does not give the solution away.
+An exercise conceals its fault, so that a diagnosis does not give the solution away.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Run the checks of steps against the live lab.
 
-A check is an assertion about the cluster that passes, fails, or is inconclusive because a node did not answer. It
-queries the nodes through a probe (`ClusterProbe`), which caches the answers for one round of checks.
+A check passes, fails, or is inconclusive because a node did not answer. It queries the nodes through a probe
+(`ClusterProbe`), which caches the answers for one round of checks.
 """
 
 from __future__ import annotations

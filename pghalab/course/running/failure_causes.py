@@ -1,6 +1,6 @@
 """Find out why a step fails, or what is wrong with a lab.
 
-Each cause is returned as a diagnosis: a detected mistake with its evidence and its fix.
+Each cause is returned as a diagnosis.
 """
 
 from __future__ import annotations

@@ -2,9 +2,6 @@
 
 It consists of the author's failure message (the lesson key `otherwise`), and below it the observed value or error. The
 observation is withheld if it would give away an exercise.
-
-A check is an assertion about the cluster, and a round runs all checks of a step once. An exercise is a step whose
-solution the learner has to find.
 """
 
 from __future__ import annotations

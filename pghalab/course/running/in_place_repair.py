@@ -2,8 +2,7 @@
 
 The only changes are to start stopped nodes and services, and to end maintenance mode. Neither deletes data.
 
-A disruption is a step that injects such a failure. Its `process` checks are assertions that a process is running or
-stopped on a node.
+The `process` checks of a disruption show which processes it stops.
 """
 
 from __future__ import annotations

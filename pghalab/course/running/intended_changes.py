@@ -1,8 +1,6 @@
 """Identify the faults and file changes that a lesson makes on purpose, so that diagnoses do not report them.
 
-A diagnosis reports a known mistake, such as a stopped service, or the differences between a configuration file and its
-last copy that worked. Differences that would give away the solution of an exercise are hidden too. A step is one
-section of a lesson, and its checks are assertions about the cluster. A `yaml` check tests values in a YAML file.
+Differences that would give away the solution of an exercise are hidden too.
 """
 
 from __future__ import annotations

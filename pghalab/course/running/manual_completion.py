@@ -1,7 +1,7 @@
 """Detect that the user completed a step with other commands than the lesson's, and waive its `output` checks.
 
-A step's checks are the assertions that decide whether it is done. An `output` check tests the output of the lesson's
-command, so it cannot pass if the user has reached the same state in another way.
+An `output` check tests the output of the lesson's command, so it cannot pass if the user has reached the same state in
+another way.
 """
 
 from __future__ import annotations

@@ -1,11 +1,7 @@
 """Prepare the lab for a lesson: start what has stopped, end the unfinished lesson, and build what is missing.
 
-A lesson's precondition is the state of the cluster that it needs at its start. Building steps are the steps of earlier
-lessons that create this state. A disruption is a step that breaks the cluster on purpose. A lesson is unfinished until
-its last step has reverted its changes.
-
-A step's checks are assertions about the live cluster or about the step's output. The key `needs` lists the lessons that
-a lesson builds on, or the steps that a step builds on. The target step is the one for which the lab is prepared.
+The key `needs` lists the lessons that a lesson builds on, or the steps that a step builds on. The target step is the
+one for which the lab is prepared.
 """
 
 from __future__ import annotations

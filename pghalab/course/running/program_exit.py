@@ -1,7 +1,6 @@
 """Notice that a program for which a step is waiting has exited.
 
-A step of a lesson waits until its checks, assertions about the live cluster, pass. That is futile if a program that
-they need, such as etcd or Patroni, has exited.
+A step waits until its checks pass. That is futile if a program that they need, such as etcd or Patroni, has exited.
 """
 
 from __future__ import annotations

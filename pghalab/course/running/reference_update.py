@@ -1,8 +1,6 @@
 """Update the reference copies of etcd.yaml and patroni.yaml after a step of a lesson has passed.
 
-A reference is the last known-good copy of a file. When pghalab diagnoses a problem, it compares the file with its
-reference to detect configuration drift. A changed file becomes the reference only if its program (etcd or Patroni) has
-loaded it and is working.
+A changed file becomes the reference only if its program (etcd or Patroni) has loaded it and is working.
 """
 
 from __future__ import annotations

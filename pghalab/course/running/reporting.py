@@ -1,7 +1,6 @@
 """Run steps without a console and report the results as text or JSON.
 
-A step is done when its checks, which test the live cluster, pass. To prepare the lab for a lesson is to run the earlier
-steps that the lesson depends on. The activity is the text beside the progress bar.
+The activity is the text beside the progress bar.
 """
 
 from __future__ import annotations

@@ -1,12 +1,6 @@
 """Run the steps of a course and check their results.
 
-A step is done when its checks, which are assertions about the live cluster, pass. The progress stores which steps are
-done, and the journal is the log of commands and their results. A lesson's precondition is the state of the cluster that
-it needs at its start.
-
-A lesson is unfinished from its first change until its last step has reverted the changes. An exercise is a step in
-which the user solves a task without being shown the command. A replay is a subclass of `Runner` that plays back
-recorded runs instead of using a live lab.
+A replay is a subclass of `Runner` that plays back recorded runs instead of using a live lab.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Diagnose the lab in the background while a step, or the preparation of the lab for a lesson, makes no progress.
-
-The lab is the set of containers with the cluster, and a step is one section of a lesson. To diagnose is to search the
-nodes for known mistakes, such as a stopped service. A `Diagnosis` is one such mistake with its evidence and fix.
-"""
+"""Diagnose the lab in the background while a step, or the preparation of the lab for a lesson, makes no progress."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Run one step: skip it if it is done, verify that it may run, run its command, and poll its checks.
 
-Checks are assertions about the live cluster. A step's guard consists of the checks that must pass before it may run.
+A step's guard consists of the checks that must pass before it may run.
 """
 
 from __future__ import annotations

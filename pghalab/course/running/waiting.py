@@ -1,10 +1,6 @@
 """Wait until a starting cluster meets a lesson's precondition, stalls, or has a fault that is known to be permanent.
 
-A precondition is the state of the cluster that a lesson needs at its start. Building steps are the steps of earlier
-lessons that create this state.
-
-A mistake is a known kind of fault that pghalab can detect, and a diagnosis is the message about it, with its fix. A
-cause is a diagnosed mistake, and its effects are the other mistakes and alerts that follow from it.
+A cause is a diagnosed mistake, and its effects are the other mistakes and alerts that follow from it.
 """
 
 from __future__ import annotations

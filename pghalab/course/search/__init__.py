@@ -1,4 +1,4 @@
-"""Search a course's answers (help articles) and steps for a question in the user's words, or for a pasted log.
+"""Search a course's answers and steps for a question in the user's words, or for a pasted log.
 
 Start with `CourseSearch` in this file. `messages.py` recognises known log messages, `query.py` turns a text into search
 terms, and `answers.py` and `steps.py` rank the matches with an in-memory SQLite full-text index.

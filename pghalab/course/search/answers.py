@@ -1,4 +1,4 @@
-"""Rank a course's answers (help articles) by their relevance to a query.
+"""Rank a course's answers by their relevance to a query.
 
 An answer's title is a question. Its *phrases* are that title, other wordings of the question, and the log messages that
 it explains. A *term* is a word or a phrase of the query, with a search pattern for itself and for each synonym. A word

@@ -1,4 +1,4 @@
-"""Recognise known log messages in a pasted text. Each answer (help article) lists the messages that it explains."""
+"""Recognise known log messages in a pasted text. Each answer lists the messages that it explains."""
 
 from __future__ import annotations
 

@@ -1,8 +1,6 @@
 """The base class of all step types, and helpers that validate the keys in a step's YAML block.
 
-A step is one section of a lesson, such as a text, a question or a command. Its checks are assertions about the cluster
-that decide whether it is done. Its `Record` is the user's saved progress on it. To reject a key is to report an error
-at its line in the lesson file.
+To reject a key is to report an error at its line in the lesson file.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
-"""The types of steps, the sections of a lesson.
+"""The types of steps.
 
-A step's block is the YAML in its section, which `read` parses. Its checks are assertions about the live cluster. Its
-card is the box on the screen that shows its command, and the property `card` describes that box. The lab is the set of
-containers (nodes) on which the cluster runs.
+`read` parses a step's block. A step's card is the box on the screen that shows its command, and the property `card`
+describes that box.
 """
 
 from __future__ import annotations

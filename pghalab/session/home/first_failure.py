@@ -1,6 +1,6 @@
 """Support the "first failure": the introductory lesson that shows a failover on a cluster that pghalab builds.
 
-After it, the user is offered the routes, which are named selections of lessons.
+After it, the user is offered the routes.
 """
 
 from __future__ import annotations

@@ -1,10 +1,4 @@
-"""Build the menu of the home screen: where to start or continue, the routes, and the lessons by part.
-
-A route is a named selection of lessons, and a night is an on-call exercise. The "first failure" is the introductory
-lesson that shows a failover.
-
-A part is a group of lessons under one heading, like a chapter of the course.
-"""
+"""Build the menu of the home screen: where to start or continue, the routes, and the lessons by part."""
 
 from __future__ import annotations
 

@@ -3,8 +3,7 @@
 A shell sends `{"show": …}` for output and `{"enter": …}` for input, both in base64. Other programs first send
 `{"iam": NAME}`, and the handler for that name takes over. Messages are untrusted, like any terminal output.
 
-The server runs in the controlling console, the pghalab process that has the lab open and runs its lessons. It thus sees
-the commands that the user types in other terminals.
+The server runs in the controlling console, which thus sees the commands that the user types in other terminals.
 """
 
 from __future__ import annotations

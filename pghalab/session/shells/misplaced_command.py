@@ -1,8 +1,4 @@
-"""Detect a step's command that was typed on the wrong node or as the wrong user, and explain how to recover.
-
-A step is one section of a lesson. It specifies a command, and the node and user for it, which the learner can type in a
-shell. The step's checks are assertions about the cluster that decide whether it is done.
-"""
+"""Detect a step's command that was typed on the wrong node or as the wrong user, and explain how to recover."""
 
 from __future__ import annotations
 

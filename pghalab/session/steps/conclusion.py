@@ -1,7 +1,6 @@
 """Build the conclusion that ends a lesson, such as its rule to remember, and decide when the learner sees it.
 
-The conclusion has the lesson's main point in one sentence (the rule), the learner's measured results, and a link to the
-manual. A replay shows a recording of the course in place of a real lab.
+`course/conclusion.py` describes its parts.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Save the commands that the user types for an exercise, and whether they have solved it.
-
-An exercise is a step in which the user finds the commands on their own, usually to repair a fault that an earlier step
-has caused. It is done when its checks, which test the live cluster, pass.
-"""
+"""Save the commands that the user types for an exercise, and whether they have solved it."""
 
 from __future__ import annotations
 

@@ -1,8 +1,6 @@
 """Adjust the writers to the open lesson: hide those of earlier lessons, and mark those that it has stopped.
 
 The lost rows of an earlier lesson's writer would contradict the open lesson.
-
-A writer is the sample workload: a named process that inserts numbered rows and counts the lost ones.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Decide when the learner sees the right answer to a prediction.
 
-A prediction is a multiple-choice question about the result of a later step, its experiment. The answer stays hidden
-until that step is done or skipped.
+The answer stays hidden until the prediction's experiment, a later step, is done or skipped.
 """
 
 from __future__ import annotations

@@ -1,10 +1,8 @@
 """Record the user's position in the course, and what they read, answer and skip.
 
-The position is the step at which the user resumes the course. It moves to another lesson only when the user works
-there, and not when they browse it. A page is a step that the learner sees, and a route is a named selection of lessons.
-A step's checks are the assertions about the cluster that decide whether it is done.
+The position moves to another lesson only when the user works there, and not when they browse it.
 
-The runner executes steps and holds the saved progress. It is available only once the lab is open.
+The runner, which holds the saved progress, is available only once the lab is open.
 """
 
 from __future__ import annotations

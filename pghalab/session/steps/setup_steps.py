@@ -1,8 +1,7 @@
 """Run the setup steps that come before a page.
 
-A page is a step that the learner sees. A setup step is a script that sets up, measures or cleans up, and that the
-learner need not type. The page opens at once, and its setup steps run in the background. So the screen never moves to
-another page by itself, not even after a failure.
+The page opens at once, and its setup steps run in the background. So the screen never moves to another page by itself,
+not even after a failure.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Decide when a lesson shows the story, the narrated log of Patroni's decisions during a failure.
+"""Decide when a lesson shows the story.
 
 It is hidden while it would give away the answer to an exercise or a question.
 """
