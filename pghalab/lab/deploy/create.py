@@ -20,7 +20,7 @@ from pghalab.lab.deploy.planning import (
 )
 from pghalab.lab.docker.client import Engine, finish_uncancelled
 from pghalab.lab.docker.engine_kind import is_podman, is_rootless
-from pghalab.lab.docker.resources import SSH_PORT, FoundContainer
+from pghalab.lab.docker.resources import READ_WRITE, SSH_PORT, FoundContainer
 from pghalab.lab.image.build import find_mismatch, is_current
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError, ProgressReporter, Report
@@ -237,7 +237,7 @@ def make_container(engine: Engine, spec: NodeSpec, *, info: Mapping[str, Any], l
         labels=dict(spec.labels),
         ports=[SSH_PORT],
         host_config=api.create_host_config(
-            binds={volume: {"bind": path, "mode": "rw"} for volume, path in spec.mounts},
+            binds={volume: {"bind": path, "mode": READ_WRITE} for volume, path in spec.mounts},
             port_bindings={SSH_PORT: ("127.0.0.1", None)},
             cap_add=list(CAPABILITIES),
             dns_search=node_dns.list_search_domains(podman=podman),

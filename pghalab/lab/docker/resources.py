@@ -1,4 +1,4 @@
-"""List the containers, networks and volumes on Docker or Podman, and define the labels that assign them to a lab."""
+"""List the engine's containers, networks and volumes, and define the labels that assign them to a lab."""
 
 from __future__ import annotations
 
@@ -25,6 +25,9 @@ RELEASE_LABEL = "pghalab.release"
 DRILL_LABEL = "pghalab.drill"
 """The label with a container's role in `pghalab drill`: the user's `program`, or the `holder` of its network."""
 SSH_PORT = 22
+READ_WRITE = "rw,z"
+READ_ONLY = "ro,z"
+"""The modes of a volume's mount. With SELinux, containers can share a volume only if it has the label `z`."""
 
 _STATES: Mapping[str, ContainerState] = {
     "created": "created",

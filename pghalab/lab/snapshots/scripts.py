@@ -10,7 +10,7 @@ from contextlib import asynccontextmanager
 
 from pghalab.lab.deploy.node_files import CHANGED, EXTRACT
 from pghalab.lab.docker.client import Engine, finish_uncancelled
-from pghalab.lab.docker.resources import FoundContainer
+from pghalab.lab.docker.resources import READ_ONLY, READ_WRITE, FoundContainer
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.snapshots.store import data_volume, snapshot_labels
 from pghalab.lab.types import LabError
@@ -256,8 +256,9 @@ async def copy_container(
     created: list[str] = []
 
     def create_container() -> None:
-        binds = {volume: {"bind": f"{FROM}/{volume}", "mode": "rw" if back else "ro"} for volume in volumes}
-        binds[snapshot_volume] = {"bind": TO, "mode": "ro" if back else "rw"}
+        mode = READ_WRITE if back else READ_ONLY
+        binds = {volume: {"bind": f"{FROM}/{volume}", "mode": mode} for volume in volumes}
+        binds[snapshot_volume] = {"bind": TO, "mode": READ_ONLY if back else READ_WRITE}
         raw = api.create_container(
             settings.image,
             name=_NAME.format(lab=settings.name),

@@ -85,9 +85,9 @@ async def test_node_container_configuration(docker, output):
     assert node.networks == {"pghanet": "192.168.50.11"}
     assert node.aliases == {"pghanet": ["pgha2", "etcd2"]}
     assert sorted(node.host["Binds"]) == [
-        "pgha-keys:/etc/pghalab/keys:rw",
-        "pgha2-pgdata:/pgdata:rw",
-        "pgha2-pgha:/pgha:rw",
+        "pgha-keys:/etc/pghalab/keys:rw,z",
+        "pgha2-pgdata:/pgdata:rw,z",
+        "pgha2-pgha:/pgha:rw,z",
     ]
     assert node.host["NetworkMode"] == "pghanet"
     assert node.host["CapAdd"] == ["NET_ADMIN", "NET_RAW", "SYS_CHROOT"]
