@@ -1,4 +1,4 @@
-"""Access to the container *engine*, which is Docker or Podman, through the Docker SDK for Python.
+"""Access to the container engine through the Docker SDK for Python.
 
 Start with `client.py`, whose `Engine` wraps the SDK for asyncio. `resources.py` defines the labels that assign
 containers, networks and volumes to a lab, and `tasks.py` runs long calls such as image builds.

@@ -1,4 +1,4 @@
-"""An asyncio wrapper of the Docker SDK, for Docker or Podman (the engine). Calls run in threads and have timeouts."""
+"""An asyncio wrapper of the Docker SDK. Calls run in threads and have timeouts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The two containers that run the user's application in a drill, the failover test of `pghalab drill`.
+"""The two containers that run the user's application in a drill.
 
 The *program* container runs the user's image. It shares the network namespace of an idle *holder* container, like a
 Kubernetes pause container. The holder has the IP address and the diagnostic tools, so the user's image needs neither a
