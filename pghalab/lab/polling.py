@@ -1,18 +1,21 @@
-"""Adapt polling intervals to the activity in the lab and to the machine's load."""
+"""Poll until a deadline, and adapt polling intervals to the activity in the lab and to the machine's load."""
 
 from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
+from typing import TypeVar
 
-from pghalab.lab.speed import SpeedMeter
+from pghalab.lab.speed import Deadline, SpeedMeter
 
 MAX_PAUSE_SECONDS = 3.0
 IDLE_AFTER_SECONDS = 20.0
 """Seconds without activity after which polling slows down: two of Patroni's HA loops, enough to react to a command."""
 SLOW_POLL_FACTOR = 2.0
 """On a slow machine, an interval is this many times as long, which leaves more processor time to Patroni."""
+
+T = TypeVar("T")
 
 
 class Backoff:
@@ -55,3 +58,24 @@ async def sleep_after_attempt(
     """
     elapsed = time.monotonic() - began
     await asyncio.sleep(max(shortest, min(longest, factor * elapsed)))
+
+
+async def poll(
+    attempt: Callable[[], Awaitable[T]],
+    deadline: Deadline,
+    interval: float,
+    *,
+    until: Callable[[T], bool] = bool,
+    max_interval: float | None = None,
+) -> T:
+    """Repeat `attempt` until `until` accepts its result or the deadline expires, and return the last result.
+
+    By default, any true result is accepted. There is at least one attempt, and the deadline never cancels one.
+    With `max_interval`, the interval grows after a slow attempt, as in `sleep_after_attempt`.
+    """
+    while True:
+        began = time.monotonic()
+        result = await attempt()
+        if until(result) or await deadline.is_over():
+            return result
+        await sleep_after_attempt(began, interval, max_interval or interval)

@@ -123,6 +123,11 @@ class Deadline:
         self.is_slow = False
         """Whether the machine was slow when the timeout last expired."""
 
+    @classmethod
+    def fixed(cls, seconds: float) -> Deadline:
+        """Return a deadline that is not extended on a slow machine."""
+        return cls(seconds, SpeedMeter())
+
     @property
     def remaining(self) -> float:
         """The seconds until the current timeout expires."""

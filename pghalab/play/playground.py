@@ -12,6 +12,7 @@ from dataclasses import replace
 from pghalab.cluster.models import MAX_KEPT_EVENTS, Change, ClusterEvent, ClusterState
 from pghalab.cluster.monitor import Monitor
 from pghalab.failures import Failure
+from pghalab.lab.polling import poll
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import Lab, LabError
 from pghalab.play import moves, repair, shop
@@ -300,11 +301,12 @@ class Playground:
         return await shop.measure_shop(self.lab, experiment.began, self._clock_offset, experiment.survivor)
 
     async def _wait_until(self, condition: Callable[[], bool], problem: str) -> None:
+        async def is_met() -> bool:
+            return condition()
+
         deadline = Deadline(MAX_WAIT_SECONDS, self.lab.speed)
-        while not condition():
-            if await deadline.is_over():
-                raise LabError(f"{problem} within {deadline.seconds:.0f} s.")
-            await asyncio.sleep(POLL_SECONDS)
+        if not await poll(is_met, deadline, POLL_SECONDS):
+            raise LabError(f"{problem} within {deadline.seconds:.0f} s.")
 
     def _describe_error(self, error: LabError) -> str:
         return self._secrets.redact(one_line(str(error)))

@@ -8,8 +8,6 @@ real mistakes are found.
 
 from __future__ import annotations
 
-import asyncio
-import time
 from collections.abc import AsyncGenerator, Sequence
 from dataclasses import dataclass, replace
 
@@ -23,6 +21,8 @@ from pghalab.course.run import Run
 from pghalab.course.running.reporting import Reporter, SilentReporter, StepReport, prepare, quote_output, run_step
 from pghalab.course.running.runner import Runner
 from pghalab.course.steps import ActionStep, WaitStep
+from pghalab.lab.polling import poll
+from pghalab.lab.speed import Deadline
 from pghalab.text import one_line
 
 REPAIR_TIMEOUT_SECONDS = 20.0
@@ -125,12 +125,7 @@ async def _check(runner: Runner, step_id: str) -> tuple[CheckResult, ...]:
 
 
 async def _passes_soon(runner: Runner, step_id: str) -> bool:
-    until = time.monotonic() + REPAIR_TIMEOUT_SECONDS
-    while not await passes(runner, step_id):
-        if time.monotonic() > until:
-            return False
-        await asyncio.sleep(RETRY_EVERY)
-    return True
+    return await poll(lambda: passes(runner, step_id), Deadline.fixed(REPAIR_TIMEOUT_SECONDS), RETRY_EVERY)
 
 
 async def _test_step(runner: Runner, step: Step, reporter: Reporter, early: tuple[CheckResult, ...] | None) -> Proof:
@@ -206,14 +201,15 @@ def _describe_goals(
 
 async def _find_false_diagnoses(runner: Runner, step: Step) -> str:
     """Describe the false positives: diagnoses that persist after the step has succeeded. Empty if there are none."""
-    until = time.monotonic() + REPAIR_TIMEOUT_SECONDS
-    while diagnoses := await runner.diagnostician.find_listed(step):
-        if time.monotonic() > until:
-            return "; ".join(
-                f"reports a mistake that was not made: {diagnosis.name}: {diagnosis.problem}" for diagnosis in diagnoses
-            )
-        await asyncio.sleep(RETRY_EVERY)
-    return ""
+    diagnoses = await poll(
+        lambda: runner.diagnostician.find_listed(step),
+        Deadline.fixed(REPAIR_TIMEOUT_SECONDS),
+        RETRY_EVERY,
+        until=lambda diagnoses: not diagnoses,
+    )
+    return "; ".join(
+        f"reports a mistake that was not made: {diagnosis.name}: {diagnosis.problem}" for diagnosis in diagnoses
+    )
 
 
 async def _run_again(runner: Runner, step: Step) -> str:

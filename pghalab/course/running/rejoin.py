@@ -8,7 +8,6 @@ A rewind that would drop a committed transaction needs the user's consent.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing
 from dataclasses import dataclass
@@ -25,7 +24,7 @@ from pghalab.course.diagnostics.setting_sources import HBA_FILE
 from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.course.running.unreplicated_commits import count_unreplicated_commits
 from pghalab.course.running.wait_notice import report_wait
-from pghalab.lab.polling import sleep_after_attempt
+from pghalab.lab.polling import MAX_PAUSE_SECONDS, poll
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import LabError, Node, ReportText
 from pghalab.suggested_commands import complete_commands
@@ -205,12 +204,9 @@ async def _wait_until(
     evaluator: StepEvaluator, condition: Callable[[ClusterProbe], Awaitable[bool]], seconds: float
 ) -> bool:
     """Return whether a condition is met before a timeout, which is longer on a slow machine."""
-    deadline = Deadline(seconds, evaluator.lab.speed)
-    while True:
-        began = time.monotonic()
+
+    async def is_met() -> bool:
         async with aclosing(evaluator.new_probe()) as probe:
-            if await condition(probe):
-                return True
-        if await deadline.is_over():
-            return False
-        await sleep_after_attempt(began, RETRY_EVERY)
+            return await condition(probe)
+
+    return await poll(is_met, Deadline(seconds, evaluator.lab.speed), RETRY_EVERY, max_interval=MAX_PAUSE_SECONDS)

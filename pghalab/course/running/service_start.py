@@ -16,6 +16,7 @@ from typing import Final
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.patroni import SCOPE
+from pghalab.course.checks.base import or_error
 from pghalab.course.checks.patroni_start_order import read_start_context
 from pghalab.course.checks.stuck_programs import quote_stuck_programs
 from pghalab.course.models import Step
@@ -29,6 +30,7 @@ from pghalab.course.running.start_order_guard import (
 )
 from pghalab.course.running.wait_notice import report_wait
 from pghalab.image.node_programs.paths import PGDATA
+from pghalab.lab.polling import poll
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import LabError, Node, ReportLine, ReportText, report_nothing
 from pghalab.text import join_words
@@ -299,19 +301,15 @@ async def _run_on_all(nodes: list[Node], command: str, report: ReportText) -> No
     """
 
     async def run(node: Node) -> None:
-        deadline = Deadline(CONNECT_TIMEOUT_SECONDS, node.speed)
-        while True:
-            try:
-                printed = await node.run(command, user="postgres", timeout=_COMMAND_SECONDS)
-            except LabError as error:
-                if await deadline.is_over():
-                    report(f"{node.name}: {error.what}")
-                    return
-                await asyncio.sleep(RETRY_EVERY)
-            else:
-                for line in printed.stdout.splitlines():
-                    report(f"{node.name}: {line}")
-                return
+        result = await poll(
+            lambda: or_error(node.run(command, user="postgres", timeout=_COMMAND_SECONDS)),
+            Deadline(CONNECT_TIMEOUT_SECONDS, node.speed),
+            RETRY_EVERY,
+            until=lambda result: not isinstance(result, LabError),
+        )
+        lines = [result.what] if isinstance(result, LabError) else result.stdout.splitlines()
+        for line in lines:
+            report(f"{node.name}: {line}")
 
     await asyncio.gather(*map(run, nodes))
 

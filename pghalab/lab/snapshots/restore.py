@@ -10,12 +10,14 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 
 from pghalab.lab.deploy import create, lifecycle, planning, recorded_settings
 from pghalab.lab.deploy.lifecycle import join_names
 from pghalab.lab.deploy.planning import VolumeSpec, plan_deployment
 from pghalab.lab.docker.client import Engine, finish_uncancelled
 from pghalab.lab.docker.resources import LAB_LABEL, FoundContainer
+from pghalab.lab.polling import poll
 from pghalab.lab.settings import USER_PURPOSE, LabSettings
 from pghalab.lab.snapshots import scripts, store
 from pghalab.lab.snapshots.create import MIN_FREE_BYTES, disk_space_error
@@ -259,17 +261,15 @@ async def wait_on_nodes(
     The script should wait for a moment itself, because each start of it through the engine is expensive.
     """
 
-    async def succeeds_in_time(container: FoundContainer) -> bool:
-        while True:
-            try:
-                await scripts.run_script(engine, container.id, script)
-                return True
-            except LabError as error:
-                if error.kind != "engine-refused":
-                    raise
-            if await deadline.is_over():
-                return False
-            await asyncio.sleep(POLL_SECONDS)
+    async def succeeds(container: FoundContainer) -> bool:
+        try:
+            await scripts.run_script(engine, container.id, script)
+        except LabError as error:
+            if error.kind != "engine-refused":
+                raise
+            return False
+        return True
 
-    answers = await asyncio.gather(*map(succeeds_in_time, nodes.values()))
+    polls = [poll(partial(succeeds, container), deadline, POLL_SECONDS) for container in nodes.values()]
+    answers = await asyncio.gather(*polls)
     return [name for name, answered in zip(nodes, answers, strict=True) if not answered]
