@@ -42,12 +42,12 @@ def draw_strip(times: Sequence[float], begin: float, end: float, width: int) -> 
 def draw_trial(trial: Trial, width: int) -> Text:
     """Return the name of a failure, and the writes of the cluster and of the program."""
     name = trial.failure.replace("-", " ")
-    now = trial.setup.log.now()
+    now = trial.context.log.now()
     if trial.failed_at is None:
         return Text(f"{name}: {_describe_start(trial)}, {now - trial.started:.0f} s")
     strips = {"cluster": trial.cluster_writes}
-    if trial.monitor is not None:
-        strips["program"] = trial.monitor.work_times
+    if trial.supervisor is not None:
+        strips["program"] = trial.supervisor.work_times
     lines = [Text.assemble((name, "bold"), f"  {now - trial.failed_at:.0f} s")]
     for label, times in strips.items():
         strip = draw_strip(
@@ -58,9 +58,9 @@ def draw_trial(trial: Trial, width: int) -> Text:
 
 
 def _describe_start(trial: Trial) -> str:
-    if trial.monitor is None:
+    if trial.supervisor is None:
         return "waiting for the cluster to work"
-    return "learning what your program does" if trial.monitor.work_times else "waiting for your program to work"
+    return "learning what your program does" if trial.supervisor.work_times else "waiting for your program to work"
 
 
 class DrillDisplay:

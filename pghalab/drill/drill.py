@@ -69,7 +69,7 @@ async def run_drill(
     effective = find_effective(cluster.config, warnings)
     is_synchronous = bool(effective["synchronous_mode"])
     waits = is_synchronous and effective["synchronous_commit"] not in ("off", "local")
-    setup = DrillContext(plan, cluster, log, target, clients, waits_for_replica=waits)
+    context = DrillContext(plan, cluster, log, target, clients, waits_for_replica=waits)
     result = replace(
         DrillResult.begin(plan, program.name if program else ""),
         settings=describe_settings(settings, warnings, plan.failures) if settings else None,
@@ -79,10 +79,10 @@ async def run_drill(
     on_result(result)
     async with run_in_background(*(log.follow(node, database) for node in cluster.servers)):
         for failure in plan.failures:
-            await _repair_cluster(setup, display, result.outcomes, synchronous=is_synchronous)
+            await _repair_cluster(context, display, result.outcomes, synchronous=is_synchronous)
             if program is not None and not result.outcomes:
-                await _prepare_program(setup, program, display)
-            trial = Trial(setup, program, failure)
+                await _prepare_program(context, program, display)
+            trial = Trial(context, program, failure)
             display.show_trial(trial)
             outcome = await trial.run()
             result = replace(
@@ -96,28 +96,28 @@ async def run_drill(
     return result
 
 
-async def _prepare_program(setup: DrillContext, program: Program, display: Display) -> None:
-    if setup.plan.setup:
+async def _prepare_program(context: DrillContext, program: Program, display: Display) -> None:
+    if context.plan.setup:
         display.show_activity("Running the setup")
-        await run_setup(setup, program)
-    if setup.plan.probe:
+        await run_setup(context, program)
+    if context.plan.probe:
         display.show_activity("Checking that the probe fails without the database")
-        await check_probe(setup, program)
+        await check_probe(context, program)
 
 
 async def _repair_cluster(
-    setup: DrillContext, display: Display, earlier: Sequence[Outcome], *, synchronous: bool
+    context: DrillContext, display: Display, earlier: Sequence[Outcome], *, synchronous: bool
 ) -> None:
     """Undo the last failure, and wait until the lab's first PostgreSQL node is the leader again."""
-    cluster = setup.cluster
+    cluster = context.cluster
 
     async def has_heartbeat() -> bool:
-        return bool(setup.log.heartbeats) and setup.log.leader == cluster.first.name
+        return bool(context.log.heartbeats) and context.log.leader == cluster.first.name
 
     display.show_activity(f"Waiting until {cluster.first.name} is the leader with two replicas")
     if earlier and FAILURES[earlier[-1].failure].kills_leader:
         await cluster.restart_first_server(is_replaced=earlier[-1].leader not in ("", cluster.first.name))
     await cluster.make_healthy(synchronous=synchronous)
     await cluster.wait_for(has_heartbeat, "the first write")
-    if setup.plan.via != "direct":
+    if context.plan.via != "direct":
         await wait_for_haproxy(cluster)

@@ -45,60 +45,62 @@ class Recovery:
     cause: DelayCause | None
 
 
-async def measure_baseline(monitor: ProgramSupervisor) -> Baseline:
+async def measure_baseline(supervisor: ProgramSupervisor) -> Baseline:
     """Wait until the program works regularly, and return its baseline; raises LabError."""
-    setup = monitor.setup
-    workload = await wait_for_workload(monitor)
-    begin = setup.log.now() - workload.window
+    context = supervisor.context
+    workload = await wait_for_workload(supervisor)
+    begin = context.log.now() - workload.window
     return Baseline(
         workload,
-        connections=await count_connections(monitor),
-        was_refused=bool(await setup.cluster.list_refusing(setup.clients, begin, setup.log.leader)),
-        failed_requests=_count_failed_requests(monitor, begin),
+        connections=await count_connections(supervisor),
+        was_refused=bool(await context.cluster.list_refusing(context.clients, begin, context.log.leader)),
+        failed_requests=_count_failed_requests(supervisor, begin),
     )
 
 
-async def count_connections(monitor: ProgramSupervisor) -> int:
+async def count_connections(supervisor: ProgramSupervisor) -> int:
     """Return how many connections the program has open; raises LabError."""
-    return sum(not socket.connecting for socket in await monitor.program.list_sockets())
+    return sum(not socket.connecting for socket in await supervisor.program.list_sockets())
 
 
 async def wait_for_recovery(
-    monitor: ProgramSupervisor, baseline: Baseline, failure: Failure, began: float, cluster_back: float
+    supervisor: ProgramSupervisor, baseline: Baseline, failure: Failure, began: float, cluster_back: float
 ) -> Recovery:
     """Wait until the program works as before, exits or times out; raises LabError.
 
     `began` is the start of the outage, and `cluster_back` is when the cluster accepted writes again.
     """
-    log = monitor.setup.log
-    limit = monitor.setup.plan.limits.outage
+    log = supervisor.context.log
+    limit = supervisor.context.plan.limits.outage
     workload = baseline.workload
     allowed = cluster_back + MAX_RECOVERY_SECONDS + workload.pause if limit is None else began + limit
     deadline = max(cluster_back + LATE_AFTER_SECONDS, allowed)
     cause_of_delay = None
     # A program with timeouts also retries the silent server, but with a new connection each time.
-    waiting_ports = await _list_waiting_ports(monitor) if FAILURES[failure].is_silent else set()
+    waiting_ports = await _list_waiting_ports(supervisor) if FAILURES[failure].is_silent else set()
     while True:
         now = log.now()
-        last_work = max(monitor.work_times, default=0.0)
+        last_work = max(supervisor.work_times, default=0.0)
         has_resumed = last_work > cluster_back
         is_over = now > deadline + (workload.comparison_timeout if has_resumed else 0)
         has_stopped = not has_resumed or now > last_work + workload.window
-        if await monitor.fetch_final_status() is not None or (is_over and has_stopped):
-            return Recovery(now, None, await _find_cause(monitor, failure, began, None))
-        if has_resumed and (work := await _compare(monitor, baseline, cluster_back, waiting_ports, is_final=is_over)):
-            cause = await _find_cause(monitor, failure, began, work)
+        if await supervisor.fetch_final_status() is not None or (is_over and has_stopped):
+            return Recovery(now, None, await _find_cause(supervisor, failure, began, None))
+        if has_resumed and (
+            work := await _compare(supervisor, baseline, cluster_back, waiting_ports, is_final=is_over)
+        ):
+            cause = await _find_cause(supervisor, failure, began, work)
             if work.is_back and cause_of_delay is not None:
                 cause = cause_of_delay
             return Recovery(now, work, cause)
         # Once the program is back, its sockets no longer show why it was late.
         if cause_of_delay is None and not has_resumed and now > cluster_back + LATE_AFTER_SECONDS + workload.pause:
-            cause_of_delay = await _find_cause(monitor, failure, began, None)
+            cause_of_delay = await _find_cause(supervisor, failure, began, None)
         await asyncio.sleep(POLL_EVERY)
 
 
 async def _compare(
-    monitor: ProgramSupervisor, baseline: Baseline, since: float, waiting_ports: set[int], *, is_final: bool
+    supervisor: ProgramSupervisor, baseline: Baseline, since: float, waiting_ports: set[int], *, is_final: bool
 ) -> WorkloadComparison | None:
     """Compare the program's work after `since` with the baseline.
 
@@ -107,16 +109,16 @@ async def _compare(
     `waiting_ports` are the local ports of the program's connections to the old leader, which no longer responds. While
     one of them is still open, work whose rate has fallen does not count as recovered.
     """
-    setup = monitor.setup
+    context = supervisor.context
     workload = baseline.workload
-    activity = await monitor.read_activity()
-    now = setup.log.now()
+    activity = await supervisor.read_activity()
+    now = context.log.now()
     lately = max(since, now - MIN_SUSTAINED_SECONDS)
-    failed_requests = _count_failed_requests(monitor, lately)
-    durations = [request.ended - request.began for request in monitor.requests if request.began > lately]
+    failed_requests = _count_failed_requests(supervisor, lately)
+    durations = [request.ended - request.began for request in supervisor.requests if request.began > lately]
     rates = compare_work(workload, activity, since, now)
     may_hang = bool(waiting_ports) and any(rate.is_back and rate.has_fallen for rate in rates)
-    if may_hang and waiting_ports & await _list_waiting_ports(monitor):
+    if may_hang and waiting_ports & await _list_waiting_ports(supervisor):
         rates = tuple(replace(rate, is_back=False) if rate.has_fallen else rate for rate in rates)
     work = WorkloadComparison(
         rates=rates,
@@ -132,42 +134,42 @@ async def _compare(
     if not baseline.was_refused:
         # A program that writes rarely is still refused if no write has succeeded since.
         begin = min(lately, max([since, *activity.writes[-1:]]))
-        refusing = await setup.cluster.list_refusing(setup.clients, begin, setup.log.leader)
-    connections = await count_connections(monitor)
+        refusing = await context.cluster.list_refusing(context.clients, begin, context.log.leader)
+    connections = await count_connections(supervisor)
     work = replace(work, refused_by=tuple(refusing), connections=(baseline.connections, connections))
     return work if work.is_back or is_final else None
 
 
-async def _list_waiting_ports(monitor: ProgramSupervisor) -> set[int]:
+async def _list_waiting_ports(supervisor: ProgramSupervisor) -> set[int]:
     """Return the local ports of the program's connections to the former leader."""
-    setup = monitor.setup
-    failed = setup.cluster.first
-    if setup.plan.via != "direct" or setup.log.leader == failed.name:
+    context = supervisor.context
+    failed = context.cluster.first
+    if context.plan.via != "direct" or context.log.leader == failed.name:
         return set()
-    return {socket.local_port for socket in await monitor.program.list_sockets() if socket.address == failed.address}
+    return {socket.local_port for socket in await supervisor.program.list_sockets() if socket.address == failed.address}
 
 
-def _count_failed_requests(monitor: ProgramSupervisor, since: float) -> int:
-    return sum(bool(request.error) for request in monitor.requests if request.began > since)
+def _count_failed_requests(supervisor: ProgramSupervisor, since: float) -> int:
+    return sum(bool(request.error) for request in supervisor.requests if request.began > since)
 
 
 async def _find_cause(
-    monitor: ProgramSupervisor, failure: Failure, since: float, work: WorkloadComparison | None
+    supervisor: ProgramSupervisor, failure: Failure, since: float, work: WorkloadComparison | None
 ) -> DelayCause | None:
-    setup = monitor.setup
-    program = monitor.program
-    errors = [request.error for request in monitor.requests if request.error and request.ended > since]
+    context = supervisor.context
+    program = supervisor.program
+    errors = [request.error for request in supervisor.requests if request.error and request.ended > since]
     evidence = RecoveryEvidence(
         failure,
-        setup.plan.via,
+        context.plan.via,
         work,
-        failed=setup.cluster.first.address,
-        leader=setup.cluster.node(setup.log.leader).address,
-        names={node.address: node.name for node in setup.cluster.nodes},
+        failed=context.cluster.first.address,
+        leader=context.cluster.node(context.log.leader).address,
+        names={node.address: node.name for node in context.cluster.nodes},
         sockets=await program.list_sockets(),
-        exit_status=await monitor.fetch_final_status(),
+        exit_status=await supervisor.fetch_final_status(),
         output=await program.read_output(),
-        server_errors=await setup.cluster.read_errors(setup.clients, since),
+        server_errors=await context.cluster.read_errors(context.clients, since),
         probe_error=errors[-1] if errors and (work is None or work.failed_requests) else "",
         description=await program.describe(),
     )

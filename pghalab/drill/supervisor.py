@@ -48,10 +48,10 @@ class Request:
 class ProgramSupervisor:
     """One run of the program. Times are those of the nodes. Methods raise LabError."""
 
-    def __init__(self, setup: DrillContext, program: Program) -> None:
-        self.setup = setup
+    def __init__(self, context: DrillContext, program: Program) -> None:
+        self.context = context
         self.program = program
-        self.started = setup.log.now()
+        self.started = context.log.now()
         self.requests: list[Request] = []
         """The probe's finished requests, in the order in which they ended."""
         self.restarts = 0
@@ -66,7 +66,7 @@ class ProgramSupervisor:
     @property
     def work_times(self) -> list[float]:
         """The times of the probe's answers, or without a probe the times of the program's writes."""
-        return self.answers if self.setup.plan.probe else [commit.at for commit in self._list_writes()]
+        return self.answers if self.context.plan.probe else [commit.at for commit in self._list_writes()]
 
     @asynccontextmanager
     async def run(self, title: str) -> AsyncGenerator[None]:
@@ -74,8 +74,8 @@ class ProgramSupervisor:
 
         `title` is the heading of the program's output in the log file.
         """
-        await self.program.start(self.setup.target, title)
-        plan = self.setup.plan
+        await self.program.start(self.context.target, title)
+        plan = self.context.plan
         background = []
         if plan.probe:
             background.append(self._send_requests(plan.probe))
@@ -88,15 +88,15 @@ class ProgramSupervisor:
 
     async def fetch_final_status(self) -> int | None:
         """Return the exit status of a program that has ended and is not restarted; otherwise None."""
-        return None if self.setup.plan.restarts else await self.program.fetch_exit_status()
+        return None if self.context.plan.restarts else await self.program.fetch_exit_status()
 
     async def read_activity(self) -> Activity:
         """Return the program's work since its start. This queries the last known leader, which must be reachable."""
-        log = self.setup.log
+        log = self.context.log
         writes = self._list_writes()
         changed_files = {change.file for commit in writes for change in commit.changes}
         if unknown := changed_files - self._tables_by_file.keys():
-            names = await fetch_table_names(self.setup.cluster.node(log.leader))
+            names = await fetch_table_names(self.context.cluster.node(log.leader))
             self._tables_by_file |= dict.fromkeys(unknown, "") | names
         tables = defaultdict(list)
         operations = defaultdict(list)
@@ -112,7 +112,7 @@ class ProgramSupervisor:
 
     def _list_writes(self) -> list[Commit]:
         # The last commits of the setup, or of an earlier run, can be reported after this run has begun.
-        return [commit for commit in self.setup.log.list_writes() if commit.at > self.started]
+        return [commit for commit in self.context.log.list_writes() if commit.at > self.started]
 
     async def _supervise(self) -> None:
         while True:
@@ -127,9 +127,9 @@ class ProgramSupervisor:
         slots = asyncio.Semaphore(MAX_OPEN_REQUESTS)
 
         async def send() -> None:
-            began = self.setup.log.now()
+            began = self.context.log.now()
             error = await self.program.probe(probe)
-            self.requests.append(Request(began, self.setup.log.now(), error))
+            self.requests.append(Request(began, self.context.log.now(), error))
             slots.release()
 
         try:

@@ -23,11 +23,11 @@ MAX_QUOTED_ROWS = 5
 class Trial:
     """A failure and its measurement. Times are those of the nodes. Methods raise LabError."""
 
-    def __init__(self, setup: DrillContext, program: Program | None, failure: Failure) -> None:
-        self.setup = setup
+    def __init__(self, context: DrillContext, program: Program | None, failure: Failure) -> None:
+        self.context = context
         self.failure = failure
-        self.started = setup.log.now()
-        self.monitor = None if program is None else ProgramSupervisor(setup, program)
+        self.started = context.log.now()
+        self.supervisor = None if program is None else ProgramSupervisor(context, program)
         self.failed_at: float | None = None
         """When the failure was caused."""
         self.usual_pause = 0.0
@@ -36,59 +36,59 @@ class Trial:
     @property
     def cluster_writes(self) -> list[float]:
         """The times at which a server has confirmed a heartbeat commit of the drill."""
-        return [beat.at for beat in self.setup.log.heartbeats]
+        return [beat.at for beat in self.context.log.heartbeats]
 
     async def run(self) -> Outcome:
         """Start the program, cause the failure, and return the measurements."""
-        self.setup.log.forget()
-        if self.monitor is None:
+        self.context.log.forget()
+        if self.supervisor is None:
             return await self._try_cluster()
-        async with self.monitor.run(self.failure):
-            return await self._try_program(self.monitor)
+        async with self.supervisor.run(self.failure):
+            return await self._try_program(self.supervisor)
 
     async def _try_cluster(self) -> Outcome:
         if await self._wait_for_cluster(self.started) is None:
             raise LabError("The cluster accepts no writes.", fix="Try again: pghalab drill")
         failed_at = await self._cause_failure()
-        cluster_back = await self._wait_for_cluster(self.setup.log.now())
+        cluster_back = await self._wait_for_cluster(self.context.log.now())
         return self._measure_cluster(failed_at, cluster_back)
 
-    async def _try_program(self, monitor: ProgramSupervisor) -> Outcome:
-        setup = self.setup
-        log = self.setup.log
-        baseline = await measure_baseline(monitor)
+    async def _try_program(self, supervisor: ProgramSupervisor) -> Outcome:
+        context = self.context
+        log = self.context.log
+        baseline = await measure_baseline(supervisor)
         self.usual_pause = baseline.workload.pause
-        restarts = monitor.restarts
+        restarts = supervisor.restarts
         rows_before = await self._run_check()
         failed_at = await self._cause_failure()
         since = log.now()
         # A pool can have grown while its commits waited.
-        connections = max(1, baseline.connections, await count_connections(monitor))
+        connections = max(1, baseline.connections, await count_connections(supervisor))
         cluster_back = await self._wait_for_cluster(since)
         outcome = self._measure_cluster(failed_at, cluster_back)
         if cluster_back is None:
             return outcome
         began = self._find_begin(failed_at)
-        recovery = await wait_for_recovery(monitor, baseline, self.failure, began, cluster_back)
+        recovery = await wait_for_recovery(supervisor, baseline, self.failure, began, cluster_back)
         missing = log.count_missing(log.commits)
         # A connection has at most one commit that waits for a replica. If heartbeats are lost, commits did not wait.
-        unconfirmed = min(missing, connections) if setup.waits_for_replica and not outcome.lost else 0
+        unconfirmed = min(missing, connections) if context.waits_for_replica and not outcome.lost else 0
         rows = await self._run_check()
         return replace(
             outcome,
-            program_outage=measure_outage(monitor.work_times, failed_at) if recovery.work else None,
+            program_outage=measure_outage(supervisor.work_times, failed_at) if recovery.work else None,
             waited=recovery.ended - began,
             lost=missing - unconfirmed,
             unconfirmed=unconfirmed,
             cause=recovery.cause,
             work=recovery.work,
-            restarts=monitor.restarts - restarts,
-            check=Check(len(rows), len(rows_before), tuple(rows[:MAX_QUOTED_ROWS])) if setup.plan.check else None,
+            restarts=supervisor.restarts - restarts,
+            check=Check(len(rows), len(rows_before), tuple(rows[:MAX_QUOTED_ROWS])) if context.plan.check else None,
         )
 
     async def _cause_failure(self) -> float:
-        self.failed_at = failed_at = self.setup.log.now()
-        await TRIGGERS[self.failure](self.setup.cluster)
+        self.failed_at = failed_at = self.context.log.now()
+        await TRIGGERS[self.failure](self.context.cluster)
         return failed_at
 
     async def _wait_for_cluster(self, since: float) -> float | None:
@@ -97,12 +97,12 @@ class Trial:
             times = [at for at in self.cluster_writes if at > since]
             if times and max(times) >= min(times) + STEADY_SECONDS:
                 return min(times)
-            if self.setup.log.now() > since + self.setup.cluster.cycle + MAX_RECOVERY_SECONDS:
+            if self.context.log.now() > since + self.context.cluster.cycle + MAX_RECOVERY_SECONDS:
                 return None
             await asyncio.sleep(POLL_EVERY)
 
     def _measure_cluster(self, failed_at: float, cluster_back: float | None) -> Outcome:
-        log = self.setup.log
+        log = self.context.log
         if cluster_back is None:
             return Outcome(self.failure, None, None, waited=log.now() - failed_at, lost=None, leader="")
         outage = measure_outage(self.cluster_writes, failed_at)
@@ -117,7 +117,7 @@ class Trial:
         return max(failed_at, find_longest_gap(self.cluster_writes)[0])
 
     async def _run_check(self) -> list[str]:
-        setup = self.setup
-        if not setup.plan.check:
+        context = self.context
+        if not context.plan.check:
             return []
-        return await run_check(setup.cluster.node(setup.log.leader), setup.plan.check)
+        return await run_check(context.cluster.node(context.log.leader), context.plan.check)

@@ -61,8 +61,8 @@ LESSON_TITLES: Final = {
 def find_obstacle(move: Move, node: str, cluster: ClusterState, failures: Sequence[Failure]) -> str:
     """Return why a move is not possible on a node that has these failures; empty if it is."""
     rows = cluster.nodes.value or ()
-    row = cluster.get_node(node)
-    if row is None:
+    health = cluster.get_node(node)
+    if health is None:
         return "its state is unknown"
     if move == BRING_BACK:
         return "" if failures else "nothing to undo"
@@ -70,24 +70,24 @@ def find_obstacle(move: Move, node: str, cluster: ClusterState, failures: Sequen
         return "its power is off"
     if move in failures:
         return "already done"
-    if move != "stop-etcd" and row not in rows[:DATA_NODES]:
+    if move != "stop-etcd" and health not in rows[:DATA_NODES]:
         return "it has no database"
     if move == "cut-replicas":
         return "" if node == find_leader(cluster) else "it is not the leader"
     if move == "switchover":
         return _find_switchover_obstacle(node, cluster)
-    return "not running" if _is_stopped(move, row, failures) else ""
+    return "not running" if _is_stopped(move, health, failures) else ""
 
 
-def _is_stopped(move: Failure, row: NodeHealth, failures: Sequence[Failure]) -> bool:
+def _is_stopped(move: Failure, health: NodeHealth, failures: Sequence[Failure]) -> bool:
     """Return whether all programs that a move would kill or pause have already ended."""
     if move == "stop-etcd":
-        return row.etcd == "stopped"
+        return health.etcd == "stopped"
     services_by_move = {
-        "crash": {row.patroni, row.postgres},
-        "freeze": {row.patroni, row.postgres},
-        "kill-postgres": {row.postgres},
-        "kill-patroni": {row.patroni},
+        "crash": {health.patroni, health.postgres},
+        "freeze": {health.patroni, health.postgres},
+        "kill-postgres": {health.postgres},
+        "kill-patroni": {health.patroni},
     }
     # The monitor notices a crash only at its next poll.
     return move in services_by_move and ("crash" in failures or services_by_move[move] == {"stopped"})

@@ -186,8 +186,8 @@ async def _report_causes(runner: Runner, report: Report, effects: frozenset[str]
 async def _restore(lab: LocalLab, runner: Runner, snapshot: SnapshotInfo, report: Report) -> None:
     await restore_without_console(lab, report, name=snapshot.name)
     # The runner would write its old progress over the restored one.
-    if (place := snapshot.place).done is not None:
-        runner.tracker.reset_to(place.done, place.last, place.values, place.prepared)
+    if (position := snapshot.place).done is not None:
+        runner.tracker.reset_to(position.done, position.last, position.values, position.prepared)
     await wait_for_replicas(lab, snapshot, report)
 
 

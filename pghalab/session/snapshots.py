@@ -91,13 +91,15 @@ def read_position(lab: SessionLab, before: str = "") -> CoursePosition:
 async def restore_without_console(lab: SessionLab, report: Report = report_nothing, *, name: str | None = None) -> None:
     """Restore a snapshot of a lab that no console controls, and record it in the journal."""
 
-    def restore_progress(place: CoursePosition) -> Sequence[str]:
+    def restore_progress(position: CoursePosition) -> Sequence[str]:
         progress = _progress(lab)
         course = load_course()
         progress.course = course.definition.id
         for step in course.steps:
             progress.migrate_aliases(step)
-        steps = restore_saved_progress(progress, course, place.done or (), place.last, place.values, place.prepared)
+        steps = restore_saved_progress(
+            progress, course, position.done or (), position.last, position.values, position.prepared
+        )
         progress.save()
         return _select_pages(course, steps)
 
@@ -211,12 +213,12 @@ class SnapshotController:
         if refusal := self.refusal_to_save():
             self._state.bus.notice(refusal, "warning")
             return False
-        place = self._auto_snapshots.position()
+        position = self._auto_snapshots.position()
 
         async def save(backend: Backend, report: Report) -> None:
             if replace_existing and any(snapshot.name == name for snapshot in await backend.lab.snapshots()):
                 await backend.lab.snapshot(name, report, remove=True)
-            await backend.lab.snapshot(name or None, report, place=place)
+            await backend.lab.snapshot(name or None, report, place=position)
 
         return self._task_runner.run_lab_command("Snapshot", save)
 
@@ -238,11 +240,11 @@ class SnapshotController:
     ) -> None:
         """Restore the snapshot from before a lesson; raises LabError. Finished steps in `keep` stay done."""
 
-        def restore_progress(place: CoursePosition) -> Sequence[str]:
+        def restore_progress(position: CoursePosition) -> Sequence[str]:
             now = self._auto_snapshots.position()
-            done = (*(place.done or ()), *(step for step in now.done or () if step in keep))
-            values = {**now.values, **place.values}
-            return self._restore_progress(backend, replace(place, last=lesson.steps[0].id, done=done, values=values))
+            done = (*(position.done or ()), *(step for step in now.done or () if step in keep))
+            values = {**now.values, **position.values}
+            return self._restore_progress(backend, replace(position, last=lesson.steps[0].id, done=done, values=values))
 
         await restore(backend.lab, name, restore_progress, report)
 
@@ -252,10 +254,10 @@ class SnapshotController:
             f"Remove snapshot {name}", lambda backend, report: backend.lab.snapshot(name, report, remove=True)
         )
 
-    def _restore_progress(self, backend: Backend, place: CoursePosition) -> Sequence[str]:
+    def _restore_progress(self, backend: Backend, position: CoursePosition) -> Sequence[str]:
         runner = backend.runner
-        steps = runner.tracker.reset_to(place.done or (), place.last, place.values, place.prepared)
-        self._auto_snapshots.lab_restored(place.before)
+        steps = runner.tracker.reset_to(position.done or (), position.last, position.values, position.prepared)
+        self._auto_snapshots.lab_restored(position.before)
         # Failed runs of other steps are undone too.
         open_steps = [step for step, state in runner.statuses.states.items() if state == "todo"]
         self._progress_actions.forget_results(open_steps)

@@ -104,12 +104,14 @@ async def _try_snapshot(
     return True
 
 
-def _reset_progress(runner: Runner, lesson: Lesson, place: CoursePosition, *, built_before: str) -> None:
-    """Reset the progress to the data of `place`, in which the cluster is built up to the lesson `built_before`."""
+def _reset_progress(runner: Runner, lesson: Lesson, position: CoursePosition, *, built_before: str) -> None:
+    """Reset the progress to the data of `position`, in which the cluster is built up to the lesson `built_before`."""
     progress = runner.progress
     lasting = list_surviving_steps(progress, runner.course, built_before)
     if not has_ended(progress, lesson):
         lasting.difference_update(step.id for step in lesson.steps)
     first = lesson.steps[0].id
-    restore_progress(progress, runner.course, place.done or (), first, place.values, place.prepared, lasting=lasting)
+    restore_progress(
+        progress, runner.course, position.done or (), first, position.values, position.prepared, lasting=lasting
+    )
     runner.tracker.save()

@@ -247,11 +247,11 @@ def _is_between(lesson: Lesson, at: float, since: RangeBoundary, until: RangeBou
     return not isinstance(until, float) or at < until
 
 
-def _time_of(place: RangeBoundary, entries: Sequence[JournalEntry], otherwise: float) -> float:
+def _time_of(boundary: RangeBoundary, entries: Sequence[JournalEntry], otherwise: float) -> float:
     """Return the time of a range boundary; for a lesson, that of the first of `entries`. The default is `otherwise`."""
-    if isinstance(place, float):
-        return place
-    return entries[0].at if place is not None and entries else otherwise
+    if isinstance(boundary, float):
+        return boundary
+    return entries[0].at if boundary is not None and entries else otherwise
 
 
 def _describe_gaps(gaps: Sequence[JournalGap], begin: float, end: float) -> Iterable[str]:

@@ -41,15 +41,15 @@ async def restart_cluster(runner: Runner, report: ReportText, without: Collectio
         condition = find_built_precondition(runner)
         if not started or condition is None or without or find_swapping_lesson(runner) is not None:
             return ""
-        lack = await wait_for_precondition(runner, condition, RECOVERY_SECONDS, report)
+        unmet = await wait_for_precondition(runner, condition, RECOVERY_SECONDS, report)
     except LabError as error:
         return str(error)
-    if lack is None:
+    if unmet is None:
         return ""
     if faulty is not None or _has_custom_course_changes(runner):
-        report(f"The cluster differs from the one that was built: {lack.text}.")
+        report(f"The cluster differs from the one that was built: {unmet.text}.")
         return ""
-    return lack.describe()
+    return unmet.describe()
 
 
 def _find_lesson_with_fault(runner: Runner) -> Lesson | None:

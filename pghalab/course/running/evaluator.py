@@ -126,13 +126,13 @@ class StepEvaluator:
 
     def _label_results(self, step: Step, groups: Results) -> Results:
         """Number the results of a step's checks, and give the failed ones the lesson's failure message."""
-        wording = FailureMessages(decide_disclosure(self.course.lesson_of(step.id), step, self.progress.record))
+        messages = FailureMessages(decide_disclosure(self.course.lesson_of(step.id), step, self.progress.record))
         secrets = Secrets([self.lab.password])
 
         def reword(spec: CheckSpec, result: CheckResult) -> CheckResult:
             if result.ok:
                 return result
-            worded = wording.apply(spec, result, self.names.adapt_prose(spec.otherwise, self.values))
+            worded = messages.apply(spec, result, self.names.adapt_prose(spec.otherwise, self.values))
             return replace(worded, observed=secrets.redact(worded.observed))
 
         return tuple(

@@ -149,9 +149,9 @@ def _joins_with_own_file(step: Step) -> bool:
     return is_builtin_exercise and bool(step.kind.starts_patroni_on) and checks_file(step, PATRONI_YAML)
 
 
-def _needs_user(lack: UnmetPrecondition) -> bool:
+def _needs_user(unmet: UnmetPrecondition) -> bool:
     """Return whether the precondition is unmet because of a mistake that rerunning the building steps cannot fix."""
-    return any(cause.name not in FIXED_BY_REBUILD for cause in lack.causes)
+    return any(cause.name not in FIXED_BY_REBUILD for cause in unmet.causes)
 
 
 def _describe_restart(lesson: Lesson) -> str:
@@ -367,28 +367,28 @@ class Preparation:
         condition = self._condition
         if needs_lab(self._lesson):
             await self._reopen_unbuilt()
-        is_ready, lack = await self._wait_for_cluster(started)
+        is_ready, unmet = await self._wait_for_cluster(started)
         if is_ready:
             # A condition knows nothing of what the lessons of another course add to the cluster.
             return await self._run_missing([step for step in self._building if get_course_id(step.id) != BUILTIN])
         if await remove_incomplete_cluster(runner.evaluator, self._report):
             # The steps that had begun to create it have to run again.
             runner.tracker.reopen([step for step in self._building if await self._is_effect_gone(step)])
-        elif lack is not None and _needs_user(lack):
-            self._report_problem(lack.describe())
+        elif unmet is not None and _needs_user(unmet):
+            self._report_problem(unmet.describe())
             return False
         # Without a missing step that changes something, a cluster that has stalled stays so.
-        stalled = lack if lack is not None and lack.stall and is_built(runner, self._building) else None
+        stalled = unmet if unmet is not None and unmet.stall and is_built(runner, self._building) else None
         if stalled is None and not await self._run_missing(self._building):
             return False
         if condition is None:
             return True
-        lack = stalled or await self._wait(condition, RECOVERY_SECONDS)
-        if lack is None:
+        unmet = stalled or await self._wait(condition, RECOVERY_SECONDS)
+        if unmet is None:
             return True
-        if not _needs_user(lack) and await self._repeat_lost_steps(condition):
+        if not _needs_user(unmet) and await self._repeat_lost_steps(condition):
             return True
-        self._report_problem(lack.describe())
+        self._report_problem(unmet.describe())
         return False
 
     async def _repeat_lost_steps(self, condition: ClusterPrecondition) -> bool:
@@ -437,16 +437,16 @@ class Preparation:
         built = is_built(runner, self._building)
         may_start = started or (condition is not None and self._was_complete())
         if condition is not None and built:
-            lack = await self._wait(condition, RECOVERY_SECONDS if may_start else 0.0)
-            return lack is None, lack
+            unmet = await self._wait(condition, RECOVERY_SECONDS if may_start else 0.0)
+            return unmet is None, unmet
         # What was never built does not appear by waiting.
         existing = find_built_precondition(runner) if may_start else None
-        lack = await self._wait(existing, RECOVERY_SECONDS) if existing else None
+        unmet = await self._wait(existing, RECOVERY_SECONDS) if existing else None
         if condition is None:
-            return built, lack
+            return built, unmet
         with report_wait(self._report, CHECKING_CLUSTER):
             missing = await runner.find_missing(condition)
-        return not missing, lack
+        return not missing, unmet
 
     def _list_earlier_steps(self) -> list[Step]:
         """Return the steps of the lesson that must run before the target step."""

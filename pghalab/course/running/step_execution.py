@@ -490,8 +490,9 @@ class StepExecution:
                 exit_error = await describe_awaited_exit(self._evaluator, self.step, groups, command_began)
         if failed := list_failures(results, links):
             exit_error = exit_error or await describe_awaited_exit(self._evaluator, self.step, groups, command_began)
-            limit = max(pending, key=lambda deadline: deadline.seconds) if is_over else None
-            yield self.end("failed", exit_error or self._describe_failed_checks(failed, failure, limit), code="checks")
+            expired = max(pending, key=lambda deadline: deadline.seconds) if is_over else None
+            reason = exit_error or self._describe_failed_checks(failed, failure, expired)
+            yield self.end("failed", reason, code="checks")
             return
         await update_references(self._evaluator, self.step)
         yield self.end("done", f"{failure}, but all checks pass" if failure else self._describe_expected_failure())
@@ -506,7 +507,7 @@ class StepExecution:
         results = chain.from_iterable(await self._evaluator.run_checks(specs))
         return any(result.verdict == "fails" for result in results)
 
-    def _describe_failed_checks(self, failed: Sequence[CheckResult], failure: str, limit: Deadline | None) -> str:
+    def _describe_failed_checks(self, failed: Sequence[CheckResult], failure: str, expired: Deadline | None) -> str:
         """Return why the step has failed. A timeout comes first, because the failed checks follow from it."""
         message = explain(failed[0])
         if failure or len(failed) > 1:
@@ -518,8 +519,8 @@ class StepExecution:
             return f"{failure}; {message}"
         if failure:
             return f"{message}; {failure}"
-        if limit is not None and limit.seconds > 0 and (limit.is_slow or self._options.concurrent):
-            return f"{describe_timeout(limit)}; {message}"
+        if expired is not None and expired.seconds > 0 and (expired.is_slow or self._options.concurrent):
+            return f"{describe_timeout(expired)}; {message}"
         return message
 
     def _describe_expected_failure(self) -> str:

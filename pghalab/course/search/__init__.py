@@ -86,15 +86,15 @@ class CourseSearch:
         """Return the results for any text."""
         text = query[:MAX_TEXT_CHARACTERS]
         is_cut = len(query) > len(text)
-        lines = recognize(self._course.answers, text)
-        messages = lines.faults
+        recognition = recognize(self._course.answers, text)
+        messages = recognition.faults
         # A log is reported as normal only if all of it was read, and every line is known to be normal.
-        if not messages and not lines.unknown and not is_cut:
-            messages = lines.normal[-1:]
+        if not messages and not recognition.unknown and not is_cut:
+            messages = recognition.normal[-1:]
         named = self._find_named(text)
         exact = [named] if named else [message.answer for message in messages]
-        terms = list_terms("\n".join(lines.unknown) or text, self._course.definition.synonyms)
-        is_pasted = is_cut or lines.has_unknown_alarm or bool(_LOG_SYNTAX.search(text.strip()))
+        terms = list_terms("\n".join(recognition.unknown) or text, self._course.definition.synonyms)
+        is_pasted = is_cut or recognition.has_unknown_alarm or bool(_LOG_SYNTAX.search(text.strip()))
         # An answer that says "this is normal" could hide a fault, so it is offered only for a question about it.
         closest = [
             answer
@@ -119,8 +119,8 @@ class CourseSearch:
             unknown_words=() if exact else tuple(unknown_words),
             guesses=answers[len(exact) :],
             messages=() if named else messages,
-            notes=(*notes, *_describe_unknown_lines(lines)),
-            has_unknown_error=lines.has_unknown_alarm,
+            notes=(*notes, *_describe_unknown_lines(recognition)),
+            has_unknown_error=recognition.has_unknown_alarm,
             lesson=lesson,
         )
 
@@ -138,10 +138,10 @@ def quote_line(line: str) -> str:
     return truncate(one_line(line), MAX_QUOTED_CHARACTERS)
 
 
-def _describe_unknown_lines(lines: Recognition) -> list[str]:
+def _describe_unknown_lines(recognition: Recognition) -> list[str]:
     """Return a sentence about the lines of a log that no answer explains, if they matter."""
-    if lines.has_unknown_alarm:
-        return [f"No answer explains this line: {quote_line(lines.unknown[0])}"]
-    if lines.normal and lines.unknown and not lines.faults:
-        return [f"Some lines are normal, but no answer explains this one: {quote_line(lines.unknown[0])}"]
+    if recognition.has_unknown_alarm:
+        return [f"No answer explains this line: {quote_line(recognition.unknown[0])}"]
+    if recognition.normal and recognition.unknown and not recognition.faults:
+        return [f"Some lines are normal, but no answer explains this one: {quote_line(recognition.unknown[0])}"]
     return []

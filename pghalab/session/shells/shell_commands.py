@@ -218,7 +218,7 @@ class ShellCommandParser:
         self._ended = ended
         self._marked = marked
         self._journal = journal
-        self._marks = ShellIntegrationParser()
+        self._mark_parser = ShellIntegrationParser()
         self._running: dict[str, ShellCommand] = {}
         self._seen = False
         """The terminal has printed something; before that, it is unknown whether its shell reports commands."""
@@ -240,13 +240,13 @@ class ShellCommandParser:
     def feed(self, data: bytes) -> None:
         """Parse output of the terminal."""
         self._seen = True
-        for mark in self._marks.feed(data):
+        for mark in self._mark_parser.feed(data):
             self._handle_mark(mark)
 
     def enter(self, data: bytes) -> None:
         """Parse typed input."""
         text = _ENTER.sub(b"\n", _PASTED.sub(b"", data)).decode(errors="replace")
-        if self._seen and not self._marks.at_prompt:
+        if self._seen and not self._mark_parser.at_prompt:
             running = self.running
             if running is not None:
                 if running.is_full_screen:
@@ -277,7 +277,7 @@ class ShellCommandParser:
     @property
     def running(self) -> ShellCommand | None:
         """The command that is running; None at a prompt."""
-        return None if self._marks.at_prompt or not self._running else next(reversed(self._running.values()))
+        return None if self._mark_parser.at_prompt or not self._running else next(reversed(self._running.values()))
 
     @property
     def screen_command(self) -> ShellCommand | None:
@@ -288,18 +288,18 @@ class ShellCommandParser:
     @property
     def prompts(self) -> int:
         """The number of prompts shown, not counting those for input that is still pending."""
-        return self._marks.prompts
+        return self._mark_parser.prompts
 
     @property
     def is_idle(self) -> bool:
         """The shell shows a prompt, and no input is pending."""
-        return self._marks.at_prompt and not self._entered
+        return self._mark_parser.at_prompt and not self._entered
 
     def close(self) -> None:
         """End the parsing when the terminal is closed."""
-        for mark in self._marks.close():
+        for mark in self._mark_parser.close():
             self._handle_mark(mark)
-        self._marks = ShellIntegrationParser()
+        self._mark_parser = ShellIntegrationParser()
         self.location = None
         self._seen = False
         self._entered = False
@@ -347,7 +347,7 @@ class ShellCommandParser:
             command.log_file.write(text)
 
     def _find_untracked_reason(self) -> str:
-        if not self._marks.who:
+        if not self._mark_parser.who:
             return "this shell does not report its commands"
         return f"{self.running.name if self.running is not None else 'a command'} is reading the input"
 

@@ -16,27 +16,27 @@ def hide_causes(cluster: ClusterState) -> ClusterState:
     if cluster.nodes.value is not None:
         nodes = tuple(
             replace(
-                row,
-                etcd="running" if row.etcd == "waiting" else row.etcd,
+                node,
+                etcd="running" if node.etcd == "waiting" else node.etcd,
                 firewall="",
-                refusal=row.refusal and "they get errors",
-                client_access=_hide_reason(row.client_access),
-                api_access=_hide_reason(row.api_access),
-                replication_access=_hide_reason(row.replication_access),
-                patroni_logins=_hide_reason(row.patroni_logins),
+                refusal=node.refusal and "they get errors",
+                client_access=_hide_reason(node.client_access),
+                api_access=_hide_reason(node.api_access),
+                replication_access=_hide_reason(node.replication_access),
+                patroni_logins=_hide_reason(node.patroni_logins),
                 rewind_logins=None,
                 has_unloaded_edit=False,
-                etcd_access=_hide_reason(row.etcd_access),
+                etcd_access=_hide_reason(node.etcd_access),
                 archive_problem="",
                 replay_hold="",
             )
-            for row in cluster.nodes.value
+            for node in cluster.nodes.value
         )
         cluster = replace(cluster, nodes=replace(cluster.nodes, value=nodes))
     view = cluster.etcd.value
     if view is not None:
-        rows = tuple(_hide_cause(row, view) for row in view.endpoints)
-        cluster = replace(cluster, etcd=replace(cluster.etcd, value=replace(view, endpoints=rows)))
+        endpoints = tuple(_hide_cause(endpoint, view) for endpoint in view.endpoints)
+        cluster = replace(cluster, etcd=replace(cluster.etcd, value=replace(view, endpoints=endpoints)))
     # Some faults are a wrong setting, and the event of its change names it.
     events = (
         replace(event, text=event.text.replace(_FOREIGN_EVENT, "does not answer"))
@@ -60,7 +60,9 @@ def _hide_reason(access: Connectivity | None) -> Connectivity | None:
     return replace(access, reason="it fails") if access is not None and access.reason else access
 
 
-def _hide_cause(row: EtcdEndpoint, view: EtcdView) -> EtcdEndpoint:
-    if view.is_foreign(row):
-        return EtcdEndpoint(row.node, row.endpoint, errors="no answer")
-    return replace(row, errors=_ALARM.sub("", row.errors).strip()) if "alarm:" in row.errors else row
+def _hide_cause(endpoint: EtcdEndpoint, view: EtcdView) -> EtcdEndpoint:
+    if view.is_foreign(endpoint):
+        return EtcdEndpoint(endpoint.node, endpoint.endpoint, errors="no answer")
+    if "alarm:" in endpoint.errors:
+        return replace(endpoint, errors=_ALARM.sub("", endpoint.errors).strip())
+    return endpoint
