@@ -151,8 +151,8 @@ def _require_bindable(name: str, action: Action, key: str) -> None:
         return
     if key in _RESERVED:
         raise InvalidSetting(f"{format_key(key)} is not free: {_RESERVED[key]}")
-    place = _get_context(name)
-    takes_typing = place in ("shell", "search") or (action.priority and place in _TEXT_INPUT_CONTEXTS)
+    context = _get_context(name)
+    takes_typing = context in ("shell", "search") or (action.priority and context in _TEXT_INPUT_CONTEXTS)
     if takes_typing and ("+" not in key) and _character(key):
         raise InvalidSetting(f"{format_key(key)} would no longer type its character; use Ctrl, Alt or an F key")
 

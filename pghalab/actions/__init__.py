@@ -25,16 +25,16 @@ KEY_CONTEXTS: dict[str, KeyContext] = {
 """All key contexts by name. The name is the part of an action's id before the dot."""
 
 ACTIONS: dict[str, Action] = {
-    f"{name}.{action.name}": action for name, place in KEY_CONTEXTS.items() for action in place.actions
+    f"{name}.{action.name}": action for name, context in KEY_CONTEXTS.items() for action in context.actions
 }
 """All actions, by id: `lesson.run`."""
 
 
-def contexts_overlap(place: str, other: str) -> bool:
+def contexts_overlap(context: str, other: str) -> bool:
     """Return whether two key contexts can be active together, because they are equal or one encloses the other."""
-    return place == other or place in _find_outer_contexts(other) or other in _find_outer_contexts(place)
+    return context == other or context in _find_outer_contexts(other) or other in _find_outer_contexts(context)
 
 
-def _find_outer_contexts(place: str) -> set[str]:
-    within = KEY_CONTEXTS[place].within
+def _find_outer_contexts(context: str) -> set[str]:
+    within = KEY_CONTEXTS[context].within
     return {*within, *(outer for inner in within for outer in _find_outer_contexts(inner))}

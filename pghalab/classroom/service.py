@@ -65,7 +65,7 @@ class ClassService:
         `time.time`.
         """
         self._state = ClassState(classroom, course, clock)
-        self._changes = LabOperations(self._state, course, labs, consoles, self._unfollow)
+        self._lab_operations = LabOperations(self._state, course, labs, consoles, self._unfollow)
         self._course = course
         self._consoles = consoles
         self._address = address
@@ -91,13 +91,13 @@ class ClassService:
 
     async def open(self) -> None:
         """Keep the consoles of paused or missing labs closed. Call this before the web server accepts connections."""
-        await self._changes.close_unready()
+        await self._lab_operations.close_unready()
 
     async def run(self) -> None:
         """Create missing labs, finish interrupted moves, and follow the participants until cancelled."""
         for participant in self.classroom.participants:
             self._follow(participant)
-        self._changes.start()
+        self._lab_operations.start()
         try:
             while True:
                 await asyncio.sleep(SAVE_INTERVAL)
@@ -106,7 +106,7 @@ class ClassService:
         finally:
             for task in self._following.values():
                 task.cancel()
-            await asyncio.gather(self._changes.stop(), *self._following.values(), return_exceptions=True)
+            await asyncio.gather(self._lab_operations.stop(), *self._following.values(), return_exceptions=True)
             self._state.save()
 
     # Participants
@@ -173,7 +173,7 @@ class ClassService:
 
     def read_state(self) -> ClassSnapshot:
         """Return the participants and the state of their labs."""
-        activities = self._changes.activities
+        activities = self._lab_operations.activities
         participants = self.classroom.participants
         labs = {
             participant.lab: LabState(
@@ -182,7 +182,7 @@ class ClassService:
             for participant in participants
         }
         return ClassSnapshot(
-            participants, dict(self._state.statuses), labs, self._changes.activity, self._state.problem
+            participants, dict(self._state.statuses), labs, self._lab_operations.activity, self._state.problem
         )
 
     def build_board(self) -> Board:
@@ -252,7 +252,7 @@ class ClassService:
         if command.action == "remove":
             if not command.participants:
                 raise LabError("Choose whom to remove. To end the class: pghalab class stop", kind="bad-value")
-            self._changes.remove(participants)
+            self._lab_operations.remove(participants)
             return f"Removing {_name_participants(participants)}."
         return self._start_change(command, participants)
 
@@ -272,19 +272,19 @@ class ClassService:
                     client = self._clients.get(participant.lab)
                     if client is not None and client.connected:
                         client.send_notice(f"Your lab moves to lesson {lesson.number} soon. What you did is saved.")
-                self._changes.start_move(participants, lesson.id)
+                self._lab_operations.start_move(participants, lesson.id)
                 return f"Moving {who} to lesson {lesson.number}."
             case "restore":
-                self._changes.start_move(participants, EARLIER_STATE)
+                self._lab_operations.start_move(participants, EARLIER_STATE)
                 return f"Restoring {who}."
             case "reset":
-                self._changes.reset(participants)
+                self._lab_operations.reset(participants)
                 return f"Resetting {who}."
             case "resume":
-                self._changes.resume([participant for participant in participants if participant.paused])
+                self._lab_operations.resume([participant for participant in participants if participant.paused])
                 return f"Resuming {who}."
             case _:
-                self._changes.pause([participant for participant in participants if not participant.paused])
+                self._lab_operations.pause([participant for participant in participants if not participant.paused])
                 return f"Pausing {who}."
 
     async def _add(self, count: str) -> str:
@@ -298,7 +298,7 @@ class ClassService:
             self._state.replace(self.classroom.with_participant(added))
             self._follow(added)
             await self._consoles.close(added.lab, CREATING)
-        self._changes.create_labs()
+        self._lab_operations.create_labs()
         return f"Creating {format_count(int(count), 'more lab')}."
 
     def _describe_address(self, numbers: Sequence[int]) -> str:

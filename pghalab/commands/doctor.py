@@ -60,8 +60,8 @@ async def _check_with_lab(settings: LabSettings) -> list[DoctorFinding]:
     try:
         await lab.open()
         await lab.wait_for_connections()
-        cluster, survey = await examine_lab(lab)
-        return [*findings, *to_findings(survey, find_alerts(cluster))]
+        cluster, diagnosis = await examine_lab(lab)
+        return [*findings, *to_findings(diagnosis, find_alerts(cluster))]
     except LabError as error:
         return [*findings, to_unchecked_finding(error.what)]
     finally:

@@ -76,13 +76,13 @@ def build_measurement(
     saved = Figures(record.outage, record.lost) if state.is_done(step.id) else Figures()
     figures = _list_report_figures(course, step, read_figures(saved, output))
     guesses = []
-    for prediction in state.predictions(course.lesson_of(step.id)):
-        question = prediction.question
+    for outcome in state.predictions(course.lesson_of(step.id)):
+        question = outcome.question
         if question.measured_by == step.id:
             value = parse_measurement(question.pattern, output)
             if not any((figure.value, figure.unit) == (value, question.unit) for figure in figures):
                 figures.append(Figure("Measured", value, question.unit))
-            guesses.append(_build_estimate_guess(prediction, value, estimates.get(prediction.step, ())))
+            guesses.append(_build_estimate_guess(outcome, value, estimates.get(outcome.step, ())))
     for asked in list_tested_questions(course, step):
         guesses.append(_build_choice_guess(state, asked, figures, estimates, votes.get(asked.id, ())))
     return Measurement(tuple(figures), tuple(guesses))
@@ -108,13 +108,13 @@ def _compare(estimates: Sequence[float], value: float | None, unit: Unit) -> tup
     return count_estimates(estimates, unit) if value is None else compare_estimates(estimates, value, unit)
 
 
-def _build_estimate_guess(prediction: EstimateOutcome, value: float | None, estimates: Sequence[float]) -> Guess:
-    question = prediction.question
+def _build_estimate_guess(outcome: EstimateOutcome, value: float | None, estimates: Sequence[float]) -> Guess:
+    question = outcome.question
     return Guess(
         question.text,
         question.unit,
         _compare(estimates, value, question.unit),
-        prediction.estimate,
+        outcome.estimate,
         explanation="" if value is None else question.explain,
     )
 
@@ -148,9 +148,9 @@ def _build_choice_guess(
     repeated = find_repeated_estimate(state.course, asked)
     if repeated is None:
         return guess
-    predictions = state.predictions(state.course.lesson_of(repeated.id))
-    prediction = next(prediction for prediction in predictions if prediction.step == repeated.id)
-    unit = prediction.question.unit
+    outcomes = state.predictions(state.course.lesson_of(repeated.id))
+    outcome = next(outcome for outcome in outcomes if outcome.step == repeated.id)
+    unit = outcome.question.unit
     value = next((figure.value for figure in figures if figure.unit == unit), None)
     compared = _compare(estimates.get(repeated.id, ()), value, unit)
-    return replace(guess, unit=unit, estimates=compared, user_estimate=prediction.estimate)
+    return replace(guess, unit=unit, estimates=compared, user_estimate=outcome.estimate)

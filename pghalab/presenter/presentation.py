@@ -96,7 +96,7 @@ class Presentation:
         self._first_command: LabCommand | None = None
         """The lab command that ran first in the last preparation, so that a retry runs it too."""
         self._polls = Polls(session.state)
-        self._findings = DiagnosisWatcher(session, self._publish_change)
+        self._diagnosis_watcher = DiagnosisWatcher(session, self._publish_change)
         self._playback = RecordedPlayback(clock, self.notices)
         self._captures_by_page: dict[Page, PageCapture] = {}
         self._saved_positions: SavedPositions | None = None
@@ -144,7 +144,7 @@ class Presentation:
         self._polls.close()
         self._preparation.stop()
         self.confirmations.close()
-        self._findings.stop()
+        self._diagnosis_watcher.stop()
 
     # Time
 
@@ -583,9 +583,9 @@ class Presentation:
             self.session.auto_snapshots.save_in_background(step.id)
         self._playback.set_running_step(step if new.phase == "running" else None)
         if new.phase == "running" or new.phase in STOPS:
-            self._findings.follow(step, is_waiting=new.phase == "running", has_run=new.has_run)
+            self._diagnosis_watcher.follow(step, is_waiting=new.phase == "running", has_run=new.has_run)
         else:
-            self._findings.stop()
+            self._diagnosis_watcher.stop()
 
     def _save(self, position: Position) -> None:
         if self._saved_positions is not None and position.phase not in ("preparing", "typing", "ready", *STOPS):
@@ -633,7 +633,7 @@ class Presentation:
             wait=find_wait(self.session, position, self.player),
             recording=self._playback.visible,
             repair_reason=self._preparation.repair_reason,
-            findings=self._findings.current,
+            findings=self._diagnosis_watcher.current,
             confirmation=self.confirmations.current,
             notices=tuple(self.notices.current),
         )

@@ -89,10 +89,10 @@ class RecordedPlayback:
         except LabError as error:
             self._notices.add(str(error))
             return None
-        played = recorded.steps.get(self._step.id)
-        if played is None or not played.output.strip():
+        recorded_step = recorded.steps.get(self._step.id)
+        if recorded_step is None or not recorded_step.output.strip():
             return None
         position = PlaybackPosition(recorded)
-        position.move(played.at)
-        lines = tuple(clean(played.output).split("\n"))
-        return StepRecording(position.title, lines, min(MAX_SECONDS, max(1.0, played.seconds)))
+        position.move(recorded_step.at)
+        lines = tuple(clean(recorded_step.output).split("\n"))
+        return StepRecording(position.title, lines, min(MAX_SECONDS, max(1.0, recorded_step.seconds)))

@@ -55,11 +55,11 @@ class SavedPositions:
     def __init__(self, folder: Path) -> None:
         """`folder` is the lab's state folder."""
         self._path = folder / NAME
-        self._places = _read(self._path)
+        self._positions = _read(self._path)
 
     def get(self, lessons: Sequence[Lesson]) -> SavedPosition | None:
         """Return where a presentation of exactly these lessons continues; None for the beginning."""
-        return self._places.get(_key(lessons))
+        return self._positions.get(_key(lessons))
 
     def find_resumable(self, playlist: Playlist, last_step: str) -> SavedPosition | None:
         """Return where a playlist continues, if that step still exists. `last_step` is the step opened last."""
@@ -71,12 +71,12 @@ class SavedPositions:
         # After other work on the lab, the checks could pass for another reason.
         return saved if step.id == last_step and is_presented else replace(saved, entered=0.0)
 
-    def set(self, lessons: Sequence[Lesson], place: SavedPosition | None) -> None:
+    def set(self, lessons: Sequence[Lesson], saved: SavedPosition | None) -> None:
         """Save where the presentation of these lessons continues; None for the beginning."""
-        self._places.pop(_key(lessons), None)
-        if place is not None:
-            self._places[_key(lessons)] = place
-        data = {"version": VERSION, "pghalab": __version__, "places": to_json(self._places)}
+        self._positions.pop(_key(lessons), None)
+        if saved is not None:
+            self._positions[_key(lessons)] = saved
+        data = {"version": VERSION, "pghalab": __version__, "places": to_json(self._positions)}
         try:
             write_atomic(self._path, json.dumps(data) + "\n")
         except OSError as error:

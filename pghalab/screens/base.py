@@ -158,10 +158,10 @@ class ConsoleScreen(Screen[None]):
     def build_headline(self) -> Line:
         """Return a one-line summary of the health of the lab (the containers that run the cluster)."""
         state = self.console.state
-        trouble = str(state.lab_error) if state.lab_error is not None else ""
+        lab_problem = str(state.lab_error) if state.lab_error is not None else ""
         # A participant of a class has only one lab, so its name is left out. The web page shows their name and the
         # course.
-        return state.headline(trouble, has_name=not self.console.policy.has_instructor)
+        return state.headline(lab_problem, has_name=not self.console.policy.has_instructor)
 
     def show_notice(self, text: str) -> None:
         """Show a notice in which `{lesson.hint}` is replaced by the name of that action's key."""

@@ -220,8 +220,8 @@ class CourseEndScreen(ConsoleScreen):
         self._show_lessons(state.course, course_summary)
         if state.backend is not None:
             self._show_exercises_and_answers(state.course, state.backend.runner.progress)
-        predictions = [prediction for lesson in state.course.lessons for prediction in state.predictions(lesson)]
-        given = [prediction for prediction in predictions if prediction.estimate is not None]
+        outcomes = [outcome for lesson in state.course.lessons for outcome in state.predictions(lesson)]
+        given = [outcome for outcome in outcomes if outcome.estimate is not None]
         self.query(".predicted").set(display=bool(given))
         self.query_one("#predicted", Static).update(format_predictions(given, state.text))
         failures = [failure for failure in state.failures if failure.is_measured]

@@ -44,7 +44,7 @@ class PaneScreen(ConsoleScreen):
         self._update_panes(self.console.session.state.cluster)
 
     @on_session_event(ClusterUpdated)
-    def _cluster_seen(self, message: SessionMessage[ClusterUpdated]) -> None:
+    def _cluster_updated(self, message: SessionMessage[ClusterUpdated]) -> None:
         self._update_panes(message.event.cluster)
 
     def _update_panes(self, cluster: ClusterState) -> None:

@@ -28,7 +28,7 @@ _NAMED = re.compile(r"\{([a-z-]+\.[a-z0-9-]+)\}")
 _ORDER = {name: at for at, name in enumerate(ACTIONS)}
 
 
-def bindings(place: str) -> list[BindingType]:
+def bindings(context: str) -> list[BindingType]:
     """Return the bindings of a key context, with the action ids by which a keymap overrides them."""
     return [
         Binding(
@@ -36,10 +36,10 @@ def bindings(place: str) -> list[BindingType]:
             action.action,
             action.label,
             show=action.in_footer,
-            id=f"{place}.{action.name}",
+            id=f"{context}.{action.name}",
             priority=action.priority,
         )
-        for action in KEY_CONTEXTS[place].actions
+        for action in KEY_CONTEXTS[context].actions
     ]
 
 

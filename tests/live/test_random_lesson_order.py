@@ -49,7 +49,7 @@ class Learner:
         self.session = app.session
         self.course = CourseLab(settings, engine)
         self.shell = Shell(engine, settings)
-        self.board = StatusReporter(app.session)
+        self.reporter = StatusReporter(app.session)
         self.rows: list[int] = []
         """The rows of the test's own table."""
         self.is_whole = False
@@ -76,13 +76,13 @@ class Learner:
         """Return the problems that the console, the class's board, `pghalab status` and the doctor report."""
         await until(lambda: not self.session.task_runner.busy)
         state = self.session.state
-        status = self.board.build_status()
+        status = self.reporter.build_status()
         printed, checked = await asyncio.gather(
             asyncio.to_thread(self.run, "status", "--json"), asyncio.to_thread(self.run, "doctor", "--lab", "--json")
         )
         return {
             "console": find_repair(state),
-            "board": [status.health, *(one.text for one in await self.board.find_problems() if found(one.text))],
+            "board": [status.health, *(one.text for one in await self.reporter.find_problems() if found(one.text))],
             "status": [printed["status"], *(one for one in printed["troubles"] if one["severity"] != "notice")],
             "doctor": [
                 one for one in checked["facts"] if one["check"] == "lab" and not one["ok"] and found(one["found"])

@@ -23,7 +23,7 @@ from pghalab.theme import state_symbol
 from pghalab.widgets.lesson.checks import ChecksView
 from pghalab.widgets.lesson.step_card import StepCard
 from pghalab.widgets.outline import Outline
-from tests.support.fake_lab.board import FakeBoard
+from tests.support.fake_lab.projector import FakeProjector
 from tests.support.live.course_lab import CourseLab
 from tests.support.live.learner import complete, shows_step
 from tests.support.waiting import until
@@ -42,7 +42,7 @@ class Readers:
         self.session = app.session
         self.moments = 0
         course = app.session.state.course
-        self.presentation = Presentation(app.session, create_playlist(course, ()), FakeBoard(app.session))
+        self.presentation = Presentation(app.session, create_playlist(course, ()), FakeProjector(app.session))
 
     @property
     def outline(self):

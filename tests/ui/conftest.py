@@ -14,11 +14,11 @@ from textual.css.stylesheet import Stylesheet
 from pghalab.lab.types import CommandResult, Output
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from tests.support.course.sample_steps import CONFIGURED
-from tests.support.fake_lab.board import BashTerminal
 from tests.support.fake_lab.course import write_course
 from tests.support.fake_lab.crash_lesson import CRASH_LESSON
 from tests.support.fake_lab.exercise_lesson import EXERCISE_LESSON
 from tests.support.fake_lab.experiment_lesson import REPORT, print_report, write_experiment
+from tests.support.fake_lab.projector import BashTerminal
 from tests.support.fake_lab.shop_lesson import write_shop
 from tests.support.ui.console import COURSE, Console
 from tests.support.ui.shell_pane import area

@@ -14,7 +14,7 @@ from pghalab.session.steps.step_watcher import StepWatcher
 from pghalab.widgets.lesson.compact_step import CompactStepView
 from tests.support.cluster import views
 from tests.support.course.shipped import shipped_course
-from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.projector import BashTerminal
 from tests.support.terminal.lesson_screen import squeeze
 from tests.support.ui.console import Console, at_step, offered, opened, painted, until
 from tests.support.ui.shell_pane import area, post
@@ -65,9 +65,9 @@ async def fail(console, pilot, step):
 async def check_screen(console, pilot, step):
     """Check the task and the goals, and return the number of screens that the task takes."""
     state = console.app.state
-    task = console.app.screen.query_one(CompactStepView)
+    compact_view = console.app.screen.query_one(CompactStepView)
     screens = [painted(console)]
-    while task.has_rows_below:
+    while compact_view.has_rows_below:
         await pilot.press("ctrl+o")
         await until(pilot, lambda: painted(console) != screens[-1])
         screens.append(painted(console))

@@ -12,7 +12,7 @@ from pghalab.screens.home import HomeScreen
 from pghalab.session.events import EstimatesReceived
 from pghalab.widgets.lesson.estimate import EstimateCard
 from pghalab.widgets.lesson.step import StepView
-from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.projector import BashTerminal
 from tests.support.ui.console import Console, at_step, offered, shown, until
 from tests.support.ui.presentation import presentation
 

@@ -149,16 +149,16 @@ async def test_stopped_lab_names_its_key_during_an_exercise(exercise_console):
 async def test_small_terminal_shows_the_task_above_the_shell(exercise_console):
     async with exercise_console.app.run_test(size=(80, 24)) as pilot:
         screen = await at_step(exercise_console, pilot, "third-break")
-        task = screen.query_one("#task")
-        assert not task.display
+        compact_view = screen.query_one("#task")
+        assert not compact_view.display
         await pilot.press("s")
-        await until(pilot, lambda: task.display and "▌pkill -x etcd" in painted(exercise_console))
+        await until(pilot, lambda: compact_view.display and "▌pkill -x etcd" in painted(exercise_console))
         screen.go_to("third-repair")
         await until(
             pilot,
             lambda: "A member is missing" in painted(exercise_console) and "pkill" not in painted(exercise_console),
         )
-        assert task.display and SOLUTION not in shown(exercise_console)
+        assert compact_view.display and SOLUTION not in shown(exercise_console)
 
 
 async def test_why_is_offered_when_the_exercise_is_solved(exercise_console):

@@ -5,7 +5,7 @@ from textual import events
 
 from pghalab.widgets.shell.terminal import TerminalView
 from tests.support.course.sample_steps import READ, START_ON_NODE, START_ON_PGHA1
-from tests.support.fake_lab.board import BECOMES, BashTerminal
+from tests.support.fake_lab.projector import BECOMES, BashTerminal
 from tests.support.ui.console import alerts, at_step, notified, offered, shown, until
 from tests.support.ui.shell_pane import GO_ON, LEAVE, area, open_shell, post, wait_for_prompt
 

@@ -35,7 +35,7 @@ from pghalab.widgets.shell.shell_pane import ShellPane
 from pghalab.widgets.shell.terminal import TerminalView
 from tests.support.cluster import views
 from tests.support.course.shipped import shipped_course
-from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.projector import BashTerminal
 from tests.support.fake_lab.recording import PASSWORD
 from tests.support.fake_lab.setup_step_lesson import play_on
 from tests.support.fake_lab.shell import FakeTerminal
@@ -143,7 +143,7 @@ async def test_shell_is_awaited_while_its_node_is_connected(console, monkeypatch
 
 
 async def test_presenter_types_in_a_shell_of_their_own(console):
-    async with presentation(console, tempo=TypingSpeed(1.0, 0.0)) as tester:
+    async with presentation(console, typing_speed=TypingSpeed(1.0, 0.0)) as tester:
         await tester.skip_to("second-start")
         await tester.press("right")
         await tester.until(lambda: tester.show.player.is_typing)
@@ -447,7 +447,7 @@ async def test_presentation_follows_the_size(console):
 
 
 async def test_key_does_not_skip_a_page_that_is_not_drawn_yet(console):
-    async with presentation(console, tempo=TypingSpeed()) as tester:
+    async with presentation(console, typing_speed=TypingSpeed()) as tester:
         await tester.wait_for_text("What is read")
         tester.show.press("next")
         following = tester.show.position.step

@@ -18,8 +18,8 @@ from pghalab.widgets.live_pane import EtcdPane
 from tests.support.cluster.map_states import load_state
 from tests.support.cluster.stories import list_updates, play_failure
 from tests.support.course.shipped import shipped_course
-from tests.support.fake_lab.board import BashTerminal
 from tests.support.fake_lab.crash_lesson import CRASH_LESSON
+from tests.support.fake_lab.projector import BashTerminal
 from tests.support.substitution import substitute
 from tests.support.ui.console import Console
 from tests.support.ui.presentation import kill_leader, presentation

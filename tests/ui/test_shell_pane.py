@@ -17,7 +17,7 @@ from pghalab.widgets.live_pane import MapPane
 from pghalab.widgets.shell.shell_pane import Tab
 from pghalab.widgets.shell.terminal import TerminalView
 from tests.support.cluster import views
-from tests.support.fake_lab.board import BECOMES, BashTerminal
+from tests.support.fake_lab.projector import BECOMES, BashTerminal
 from tests.support.fake_lab.shop_lesson import SHOP, write_shop
 from tests.support.substitution import substitute
 from tests.support.ui.console import COURSE, Console, alerts, at_step, held_back, notified, offered, shown, until

@@ -9,7 +9,7 @@ from pghalab.widgets.shell.shell_pane import Tab
 from tests.support.cluster import views
 from tests.support.cluster.member_tables import HEALTHY
 from tests.support.course.sample_steps import READ, START_ON_PGHA1
-from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.projector import BashTerminal
 from tests.support.ui.console import alerts, at_step, held_back, offered, painted, until
 from tests.support.ui.shell_pane import GO_ON, area, drawn, leave, open_shell, post
 

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.support.cluster.map_states import load_state
-from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.projector import BashTerminal
 from tests.support.fake_lab.shop_lesson import write_shop
 from tests.support.ui.console import Console, at_step, opened, painted, until
 from tests.support.ui.presentation import presentation

@@ -9,8 +9,8 @@ import pytest
 from pghalab.course.journal import Journal
 from tests.support.cluster.monitored_lab import MonitoredLab
 from tests.support.fake_lab.backend import SessionHarness
-from tests.support.fake_lab.board import BashTerminal
 from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.projector import BashTerminal
 from tests.support.fake_lab.sources import FakeSources
 
 

@@ -81,7 +81,7 @@ class StatusReporter:
         """The step and the deadline of each typed command whose step's checks may still pass."""
         self._skipped_before: set[str] = set()
         """The steps that were skipped in the consoles that this one replaces."""
-        self._undone: tuple[IncompleteStep, ...] = ()
+        self._incomplete_steps: tuple[IncompleteStep, ...] = ()
         """The failed and skipped steps as last reported, by this console or by the one that it replaces."""
         self._has_served = False
         """A server has connected before, so this console's state is newer than the status that a server sends."""
@@ -145,16 +145,16 @@ class StatusReporter:
                 LabProblem(diagnosis.problem, diagnosis.advice)
                 for diagnosis in await self._session.diagnose(state.current_step)
             ]
-        survey = await state.backend.runner.diagnose_lab(reveals=True)
+        lab_diagnosis = await state.backend.runner.diagnose_lab(reveals=True)
         problems += [
             LabProblem(alert.text)
-            for alert in survey.select_alerts(find_alerts(state.cluster))
+            for alert in lab_diagnosis.select_alerts(find_alerts(state.cluster))
             if alert.severity != "notice"
         ]
-        problems += [LabProblem(diagnosis.problem, diagnosis.advice) for diagnosis in survey.diagnoses]
-        problems += [LabProblem(f"not checked: {reason}", known=False) for reason in survey.unchecked]
+        problems += [LabProblem(diagnosis.problem, diagnosis.advice) for diagnosis in lab_diagnosis.diagnoses]
+        problems += [LabProblem(f"not checked: {reason}", known=False) for reason in lab_diagnosis.unchecked]
         if problems:
-            problems += [LabProblem(drift.problem, drift.advice) for drift in survey.drifts]
+            problems += [LabProblem(drift.problem, drift.advice) for drift in lab_diagnosis.drifts]
         # The step and the lab may have the same problem. The lab's advice has what an exercise hides from the learner.
         return tuple({problem.text: problem for problem in problems}.values())
 
@@ -185,9 +185,9 @@ class StatusReporter:
             visit.failures += last.failures
             visit.hints = max(visit.hints, last.hints)
         self.help_since = self.help_since or last.help_since
-        self._undone = last.undone
-        for undone in last.undone:
-            (self._failed if undone.failed else self._skipped_before).add(undone.step)
+        self._incomplete_steps = last.undone
+        for incomplete in last.undone:
+            (self._failed if incomplete.failed else self._skipped_before).add(incomplete.step)
         if last.failures:
             self._failed.add(last.step)
 
@@ -246,11 +246,13 @@ class StatusReporter:
         is_known = state.lab_error is None and state.cluster.nodes.value is not None
         health: Health = judge_health(state.cluster) if is_known else "unknown"
         if not step_id:
-            return ParticipantStatus(headline=headline, health=health, help_since=self.help_since, undone=self._undone)
+            return ParticipantStatus(
+                headline=headline, health=health, help_since=self.help_since, undone=self._incomplete_steps
+            )
         step = course.step(step_id)
         lesson = course.lesson_of(step_id)
         visit = self._visit(step.id)
-        self._undone = self._list_incomplete_steps(course, step)
+        self._incomplete_steps = self._list_incomplete_steps(course, step)
         return ParticipantStatus(
             lesson=lesson.id,
             number=lesson.number,
@@ -269,7 +271,7 @@ class StatusReporter:
             help_since=self.help_since,
             answers=self._read_answers(lesson),
             in_drill=state.is_disrupted,
-            undone=self._undone,
+            undone=self._incomplete_steps,
             goals=self._work.list_goals(step.id),
             commands=self._work.list_commands(),
         )
@@ -277,7 +279,7 @@ class StatusReporter:
     def _list_incomplete_steps(self, course: Course, open_step: Step) -> tuple[IncompleteStep, ...]:
         """Return the steps that are not done, although they have failed or the participant is past them."""
         state = self._session.state
-        undone = []
+        incomplete_steps = []
         self._failed = {step for step in self._failed if not state.is_done(step)}
         running = () if state.backend is None else state.backend.runner.running
         has_started = False
@@ -296,8 +298,10 @@ class StatusReporter:
                 # A step that ran in an earlier console may have been interrupted.
                 failed = step.id in self._failed or bool(state.get_record(step.id).ran)
                 if failed or skipped:
-                    undone.append(IncompleteStep(step.id, f"{lesson.number} {state.text(step.title)}", failed))
-        return tuple(undone)
+                    incomplete_steps.append(
+                        IncompleteStep(step.id, f"{lesson.number} {state.text(step.title)}", failed)
+                    )
+        return tuple(incomplete_steps)
 
     def _plan(self, lesson: Lesson) -> Mapping[str, float]:
         if lesson.steps[0].id not in self._planned:
@@ -317,12 +321,12 @@ class StatusReporter:
         self._all_answers_read = True
         self._presented = {state.presented_question}
         for lesson in lessons:
-            predictions = {prediction.step: prediction for prediction in state.predictions(lesson)}
+            outcomes = {outcome.step: outcome for outcome in state.predictions(lesson)}
             for step in lesson.steps:
                 answer = self._read_choice(step)
                 if isinstance(step.kind, EstimateStep):
-                    prediction = predictions[step.id]
-                    answer = ParticipantAnswer(step.id, estimate=prediction.estimate, measured=prediction.measured)
+                    outcome = outcomes[step.id]
+                    answer = ParticipantAnswer(step.id, estimate=outcome.estimate, measured=outcome.measured)
                 if answer != ParticipantAnswer(step.id):
                     self._answers[step.id] = answer
                 else:

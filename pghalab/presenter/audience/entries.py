@@ -216,13 +216,13 @@ def add_results(
         entry,
         measurements=tuple(
             PageMeasurement(
-                prediction.step,
-                state.text(prediction.question.text),
-                state.text(replace(prediction, estimate=None).describe()),
-                compare_estimates(estimates.get(prediction.step, ()), prediction.measured, prediction.question.unit),
+                outcome.step,
+                state.text(outcome.question.text),
+                state.text(replace(outcome, estimate=None).describe()),
+                compare_estimates(estimates.get(outcome.step, ()), outcome.measured, outcome.question.unit),
             )
-            for prediction in state.predictions(state.course.lesson_of(step.id))
-            if prediction.question.measured_by == step.id and prediction.measured is not None
+            for outcome in state.predictions(state.course.lesson_of(step.id))
+            if outcome.question.measured_by == step.id and outcome.measured is not None
         ),
         explanation=state.text(remove_console_text(step, step.after))[:MAX_TEXT_CHARACTERS],
     )

@@ -236,9 +236,9 @@ class PageFeed:
     def _build_status(self) -> PageStatus:
         state = self._state
         redact = self._redactor.redact
-        trouble = "the lab cannot be reached" if state.lab_error is not None else ""
-        page_map = None if trouble else self._draw_map()
-        line = state.headline(trouble, has_name=page_map is None, cluster=hide_bootstrap_alarms(state.cluster))
+        lab_problem = "the lab cannot be reached" if state.lab_error is not None else ""
+        page_map = None if lab_problem else self._draw_map()
+        line = state.headline(lab_problem, has_name=page_map is None, cluster=hide_bootstrap_alarms(state.cluster))
         if page_map is not None:
             # The map has the rest, and a second row would push it down on a phone.
             first, *others = split_cells(line)

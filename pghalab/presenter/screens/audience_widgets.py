@@ -108,11 +108,11 @@ class ExplainedOutput(Widget):
     ExplainedOutput { background: $boost; padding: 0 1; margin: 0 0 1 0; text-wrap: nowrap; text-overflow: ellipsis; }
     """
 
-    def __init__(self, lines: Sequence[str], words: OutputSearchTerms, *, is_wide: bool = False) -> None:
-        """`words` selects the output lines that the step's text mentions; `is_wide` uses the page's whole width."""
+    def __init__(self, lines: Sequence[str], search_terms: OutputSearchTerms, *, is_wide: bool = False) -> None:
+        """`search_terms` select the output lines that the step's text mentions; `is_wide` uses the full width."""
         super().__init__()
         self._lines = lines
-        self._mentions = words.find(lines)
+        self._mentions = search_terms.find(lines)
         self._max_rows = 0
         self.styles.max_width = "100%" if is_wide else max(TEXT_WIDTH, *(cell_len(line) + 2 for line in lines))
 

@@ -174,12 +174,12 @@ def _build_commands(state: SessionState, step: Step, capture: PageCapture) -> li
     is_excerpt = bool(step.mark) and changes_cluster(step)
     if not output or is_excerpt or len(texts) == 1 or len(capture.transcript) != len(texts):
         return [_build_command(command, texts, has_output=bool(output)), *output]
-    words = find_search_terms(state.course.lesson_of(step.id), step, state.text)
+    search_terms = find_search_terms(state.course.lesson_of(step.id), step, state.text)
     parts: list[Widget] = []
     for text, entry in zip(texts, capture.transcript, strict=True):
         parts.append(_build_command(command, [text], has_output=True))
         if printed := entry.output.strip("\n"):
-            parts.append(ExplainedOutput(printed.split("\n")[-MAX_OUTPUT_LINES:], words, is_wide=True))
+            parts.append(ExplainedOutput(printed.split("\n")[-MAX_OUTPUT_LINES:], search_terms, is_wide=True))
     for part in parts[:-1]:
         part.add_class("-continued")
     parts[-1].add_class("head")
@@ -214,12 +214,12 @@ def _build_output(state: SessionState, step: Step, capture: PageCapture) -> list
     if step.silent or not printed.strip():
         return []
     lines = printed.split("\n")
-    words = find_search_terms(course.lesson_of(step.id), step, state.text)
-    marked = sorted({mention.line for mention in words.find(lines) if mention.is_marked})
+    search_terms = find_search_terms(course.lesson_of(step.id), step, state.text)
+    marked = sorted({mention.line for mention in search_terms.find(lines) if mention.is_marked})
     if marked and changes_cluster(step):
         # The rest describes the cluster before or during the change, and would contradict the map.
         lines = [lines[number] for number in marked]
-    return [ExplainedOutput(lines, words, is_wide=not has_figures(course, step))]
+    return [ExplainedOutput(lines, search_terms, is_wide=not has_figures(course, step))]
 
 
 def _build_title(playlist: Playlist, state: SessionState) -> list[Widget]:

@@ -100,12 +100,12 @@ class ContinueKeyController(LessonController):
             return screen.step_view.show_next_rows()
         if self._is_finished and not (step.after or step.mark or screen.step_view.has_prediction_or_conclusion):
             return False
-        task = screen.query_one(CompactStepView)
-        if task.has_rows_below and not self._is_finished:
-            task.show_next_rows()
+        compact_view = screen.query_one(CompactStepView)
+        if compact_view.has_rows_below and not self._is_finished:
+            compact_view.show_next_rows()
             screen.display_controller.update()
             return True
-        task.show_first_rows()
+        compact_view.show_first_rows()
         screen.minimize()
         screen.focus_manager.set_reading(is_reading=True)
         if self._is_finished or screen.step_view.has_typed:

@@ -125,11 +125,11 @@ class DisplayController(LessonController):
         alert_rows = self._show_alerts()
         state = replace(self._read_state(), alert_rows=alert_rows)
         panes = choose_panes(state)
-        screen.query_one("#lesson").display = panes.page or panes.task
+        screen.query_one("#lesson").display = panes.page or panes.compact_view
         screen.query_one("#outline").display = panes.outline
         screen.query_one(PaneColumn).display = panes.cluster
         screen.query_one(ShellArea).display = panes.shell
-        screen.query_one(CompactStepView).display = panes.task
+        screen.query_one(CompactStepView).display = panes.compact_view
         screen.step_view.display = panes.page
         self._show_typing(state.area == "shell")
         if not self._has_page:
@@ -213,7 +213,7 @@ class DisplayController(LessonController):
         if not words or len(f"─ {title}  {sign} {words} ─") > self._width:
             words = describe_status(status)
         # In the compact step view, the goals already show that the step is not done.
-        if status.done or not panes.task:
+        if status.done or not panes.compact_view:
             title += plain(f"  {sign} {words}", style)
         if step.optional and not status.done:
             title += plain(" · optional", QUIET)
@@ -229,8 +229,8 @@ class DisplayController(LessonController):
 
     def _allocate_rows(self, state: ScreenState, panes: Panes) -> None:
         screen = self._screen
-        if panes.task and state.has_program and self._step.kind.exercise:
-            state = replace(state, task_rows=self._count_task_rows())
+        if panes.compact_view and state.has_program and self._step.kind.exercise:
+            state = replace(state, compact_view_rows=self._count_compact_view_rows())
         changes = screen.query_one(ClusterChanges)
         needs = self._measure_cluster(state, panes)
         if panes.page:
@@ -238,7 +238,7 @@ class DisplayController(LessonController):
             page_rows = needs.title + self._page_rows + needs.story
             state = replace(state, page_rows=page_rows, used_shell_rows=self._count_used_shell_rows(state))
         free = count_free_rows(state)
-        if panes.task:
+        if panes.compact_view:
             shell = USUAL_SHELL_ROWS - MIN_SHELL_ROWS if state.is_narrow else 0
             rows, used = self._show_compact_view(free, replace(needs, shell=shell), panes)
         else:
@@ -276,7 +276,7 @@ class DisplayController(LessonController):
         """Whether the cluster has a working leader again, and the page is not the one that caused the failure."""
         return not self._step.disrupts and not is_failing(self._screen.query_one(MapPane).cluster)
 
-    def _count_task_rows(self) -> int:
+    def _count_compact_view_rows(self) -> int:
         """Return the rows of an exercise's text and goals, and of the reason why one is not reached."""
         result = self._screen.step_view.create_result(self._width)
         return self._create_text().min_rows + result.goal_rows + result.reason_rows
@@ -353,7 +353,11 @@ class DisplayController(LessonController):
     def _measure_cluster(self, state: ScreenState, panes: Panes) -> Rows:
         """Return the rows that the title, the summary of cluster changes and the story need in the lesson pane."""
         screen = self._screen
-        if not (panes.page or panes.task) or "map" in screen.console.pane_layout.hidden or screen.maximized is not None:
+        if (
+            not (panes.page or panes.compact_view)
+            or "map" in screen.console.pane_layout.hidden
+            or screen.maximized is not None
+        ):
             return Rows(title=1)
         changes = screen.query_one(ClusterChanges)
         story = changes.count_story_rows(self._width)

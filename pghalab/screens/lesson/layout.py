@@ -58,7 +58,7 @@ class ScreenState:
     has_cluster: bool = True
     """A pane with the cluster's live state has something to show, and the user has not hidden it."""
     has_outline: bool = True
-    task_rows: int = 0
+    compact_view_rows: int = 0
     """The rows of an open exercise's text and goals. The learner needs all of them to write a file."""
     alert_rows: int = 0
     cluster_rows: int = 0
@@ -78,10 +78,10 @@ class ScreenState:
 
 @dataclass(frozen=True, slots=True)
 class Panes:
-    """Which panes are visible. `task` is the compact step view, which is shown instead of `page`, never with it."""
+    """Which panes are visible. `compact_view` is shown instead of `page`, never with it."""
 
     page: bool
-    task: bool
+    compact_view: bool
     outline: bool
     cluster: bool
     shell: bool
@@ -120,13 +120,13 @@ def choose_panes(state: ScreenState) -> Panes:
         page = state.area == "lesson" or (is_in_shell and state.is_reading)
         return Panes(page, is_typing, outline=state.area == "outline", cluster=state.area == "live", shell=is_in_shell)
     has_three = state.width >= THREE_PANES_COLUMNS
-    task = is_typing and state.has_pending_command and not state.has_details
-    page = not task and (has_three or state.area != "outline")
+    compact_view = is_typing and state.has_pending_command and not state.has_details
+    page = not compact_view and (has_three or state.area != "outline")
     # A diagram cannot wrap, so the cluster gives way to it.
     is_crowded = page and _count_page_columns(state.width) < state.diagram_columns and not has_three
     return Panes(
         page=page,
-        task=task,
+        compact_view=compact_view,
         outline=state.has_outline if has_three else state.area == "outline",
         cluster=(state.has_cluster and not is_crowded) or state.area == "live",
         shell=state.has_shell,
@@ -148,8 +148,8 @@ def count_free_rows(state: ScreenState) -> int:
     if state.has_program and state.area == "shell":
         usual = count_free_rows(replace(state, has_program=False))
         rows -= SHELL_TITLE_ROWS
-        task_rows = min(state.task_rows, rows - MIN_EDITOR_ROWS)
-        return min(usual, max(MIN_COMPACT_VIEW_ROWS, task_rows, rows - EDITOR_ROWS))
+        compact_view_rows = min(state.compact_view_rows, rows - MIN_EDITOR_ROWS)
+        return min(usual, max(MIN_COMPACT_VIEW_ROWS, compact_view_rows, rows - EDITOR_ROWS))
     is_explained = state.is_narrow and state.is_reading and not state.has_pending_command
     rows -= SHELL_TITLE_ROWS
     free = rows - (PROMPT_ROWS if is_explained and not state.has_typed_output else MIN_SHELL_ROWS)

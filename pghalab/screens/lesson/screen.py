@@ -335,8 +335,10 @@ class LessonScreen(PaneScreen):
 
     def on_click(self, event: Click) -> None:
         """Focus the lesson after a click on the compact step view. Selecting text there does not move the focus."""
-        is_on_task = event.widget is not None and self.query_one(CompactStepView) in event.widget.ancestors_with_self
-        if is_on_task and not self.get_selected_text():
+        is_on_compact_view = (
+            event.widget is not None and self.query_one(CompactStepView) in event.widget.ancestors_with_self
+        )
+        if is_on_compact_view and not self.get_selected_text():
             self.focus_manager.show("lesson")
 
     def note_key(self, event: Key) -> None:

@@ -224,12 +224,12 @@ class PlaygroundScreen(Screen[None]):
 
     def action_guess(self) -> None:
         """Ask the user to guess the result of the suggested question."""
-        notebook = self._playground.notebook
-        question = notebook.question
+        history = self._playground.notebook
+        question = history.question
 
         def save(guess: int | None) -> None:
             if guess is not None:
-                notebook.guesses[question] = guess
+                history.guesses[question] = guess
 
         if not self._refuse_without_question():
             self.app.push_screen(GuessDialog(question), save)

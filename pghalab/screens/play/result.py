@@ -28,17 +28,15 @@ MIN_BAR_COLUMNS = 12
 _SHADES = (Cell("█", "warn"), Cell("▓", "bad"), Cell("▒", "accent"), Cell("░"))
 
 
-def draw_result(
-    experiment: Experiment, result: ExperimentResult, notebook: ExperimentHistory, width: int
-) -> list[Line]:
+def draw_result(experiment: Experiment, result: ExperimentResult, history: ExperimentHistory, width: int) -> list[Line]:
     """Return the lines of a result. The first one can be longer than `width`."""
     question = find_answered_question(experiment)
     lesson = result.lesson
     guess = ""
     if question is not None:
         lesson = question.lesson or lesson
-        if question in notebook.guesses:
-            guess = f"{describe_guess(question.figure, notebook.guesses[question])} "
+        if question in history.guesses:
+            guess = f"{describe_guess(question.figure, history.guesses[question])} "
     is_bad = result.is_down or result.is_split or result.observation.stuck or result.measurement.lost
     verdict = Cell(f"{describe_leader(result)} {describe_cost(result)}", "bad" if is_bad else "", bold=True)
     lines: list[Line] = [(Cell(guess), verdict)]
@@ -50,7 +48,7 @@ def draw_result(
         _append_sentence(lines, Cell(reason), width)
     _append_sentence(lines, Cell(f"Lesson {lesson}, “{LESSON_TITLES[lesson]}”, goes deeper.", "quiet"), width)
     lines += draw_bar(result.phases, width)
-    if (earlier := notebook.find_comparison(experiment)) is not None:
+    if (earlier := history.find_comparison(experiment)) is not None:
         lines.append((*_draw_summary(earlier, result), Cell("  │  ", "quiet"), *_draw_summary(result, earlier)))
     return lines
 

@@ -29,16 +29,16 @@ _LESSON_ACTIONS = ("lesson.hint", "lesson.skip", "lesson.notes", "lesson.why", "
 """The actions whose keys the page or the top line may suggest, so they must work while the field has the focus."""
 
 
-def format_predictions(predictions: Sequence[EstimateOutcome], text: Callable[[str], str]) -> Content:
+def format_predictions(outcomes: Sequence[EstimateOutcome], text: Callable[[str], str]) -> Content:
     """Return each question with the user's estimate and the measured value.
 
     `text` is a function that replaces the node names in a lesson's text with those of the user's nodes.
     """
     return Content("\n\n").join(
         Content.assemble(
-            paragraph(text(prediction.question.text)).stylize("bold"), "\n", paragraph(text(prediction.describe()))
+            paragraph(text(outcome.question.text)).stylize("bold"), "\n", paragraph(text(outcome.describe()))
         )
-        for prediction in predictions
+        for outcome in outcomes
     )
 
 
@@ -97,17 +97,15 @@ class EstimateCard(Vertical):
             yield Static(self.question.unit, classes="unit")
         yield Static(Content.styled(INSTRUCTIONS, QUIET), classes="explain")
 
-    def show(self, prediction: EstimateOutcome) -> None:
+    def show(self, outcome: EstimateOutcome) -> None:
         """Show the user's estimate, and the measured value beside it."""
-        if prediction == self._shown or prediction.estimate is None:
+        if outcome == self._shown or outcome.estimate is None:
             return
-        self._shown = prediction
-        measured = prediction.measured is not None
-        answer = (
-            f"You said {format_value(prediction.estimate, self.question.unit)}. You will measure it in this lesson."
-        )
+        self._shown = outcome
+        measured = outcome.measured is not None
+        answer = f"You said {format_value(outcome.estimate, self.question.unit)}. You will measure it in this lesson."
         self.set_class(measured, "-measured")
-        self._explain(paragraph(self._text(prediction.describe() if measured else answer)))
+        self._explain(paragraph(self._text(outcome.describe() if measured else answer)))
 
     def _explain(self, content: Content) -> None:
         self.query_one(".explain", Static).update(content)

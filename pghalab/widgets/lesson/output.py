@@ -94,14 +94,14 @@ class OutputView(ScrollView, ScrollKeys, RemeasureMixin, can_focus=True):
         self,
         *,
         wraps: bool = True,
-        words: OutputSearchTerms | None = None,
+        search_terms: OutputSearchTerms | None = None,
         id: str | None = None,  # noqa: A002
     ) -> None:
-        """`words` select the lines and columns that the step refers to, which are never folded."""
+        """`search_terms` select the lines and columns that the step refers to, which are never folded."""
         super().__init__(id=id)
         self._wraps = wraps
         """Whether long lines are wrapped. Otherwise the view scrolls sideways."""
-        self._words = words or OutputSearchTerms()
+        self._search_terms = search_terms or OutputSearchTerms()
         self._lines: Sequence[str] = ()
         self._mentions: Sequence[Mention] = ()
         self._rows: Sequence[OutputRow] = ()
@@ -125,7 +125,7 @@ class OutputView(ScrollView, ScrollKeys, RemeasureMixin, can_focus=True):
             # Setting a style lays out the whole screen, which delays the keys while a command prints.
             self._whole = whole
             self.styles.max_height = None if whole else UNLIMITED_ROWS
-        self._mentions = () if whole else self._words.find(self._lines)
+        self._mentions = () if whole else self._search_terms.find(self._lines)
         self._wrap(self._text_width)
         grows = before != min(len(self._rows), MAX_ROWS)
         self.refresh(layout=grows)

@@ -71,9 +71,9 @@ def build_frames(recorded: CourseRecording) -> Iterator[FailoverFrame]:
 _LOOKS: dict[Role, tuple[str, str]] = {"leader": ("leader", OK), "replica": ("replica", ""), "dead": ("crashed", BAD)}
 
 
-def draw(moments: list[FailoverFrame]) -> Content:
+def draw(frames: list[FailoverFrame]) -> Content:
     """Draw the servers' roles in the last of these frames, and the strip of orders with one cell for each frame."""
-    now = moments[-1]
+    now = frames[-1]
     if not now.accepts_writes:
         text = "The orders have stopped: no server accepts writes."
     elif "dead" in now.roles.values():
@@ -84,7 +84,7 @@ def draw(moments: list[FailoverFrame]) -> Content:
         [
             *(Content.assemble(f"{name}  ", _LOOKS[role]) for name, role in now.roles.items()),
             Content(""),
-            Content.assemble(*((moment.cell, OK if moment.accepts_writes else BAD) for moment in moments)),
+            Content.assemble(*((frame.cell, OK if frame.accepts_writes else BAD) for frame in frames)),
             Content.styled(text, QUIET),
         ]
     )

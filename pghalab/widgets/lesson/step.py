@@ -484,19 +484,15 @@ class StepView(KeyScroll, can_focus=True):
         for card in self._list_parts(QuestionCard):
             card.show(choice)
 
-    def show_estimates(self, predictions: Sequence[EstimateOutcome]) -> None:
+    def show_estimates(self, outcomes: Sequence[EstimateOutcome]) -> None:
         """Show the user's estimates beside the measured values."""
         if self.step is None or not self.ready:
             return
         for card in self.query_children(EstimateCard):
-            for prediction in predictions:
-                if prediction.step == self.step.id:
-                    card.show(prediction)
-        given = [
-            prediction
-            for prediction in predictions
-            if prediction.estimate is not None and prediction.step != self.step.id
-        ]
+            for outcome in outcomes:
+                if outcome.step == self.step.id:
+                    card.show(outcome)
+        given = [outcome for outcome in outcomes if outcome.estimate is not None and outcome.step != self.step.id]
         for view in self.query_children(".predictions").results(StableStatic):
             view.display = bool(given)
             view.set_text(format_predictions(given, self._text))

@@ -84,13 +84,13 @@ class StepCard(Vertical):
     StepCard.-brief.-without-command OutputView { margin: 0; }
     """
 
-    def __init__(self, card: StepCardSpec, words: OutputSearchTerms | None = None) -> None:
-        """`words` select the parts of the output that the step refers to, which stay visible when it is folded."""
+    def __init__(self, card: StepCardSpec, search_terms: OutputSearchTerms | None = None) -> None:
+        """`search_terms` select the output that the step refers to, which stays visible when the rest is folded."""
         super().__init__()
         # In place of a command, such a card has a sentence that announces the run.
         self.set_class(card.subject != "command", "-without-command")
         self.card = card
-        self._words = words
+        self._search_terms = search_terms
         self._command = StepCommand()
         self._shown_pieces = -1
         self._run: LiveRun | None = None
@@ -119,7 +119,7 @@ class StepCard(Vertical):
         yield StableStatic("", classes="status")
         yield TaskProgressBar()
         yield StableStatic("", classes="compared")
-        yield OutputView(words=self._words)
+        yield OutputView(search_terms=self._search_terms)
         yield StableStatic("", classes="log")
 
     def _button(self, words: str, name: str, action: str, variant: ButtonVariant = "default") -> Button:
@@ -156,12 +156,12 @@ class StepCard(Vertical):
 
         Whichever ran last is placed directly above the status and output.
         """
-        own = self.query_one(LearnerCommands)
+        learner_commands = self.query_one(LearnerCommands)
         heading = self.query_one(".ours")
-        own.show(commands)
+        learner_commands.show(commands)
         heading.display = bool(commands)
         if commands:
-            self.move_child(own, before=heading if ran_solution else self.query_one(".status"))
+            self.move_child(learner_commands, before=heading if ran_solution else self.query_one(".status"))
 
     def conceal(self, concealed: bool) -> None:
         """Show the exercise's instruction instead of its command, which is the solution; or show the command again."""

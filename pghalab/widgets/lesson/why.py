@@ -41,9 +41,9 @@ class WhyView(Static):
     WhyView { height: auto; width: 1fr; max-width: 96; margin: 1 0 0 0; display: none; link-style: none; }
     """
 
-    def __init__(self, reasons: Sequence[CommonQuestion]) -> None:
+    def __init__(self, questions: Sequence[CommonQuestion]) -> None:
         super().__init__("")
-        self._reasons = reasons
+        self._questions = questions
         self._is_open = False
         self._key = "{lesson.why}"
 
@@ -69,10 +69,10 @@ class WhyView(Static):
     def _show(self) -> None:
         title = format_keys(self, f"{'▼' if self._is_open else '▶'} Why? ({self._key})")
         lines: list[Content] = []
-        for reason in self._reasons:
+        for common_question in self._questions:
             head = Content("") if lines else plain(f"{title} ", f"bold {ACCENT}")
-            question = head + paragraph(reason.question).stylize("bold" if self._is_open else "")
+            question = head + paragraph(common_question.question).stylize("bold" if self._is_open else "")
             lines.append(question.stylize(Style.from_meta({"@click": "screen.why"})))
             if self._is_open:
-                lines.append(paragraph(reason.answer))
+                lines.append(paragraph(common_question.answer))
         self.update(Content("\n").join(lines))

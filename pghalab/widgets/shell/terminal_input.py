@@ -182,9 +182,9 @@ class SearchLine(Horizontal):
         """Show the line with the last searched text selected."""
         self.display = True
         self.query_one(Static).update("")
-        needle = self.query_one(Input)
-        self.screen.set_focus(needle)  # at once: the next key may be here already
-        needle.select_all()
+        search_input = self.query_one(Input)
+        self.screen.set_focus(search_input)  # at once: the next key may be here already
+        search_input.select_all()
 
     def show_count(self, number: int, total: int) -> None:
         """Show the number of the current match and of all matches."""

@@ -5,7 +5,7 @@ from contextlib import asynccontextmanager
 from pghalab.lab.types import CommandResult
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
-from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.projector import BashTerminal
 from tests.support.session.lifecycle import PublishedEvents
 from tests.support.session.presentation import PresentationTester
 

@@ -9,7 +9,7 @@ from pghalab.presenter.position import STOPS
 from pghalab.presenter.presentation import MIN_PAGE_SECONDS, Presentation
 from pghalab.presenter.status import PresentationChanged
 from pghalab.presenter.typing_simulator import TypingSpeed
-from tests.support.fake_lab.board import BashTerminal, FakeBoard
+from tests.support.fake_lab.projector import BashTerminal, FakeProjector
 from tests.support.session.lifecycle import opened
 
 
@@ -22,13 +22,13 @@ class PresentationTester:
         course = session.state.course
         first = options.pop("first", 0)
         lessons = options.pop("lessons", ())
-        self.board = FakeBoard(session)
-        tempo = options.pop("tempo", TypingSpeed(1.0, 0.0))
+        self.projector = FakeProjector(session)
+        typing_speed = options.pop("typing_speed", TypingSpeed(1.0, 0.0))
         self.show = Presentation(
             session,
             create_playlist(course, lessons) if lessons else Playlist(course, course.lessons[first:]),
-            self.board,
-            typing_speed=tempo,
+            self.projector,
+            typing_speed=typing_speed,
             clock=lambda: self.now,
             random=Random(1),
             **options,
@@ -45,7 +45,7 @@ class PresentationTester:
 
     @property
     def shell(self):
-        found = self.harness.lab.nodes[self.board.front.node].shells[-1]
+        found = self.harness.lab.nodes[self.projector.front.node].shells[-1]
         assert isinstance(found, BashTerminal)
         return found
 
@@ -80,15 +80,15 @@ class PresentationTester:
         self.show.tick()
 
     async def answer(self, words, *, yes):
-        await self.until(lambda: self.board.confirmation)
-        assert words in self.board.confirmation.question and self.notes.confirmation == self.board.confirmation
+        await self.until(lambda: self.projector.confirmation)
+        assert words in self.projector.confirmation.question and self.notes.confirmation == self.projector.confirmation
         self.show.confirmations.answer(yes)
 
     async def go_to(self, step, phase="text"):
         """Press the key that continues until a step is in a phase."""
         async with asyncio.timeout(30):
             while (self.show.position.step.id, self.show.position.phase) != (step, phase):
-                assert self.show.position.phase not in STOPS and not self.board.confirmation, self.notes
+                assert self.show.position.phase not in STOPS and not self.projector.confirmation, self.notes
                 self.advance(MIN_PAGE_SECONDS + 0.1)
                 self.show.press("next")
                 await self.until(lambda: not self.is_busy)

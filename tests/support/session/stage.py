@@ -21,7 +21,7 @@ from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.support.fake_lab.backend import SessionHarness
-from tests.support.fake_lab.board import BashTerminal, FakeBoard
+from tests.support.fake_lab.projector import BashTerminal, FakeProjector
 from tests.support.fake_lab.stage_course import LESSONS, TALK
 from tests.support.fake_lab.talk import write_lessons
 from tests.support.virtual_time import VirtualLoop
@@ -141,9 +141,15 @@ class Stage:
 
     def _present(self, playlist, start):
         speed = TypingSpeed(1.0, 0.0)
-        board = FakeBoard(self.session)
+        projector = FakeProjector(self.session)
         self.talk = Presentation(
-            self.session, playlist, board, typing_speed=speed, clock=self._loop.time, random=Random(1), **self.options
+            self.session,
+            playlist,
+            projector,
+            typing_speed=speed,
+            clock=self._loop.time,
+            random=Random(1),
+            **self.options,
         )
         return self.talk.run(start or None)
 

@@ -64,20 +64,20 @@ class PresentationTester:
         return [shell for node in self.console.lab.nodes.values() for shell in node.shells][-1]
 
 
-async def present(console, pilot, tempo=FAST, **options):
+async def present(console, pilot, typing_speed=FAST, **options):
     """Present the tests' course."""
     await opened(console, pilot)
     console.feed(views.nodes(), views.etcd(), views.patroni())
     course = console.app.session.state.course
-    console.app.present(Playlist(course, course.lessons), tempo, **options)
+    console.app.present(Playlist(course, course.lessons), typing_speed, **options)
     await until(pilot, lambda: isinstance(console.app.screen, PresentationScreen) and console.app.presentation)
     return PresentationTester(console, pilot, console.app.screen)
 
 
 @asynccontextmanager
-async def presentation(console, size=(120, 40), tempo=FAST, **options):
+async def presentation(console, size=(120, 40), typing_speed=FAST, **options):
     async with console.app.run_test(size=size) as pilot:
-        yield await present(console, pilot, tempo, **options)
+        yield await present(console, pilot, typing_speed, **options)
 
 
 async def kill_leader(tester):

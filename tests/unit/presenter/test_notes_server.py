@@ -54,11 +54,11 @@ def quick_reconnection(monkeypatch):
 
 @asynccontextmanager
 async def reads(folder):
-    heard: list[NotesUpdate] = []
-    reader = NotesClient(folder, heard.append)
-    task = asyncio.ensure_future(reader.follow())
+    updates: list[NotesUpdate] = []
+    client = NotesClient(folder, updates.append)
+    task = asyncio.ensure_future(client.follow())
     try:
-        yield reader, heard
+        yield client, updates
     finally:
         task.cancel()
         with suppress(asyncio.CancelledError):
@@ -90,38 +90,38 @@ async def gone(reader):
 
 
 async def test_notes_follow_a_presentation_from_start_to_end(tmp_path):
-    async with notes_host(tmp_path) as host, reads(tmp_path) as (_, heard):
-        await until(lambda: NotesUpdate("idle") in heard)
+    async with notes_host(tmp_path) as host, reads(tmp_path) as (_, updates):
+        await until(lambda: NotesUpdate("idle") in updates)
         host.shows(STATUS)
-        await until(lambda: heard[-1] == NotesUpdate("presenting", STATUS))
+        await until(lambda: updates[-1] == NotesUpdate("presenting", STATUS))
         moved = replace(STATUS, phase="running", elapsed=62.0)
         host.shows(moved)
-        await until(lambda: heard[-1] == NotesUpdate("presenting", moved))
+        await until(lambda: updates[-1] == NotesUpdate("presenting", moved))
         host.notes_server.set_presentation(None)
-        await until(lambda: heard[-1] == NotesUpdate("idle"))
+        await until(lambda: updates[-1] == NotesUpdate("idle"))
 
 
 @pytest.mark.parametrize("count", [5, 7, 12])
 async def test_status_has_the_last_eight_commands(tmp_path, count):
     commands = tuple(CommandStatus("step", "root@pgha1", f"echo {number}") for number in range(count))
-    async with notes_host(tmp_path) as host, reads(tmp_path) as (_, heard):
-        await until(lambda: NotesUpdate("idle") in heard)
+    async with notes_host(tmp_path) as host, reads(tmp_path) as (_, updates):
+        await until(lambda: NotesUpdate("idle") in updates)
         host.shows(replace(STATUS, commands=commands))
-        await until(lambda: heard[-1].notes is not None)
-        assert heard[-1].notes.commands == commands[-8:]
+        await until(lambda: updates[-1].notes is not None)
+        assert updates[-1].notes.commands == commands[-8:]
 
 
 async def test_commands_reach_the_presentation(tmp_path):
-    async with notes_host(tmp_path) as host, reads(tmp_path) as (reader, heard):
-        await until(lambda: NotesUpdate("idle") in heard)
+    async with notes_host(tmp_path) as host, reads(tmp_path) as (client, updates):
+        await until(lambda: NotesUpdate("idle") in updates)
         async with visits(tmp_path) as (early, writer):
             assert await read_status(early) is None
             writer.writelines([b'{"do": "next"}\n', b"bye\n"])
             await gone(early)
         host.shows(STATUS)
-        await until(lambda: heard[-1].console == "presenting")
+        await until(lambda: updates[-1].console == "presenting")
         for key in KEYS:
-            assert reader.press(key)
+            assert client.press(key)
         await until(lambda: len(host.presentation.done) == len(KEYS))
         assert host.presentation.done == list(KEYS)
 
@@ -148,9 +148,9 @@ async def test_protocol_keeps_its_released_names(tmp_path):
     ids=["no JSON", "no command", "deep", "endless"],
 )
 async def test_invalid_message_disconnects_only_its_sender(tmp_path, line):
-    async with notes_host(tmp_path) as host, reads(tmp_path) as (_, heard):
+    async with notes_host(tmp_path) as host, reads(tmp_path) as (_, updates):
         host.shows(STATUS)
-        await until(lambda: heard and heard[-1].console == "presenting")
+        await until(lambda: updates and updates[-1].console == "presenting")
         async with visits(tmp_path) as (reader, writer):
             await read_status(reader)
             writer.write(line)
@@ -158,7 +158,7 @@ async def test_invalid_message_disconnects_only_its_sender(tmp_path, line):
         assert host.presentation.done == []
         moved = replace(STATUS, elapsed=99.0)
         host.shows(moved)
-        await until(lambda: heard[-1] == NotesUpdate("presenting", moved))
+        await until(lambda: updates[-1] == NotesUpdate("presenting", moved))
 
 
 async def test_number_of_clients_is_limited(tmp_path):
@@ -175,19 +175,19 @@ async def test_number_of_clients_is_limited(tmp_path):
 
 
 async def test_client_reconnects_to_the_next_console(tmp_path):
-    async with reads(tmp_path) as (reader, heard):
-        await until(lambda: NotesUpdate("offline") in heard)
-        assert not reader.press("next")
+    async with reads(tmp_path) as (client, updates):
+        await until(lambda: NotesUpdate("offline") in updates)
+        assert not client.press("next")
         async with notes_host(tmp_path) as host:
             host.shows(STATUS)
-            await until(lambda: heard[-1] == NotesUpdate("presenting", STATUS))
-        await until(lambda: heard[-1] == NotesUpdate("offline", STATUS))
-        assert not reader.press("next"), "an order without a listener is reported as lost"
+            await until(lambda: updates[-1] == NotesUpdate("presenting", STATUS))
+        await until(lambda: updates[-1] == NotesUpdate("offline", STATUS))
+        assert not client.press("next"), "an order without a listener is reported as lost"
         async with notes_host(tmp_path) as host:
-            await until(lambda: heard[-1] == NotesUpdate("idle"))
+            await until(lambda: updates[-1] == NotesUpdate("idle"))
             host.shows(STATUS)
-            await until(lambda: heard[-1] == NotesUpdate("presenting", STATUS))
-            reader.press("next")
+            await until(lambda: updates[-1] == NotesUpdate("presenting", STATUS))
+            client.press("next")
             await until(lambda: host.presentation.done == ["next"])
 
 
@@ -208,9 +208,9 @@ async def test_client_reports_an_unreadable_message(tmp_path, line):
         await reader.read()
         writer.close()
 
-    async with ipc.serve(tmp_path, strange), reads(tmp_path) as (_, heard):
-        await until(lambda: NotesUpdate("idle") in heard)
-        assert [one.console for one in heard[:2]] == ["unreadable", "idle"], "the next line is understood"
+    async with ipc.serve(tmp_path, strange), reads(tmp_path) as (_, updates):
+        await until(lambda: NotesUpdate("idle") in updates)
+        assert [one.console for one in updates[:2]] == ["unreadable", "idle"], "the next line is understood"
 
 
 HUGE = "\U0001f600" * 90_000
@@ -226,11 +226,11 @@ HUGE = "\U0001f600" * 90_000
     ids=["commands", "warnings", "half a pair"],
 )
 async def test_long_status_is_shortened(tmp_path, status):
-    async with notes_host(tmp_path) as host, reads(tmp_path) as (_, heard):
+    async with notes_host(tmp_path) as host, reads(tmp_path) as (_, updates):
         host.shows(status)
-        await until(lambda: heard and heard[-1].console in ("presenting", "unreadable"))
-        (now,) = (one.notes for one in heard[-1:])
-        assert now is not None and heard[-1].console == "presenting"
+        await until(lambda: updates and updates[-1].console in ("presenting", "unreadable"))
+        (now,) = (one.notes for one in updates[-1:])
+        assert now is not None and updates[-1].console == "presenting"
         assert (now.lesson, now.phase, now.title) == (STATUS.lesson, STATUS.phase, STATUS.title)
         assert len(now.notes) <= MAX_TEXT_CHARACTERS and status.notes.startswith(now.notes)
 
@@ -239,19 +239,19 @@ async def test_client_controls_a_real_presentation(tmp_path, lab, sources):
     harness = SessionHarness(tmp_path / "state", lab, sources)
     async with (
         presentation(harness, READ, READ.replace("id: read", "id: more")) as tester,
-        reads(harness.folder) as (reader, heard),
+        reads(harness.folder) as (reader, updates),
     ):
         notes_server = NotesServer(tester.session.bus)
         tester.session.ipc_server.add_handler(NAME, notes_server.serve_client)
         notes_server.set_presentation(tester.show)
         await tester.wait_for("text")
-        await until(lambda: heard and heard[-1].console == "presenting")
-        first = heard[-1].notes
+        await until(lambda: updates and updates[-1].console == "presenting")
+        first = updates[-1].notes
         assert first.step == "read" and 0 < first.for_step < first.planned
         reader.press("next")
-        await until(lambda: heard[-1].notes is not None and heard[-1].notes.step == "more")
+        await until(lambda: updates[-1].notes is not None and updates[-1].notes.step == "more")
         assert tester.show.position.step.id == "more"
         reader.press("black")
-        await until(lambda: heard[-1].notes is not None and heard[-1].notes.black)
+        await until(lambda: updates[-1].notes is not None and updates[-1].notes.black)
         notes_server.set_presentation(None)
-        await until(lambda: heard[-1] == NotesUpdate("idle"))
+        await until(lambda: updates[-1] == NotesUpdate("idle"))

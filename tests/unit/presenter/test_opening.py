@@ -88,7 +88,7 @@ async def test_only_a_new_talk_waits_on_the_title_page(talk_harness):
         await tester.go_to("explain")
     async with talk(talk_harness, "crash", titled=True) as tester:
         await tester.wait_for("text", "explain")
-        assert tester.board.confirmation is None
+        assert tester.projector.confirmation is None
         tester.show.press("restart")
         assert tester.is_at("title")
 

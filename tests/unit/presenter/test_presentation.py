@@ -21,8 +21,8 @@ from tests.support.cluster import views
 from tests.support.course.patronictl_refusals import RESTART, RESTART_FAILED
 from tests.support.course.sample_steps import QUESTION, READ, START
 from tests.support.course.shipped import shipped_course
-from tests.support.fake_lab.board import BECOMES, BashTerminal
 from tests.support.fake_lab.course import write_course
+from tests.support.fake_lab.projector import BECOMES, BashTerminal
 from tests.support.fake_lab.shell import FakeTerminal
 from tests.support.session.presentation import presentation
 from tests.support.substitution import substitute
@@ -207,7 +207,7 @@ async def test_finished_step_runs_again_only_on_request(harness_with_shells):
         await tester.until(lambda: tester.notes.does == "show that the step is already done")
         tester.show.press("next")
         await tester.wait_for("result")
-        assert tester.board.front is None
+        assert tester.projector.front is None
         tester.show.press("again")
         await tester.until(lambda: tester.show.player.is_typing)
         tester.show.press("next")
@@ -236,7 +236,7 @@ async def test_step_without_a_needed_command_only_waits_for_its_checks(harness_w
         await tester.wait_for("result")
         tester.show.press("again")
         await tester.until(lambda: tester.notes.commands and tester.is_at("result"))
-        assert tester.board.front is None
+        assert tester.projector.front is None
         assert [command.text for command in tester.notes.commands] == [""]
 
 
@@ -291,11 +291,11 @@ async def test_earlier_step_runs_again(harness_with_shells):
 async def test_opening_a_postgres_shell_is_not_recorded(harness_with_shells):
     async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("text")
-        await tester.board.open_shell(tester.show.position.step, "pgha1", "root")
-        tester.board.type_text(BECOMES)
-        tester.board.press_enter()
+        await tester.projector.open_shell(tester.show.position.step, "pgha1", "root")
+        tester.projector.type_text(BECOMES)
+        tester.projector.press_enter()
         tester.shell.end(None)
-        await tester.until(lambda: tester.board.problem)
+        await tester.until(lambda: tester.projector.problem)
         assert not [
             entry for entry in harness_with_shells.runner.journal.entries() if entry["event"] == "CommandStarted"
         ]
@@ -314,7 +314,7 @@ async def test_saved_progress_alone_does_not_skip_a_step(harness_with_shells, is
         tester.show.press("next")
         if is_there:
             await tester.wait_for("result")
-            assert tester.board.front is None
+            assert tester.projector.front is None
         else:
             await tester.until(lambda: tester.show.player.is_typing)
 
@@ -333,7 +333,7 @@ async def test_console_runs_steps_that_are_not_typed(harness_with_shells):
         tester.advance(1.0)
         tester.show.press("next")
         await tester.wait_for("result")
-        assert [ran.step for ran in harness_with_shells.runner.ran] == ["everywhere"] and tester.board.front is None
+        assert [ran.step for ran in harness_with_shells.runner.ran] == ["everywhere"] and tester.projector.front is None
         assert tester.notes.commands[-1].who == "postgres on every node"
         harness_with_shells.lab.nodes["pgha1"].processes.clear()
         tester.show.press("next")
@@ -458,19 +458,19 @@ async def test_automatic_presentation_turns_pages(harness_with_shells):
     words = "id: read\nkind: read\npause: 60"
     async with presentation(harness_with_shells, words, START, auto=True) as tester:
         await tester.until(lambda: tester.is_at("text"))
-        tester.board.pages = 3
+        tester.projector.pages = 3
         tester.advance(0.2)
-        assert tester.board.page == 1
+        assert tester.projector.page == 1
         tester.advance(20.0)
-        assert tester.board.page == 2
+        assert tester.projector.page == 2
         tester.advance(10.0)
-        assert tester.board.page == 2
+        assert tester.projector.page == 2
         tester.show.press("pause")
         tester.advance(500.0)
         tester.show.press("pause")
-        assert tester.board.page == 2 and tester.show.position.step.id == "read"
+        assert tester.projector.page == 2 and tester.show.position.step.id == "read"
         tester.advance(10.1)
-        assert tester.board.page == 3
+        assert tester.projector.page == 3
         tester.advance(20.1)
         await tester.wait_for("text", "start")
         tester.advance(60.0)
@@ -664,7 +664,7 @@ async def test_guard_stops_a_dangerous_command(harness_with_shells):
         assert tester.notes.warnings[0].startswith(
             "It would take the data of a server that runs. Found: etcd is running"
         )
-        assert tester.board.front is None, "no command was typed"
+        assert tester.projector.front is None, "no command was typed"
         harness_with_shells.lab.nodes["pgha1"].processes.clear()
         tester.show.press("back")
         tester.show.press("next")
@@ -691,12 +691,12 @@ async def test_presenter_uses_the_shell(harness_with_shells):
         assert tester.is_at("typing")
         tester.show.return_from_shell(touched=False)
         tester.show.set_switches(own_shell=True)
-        tester.board.front.write(b" something else")
+        tester.projector.front.write(b" something else")
         tester.show.return_from_shell(touched=True)
         await tester.until(lambda: tester.show.player.is_typing)
         assert tester.shell.line == b"", "the typed text is removed"
         tester.show.set_switches(own_shell=True)
-        tester.board.front.write(b"\x03start etcd\r")
+        tester.projector.front.write(b"\x03start etcd\r")
         await tester.until(lambda: tester.session.state.steps["start"] == "done")
         tester.show.return_from_shell(touched=True)
         await tester.wait_for("result")
@@ -727,7 +727,7 @@ async def test_presentation_continues_where_the_last_one_ended(harness_with_shel
     async with presentation(harness_with_shells, *steps) as tester:
         await tester.wait_for("text", "prints")
         assert tester.notes.warnings == (CONTINUED,) and tester.notes.elapsed >= 100
-        assert harness_with_shells.runner.ran == [] and tester.board.front is None, "nothing runs again"
+        assert harness_with_shells.runner.ran == [] and tester.projector.front is None, "nothing runs again"
         tester.show.press("back")
         assert (tester.notes.looking, tester.show.position.earlier.phase) == ("start", "result")
         tester.show.show_step()
@@ -837,7 +837,9 @@ async def test_failed_prerequisite_stops_the_presentation(harness_with_shells):
 
 
 async def test_loop_restores_the_lab(harness_with_shells):
-    async with presentation(harness_with_shells, START, READ, loop=True, tempo=TypingSpeed(instant=True)) as tester:
+    async with presentation(
+        harness_with_shells, START, READ, loop=True, typing_speed=TypingSpeed(instant=True)
+    ) as tester:
         await tester.until(lambda: "restore" in " ".join(harness_with_shells.lab.acted))
         own = [verb for verb in harness_with_shells.lab.acted if SNAPSHOT in verb]
         assert own[:2] == [f"snapshot {SNAPSHOT}", f"restore {SNAPSHOT}"]
@@ -847,7 +849,7 @@ async def test_loop_restores_the_lab(harness_with_shells):
             "one snapshot serves the whole presentation"
         )
         assert tester.notes.elapsed <= tester.now - before
-    async with presentation(harness_with_shells, START, loop=True, tempo=TypingSpeed(instant=True)) as tester:
+    async with presentation(harness_with_shells, START, loop=True, typing_speed=TypingSpeed(instant=True)) as tester:
         await tester.until(lambda: tester.show.position.phase != "preparing")
         assert f"remove snapshot {SNAPSHOT}" in harness_with_shells.lab.acted, (
             "the snapshot of an earlier presentation is removed"
@@ -856,7 +858,7 @@ async def test_loop_restores_the_lab(harness_with_shells):
 
 async def test_loop_restarts_after_a_failed_step(harness_with_shells, monkeypatch):
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
-    async with presentation(harness_with_shells, START, loop=True, tempo=TypingSpeed(instant=True)) as tester:
+    async with presentation(harness_with_shells, START, loop=True, typing_speed=TypingSpeed(instant=True)) as tester:
         await tester.wait_for("failed")
         tester.advance(RESTART_SECONDS - 1)
         assert tester.is_at("failed")
@@ -869,7 +871,7 @@ async def test_loop_saves_again_after_a_failed_snapshot(harness_with_shells, mon
         raise LabError("The copy took too long.")
 
     monkeypatch.setattr(harness_with_shells.lab, "snapshot", fail)
-    async with presentation(harness_with_shells, START, loop=True, tempo=TypingSpeed(instant=True)) as tester:
+    async with presentation(harness_with_shells, START, loop=True, typing_speed=TypingSpeed(instant=True)) as tester:
         await tester.wait_for("unprepared")
         monkeypatch.delattr(harness_with_shells.lab, "snapshot")
         tester.advance(RESTART_SECONDS + 1)

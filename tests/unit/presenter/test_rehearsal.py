@@ -80,9 +80,9 @@ def runner(folder, script, *more):
     return runner_on(lab, FakeSources(), folder / "state", parse_course(lessons))
 
 
-async def rehearse(on, *lessons, tempo=None):
+async def rehearse(on, *lessons, typing_speed=None):
     chosen = [lesson for lesson in on.course.lessons if lesson.id in lessons]
-    return [one async for one in rehearse_all(on, chosen, SilentReporter(), tempo or TypingSpeed())]
+    return [one async for one in rehearse_all(on, chosen, SilentReporter(), typing_speed or TypingSpeed())]
 
 
 async def test_duration_is_commands_typing_and_reading(tmp_path):
@@ -106,7 +106,7 @@ async def test_speed_shortens_typing_and_reading(tmp_path):
     assert reading_seconds(step, fast) == pytest.approx(reading_seconds(step, TypingSpeed()) / 2)
     assert typing_seconds(on, step, at_once) == reading_seconds(step, at_once) == 0
     assert typing_seconds(on, on.course.step("read-1"), TypingSpeed()) == 0
-    (one,) = await rehearse(on, "one", tempo=TypingSpeed(instant=True))
+    (one,) = await rehearse(on, "one", typing_speed=TypingSpeed(instant=True))
     assert isinstance(one, RehearsalResult) and one.takes == one.commands > 0
 
 
@@ -174,7 +174,7 @@ async def test_failed_step_ends_the_rehearsal(tmp_path):
 
 
 async def test_summary_marks_lessons_that_take_too_long(tmp_path):
-    found = await rehearse(runner(tmp_path, starts), "one", "two", tempo=TypingSpeed(instant=True))
+    found = await rehearse(runner(tmp_path, starts), "one", "two", typing_speed=TypingSpeed(instant=True))
     first, second = (one for one in found if isinstance(one, RehearsalResult))
     second = replace(second, reading=90.0)
     head, one, two = summary([first, second], 2)

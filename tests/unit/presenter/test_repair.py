@@ -16,7 +16,7 @@ from pghalab.presenter.warnings import PAUSED
 from tests.support.cluster import views
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import runner_on
-from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.projector import BashTerminal
 from tests.support.fake_lab.sources import cluster_of_three
 from tests.support.fake_lab.talk import talk
 

@@ -13,7 +13,7 @@ from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import SessionHarness
-from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.projector import BashTerminal
 from tests.support.fake_lab.setup_step_lesson import LESSON, play_on
 from tests.support.session.lifecycle import PublishedEvents
 from tests.support.session.presentation import PresentationTester

@@ -21,7 +21,7 @@ async def rehearse(talk_harness):
 async def test_nothing_changes_without_a_yes(talk_harness):
     await rehearse(talk_harness)
     async with talk(talk_harness, "intro", "build", titled=True) as tester:
-        await tester.until(lambda: tester.board.confirmation)
+        await tester.until(lambda: tester.projector.confirmation)
         assert tester.is_at("title") and tester.notes.does == "answer no"
         tester.show.confirmations.press("back")
         tester.show.confirmations.press("next")

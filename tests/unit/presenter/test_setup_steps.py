@@ -13,7 +13,7 @@ from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import SessionHarness
-from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.projector import BashTerminal
 from tests.support.fake_lab.setup_step_lesson import play_on
 from tests.support.fake_lab.shop_lesson import SHOP, write_shop
 from tests.support.session.lifecycle import PublishedEvents
@@ -108,7 +108,7 @@ async def test_failed_setup_step_keeps_the_page_and_can_run_again(harness):
 
 
 async def test_automatic_presentation_runs_all_setup_steps(harness):
-    async with presentation(harness, auto=True, tempo=TypingSpeed(20.0, 0.0)) as tester:
+    async with presentation(harness, auto=True, typing_speed=TypingSpeed(20.0, 0.0)) as tester:
         await tester.until(lambda: tester.is_at("ended"), times=5)
         assert [command.step for command in tester.notes.commands] == ["open", "fill", "kill", "close"]
         assert not has_shop(harness)

@@ -47,9 +47,9 @@ def test_late_characters_are_typed_together():
 
 
 def test_speed_is_limited():
-    tempo = TypingSpeed()
-    assert tempo.faster(1).faster(-1).speed == pytest.approx(1.0)
-    assert tempo.faster(99).speed == MAX_SPEED_FACTOR and tempo.faster(-99).speed == MIN_SPEED_FACTOR
+    typing_speed = TypingSpeed()
+    assert typing_speed.faster(1).faster(-1).speed == pytest.approx(1.0)
+    assert typing_speed.faster(99).speed == MAX_SPEED_FACTOR and typing_speed.faster(-99).speed == MIN_SPEED_FACTOR
     assert TypingSpeed(1.0, 0.2, True).faster(1).instant
 
 

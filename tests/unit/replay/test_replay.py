@@ -25,7 +25,7 @@ from pghalab.session.events import CommandTyped, RunFinished
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.support.course.shipped import shipped_recording
-from tests.support.fake_lab.board import FakeBoard
+from tests.support.fake_lab.projector import FakeProjector
 from tests.support.paths import RECORDINGS
 from tests.support.session.lifecycle import PublishedEvents
 from tests.support.waiting import until
@@ -138,17 +138,19 @@ async def test_presented_measurement_has_the_recorded_figures(seat):
 async def test_lessons_can_be_presented(seat):
     course = seat.session.state.course
     playlist = Playlist(course, course.lessons[6:8])
-    show = Presentation(seat.session, playlist, FakeBoard(seat.session), typing_speed=FAST, auto=True)
-    driving = asyncio.ensure_future(show.run())
+    presentation = Presentation(seat.session, playlist, FakeProjector(seat.session), typing_speed=FAST, auto=True)
+    driving = asyncio.ensure_future(presentation.run())
     stopped = ""
     async with asyncio.timeout(120):
-        while show.position.phase != "ended" and not stopped:
+        while presentation.position.phase != "ended" and not stopped:
             await asyncio.sleep(0.01)
-            stopped = show.position.problem and f"{show.position.step.id}: {show.position.problem}"
+            stopped = (
+                presentation.position.problem and f"{presentation.position.step.id}: {presentation.position.problem}"
+            )
     driving.cancel()
-    show.close()
+    presentation.close()
     assert stopped == ""
-    entered = [command.step for command in show.player.status.commands]
+    entered = [command.step for command in presentation.player.status.commands]
     assert entered == [step.id for step in playlist.steps if step.id in entered], "each once, in order"
     shown = {step.id for step in playlist.steps if step.kind.acts and step.kind.target.command}
     assert shown <= set(entered), shown - set(entered)

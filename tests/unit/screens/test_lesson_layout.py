@@ -14,15 +14,15 @@ TYPING = {"area": "shell", "has_shell": True, "has_pending_command": True}
     [
         (80, {"has_shell": True}, "page"),
         (80, {"area": "live"}, "cluster"),
-        (80, TYPING, "task shell"),
-        (80, {**TYPING, "has_pending_command": False}, "task shell"),
+        (80, TYPING, "compact_view shell"),
+        (80, {**TYPING, "has_pending_command": False}, "compact_view shell"),
         (80, {**TYPING, "is_reading": True}, "page shell"),
         (120, {"has_shell": True}, "page cluster shell"),
         (120, {"area": "outline", "has_cluster": False}, "outline"),
-        (120, TYPING, "task cluster shell"),
+        (120, TYPING, "compact_view cluster shell"),
         (120, {**TYPING, "has_pending_command": False}, "page cluster shell"),
         (120, {**TYPING, "has_details": True}, "page cluster shell"),
-        (200, TYPING, "task outline cluster shell"),
+        (200, TYPING, "compact_view outline cluster shell"),
         (200, {"has_outline": False}, "page cluster"),
     ],
 )
@@ -56,6 +56,6 @@ def test_neither_values_nor_goals_displace_the_other():
     assert allocate_rows(13, Rows(goals=30, values=2)) == Rows(goals=11, values=2)
 
 
-@pytest.mark.parametrize(("task_rows", "free"), [(0, 4), (8, 8), (20, 9)])
-def test_task_of_an_exercise_stays_above_an_editor(task_rows, free):
-    assert count_free_rows(ScreenState(80, 24, **TYPING, has_program=True, task_rows=task_rows)) == free
+@pytest.mark.parametrize(("compact_view_rows", "free"), [(0, 4), (8, 8), (20, 9)])
+def test_task_of_an_exercise_stays_above_an_editor(compact_view_rows, free):
+    assert count_free_rows(ScreenState(80, 24, **TYPING, has_program=True, compact_view_rows=compact_view_rows)) == free

@@ -91,12 +91,12 @@ DEADLY = b"\x1b[;3r\x1b[99;304H" + "\U0001f8e9\u200d\U0001f4bb".encode()
 def test_only_the_crashing_mode_is_removed(data, passed):
     for seed in range(10):
         cut = random.Random(seed)
-        guard = CrashingModeFilter()
+        mode_filter = CrashingModeFilter()
         out = b""
         start = 0
         while start < len(data):
             stop = start + cut.randint(1, 4 if len(data) < 100 else 3000)
-            out += guard.filter(data[start:stop])
+            out += mode_filter.filter(data[start:stop])
             start = stop
         if passed is None:
             assert b"?" not in out, "an overlong sequence is shown as text"

@@ -19,7 +19,7 @@ from pghalab.presenter.status import LEFT_OUT, GoalStatus
 from pghalab.session.events import QuestionHidden, QuestionShown, VotesCounted
 from tests.support.cluster import views
 from tests.support.course.sample_steps import ASKS, PRINTS, READ, START
-from tests.support.fake_lab.board import BashTerminal
+from tests.support.fake_lab.projector import BashTerminal
 from tests.support.fake_lab.talk import talk
 from tests.support.session.lifecycle import opened
 from tests.support.session.page_feed import connected, following, serve_page

@@ -69,7 +69,7 @@ class BashTerminal(FakeTerminal):
             self.finish()
 
 
-class FakeBoard:
+class FakeProjector:
     """The part of the presentation screen that shows pages and shells."""
 
     def __init__(self, session: Session) -> None:
@@ -81,7 +81,7 @@ class FakeBoard:
         self.confirmation = None
 
     @property
-    def shell(self) -> FakeBoard:
+    def shell(self) -> FakeProjector:
         """The shell in front."""
         return self
 
