@@ -11,7 +11,7 @@ from pghalab.config_export.options import OPTIONS_FILE, ExportOptions, encode_op
 from pghalab.config_export.passwords import make_passwords, quote_passwords
 from pghalab.config_export.readme import make_readme
 from pghalab.config_export.templates import render_template
-from pghalab.image.node_programs.paths import PGDATA
+from pghalab.image.node_programs.paths import PG_BIN, PGDATA
 from pghalab.lab.image.sources import IMAGE_FOLDER
 
 _ALL = ("pgha.sh", "pgha.nft")
@@ -88,6 +88,8 @@ def _cluster_values(machines: Sequence[Machine], networks: Sequence[IPv4Network]
     members = [machine for machine in machines if machine.etcd]
     servers = [machine for machine in machines if machine.database]
     return {
+        "data_dir": PGDATA,
+        "bin_dir": PG_BIN,
         "addresses": ", ".join(machine.address for machine in machines),
         "networks": ", ".join(str(network) for network in networks),
         "initial_cluster": ",".join(f"{machine.name}=https://{machine.address}:2380" for machine in members),

@@ -1,7 +1,4 @@
-"""The settings of a lab: names, addresses, image and password, stored in `settings.json`.
-
-A lab is a named set of containers (nodes) with their network and volumes.
-"""
+"""The settings of a lab: names, addresses, image and password, stored in `settings.json`."""
 
 from __future__ import annotations
 
@@ -14,11 +11,12 @@ from pathlib import Path
 from typing import Any, Literal
 
 from pghalab import __version__, codec
+from pghalab.image.node_programs.paths import PG_MAJOR
 from pghalab.lab.host import files, paths
 from pghalab.lab.types import LabError
 from pghalab.suggested_commands import DEFAULT_LAB
 
-DEFAULT_IMAGE = "pghalab-pg17:latest"
+DEFAULT_IMAGE = f"pghalab-pg{PG_MAJOR}:latest"
 DEFAULT_SUBNET = "192.168.50"
 DATA_NODES = 3
 """The default number of nodes that run PostgreSQL and Patroni. They are the first nodes; a course can override this."""

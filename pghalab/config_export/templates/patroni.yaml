@@ -86,8 +86,8 @@ bootstrap:
 postgresql:
   listen: 0.0.0.0:5432
   connect_address: {{address}}:5432
-  data_dir: /pgdata/17/data
-  bin_dir: /usr/lib/postgresql/17/bin
+  data_dir: {{data_dir}}
+  bin_dir: {{bin_dir}}
   pgpass: /var/lib/postgresql/patroni.pgpass
   authentication:
     superuser:

@@ -1,5 +1,5 @@
 # /etc/profile.d/pgha.sh: settings for `psql`, `patronictl` and `etcdctl`, so that they need no options.
-export PATH=/usr/lib/postgresql/17/bin:$PATH
+export PATH={{bin_dir}}:$PATH
 export PATRONICTL_CONFIG_FILE=/pgha/config/patroni.yaml
 export ETCDCTL_ENDPOINTS={{etcd_endpoints}}
 export ETCDCTL_CACERT=/pgha/certs/ca.crt ETCDCTL_CERT=/pgha/certs/node.crt ETCDCTL_KEY=/pgha/certs/node.key

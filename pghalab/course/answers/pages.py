@@ -1,4 +1,4 @@
-"""Format and split the Markdown of an answer, the help article for one question.
+"""Format and split the Markdown of an answer.
 
 The console, `pghalab ask`, the lessons and the manual all show it.
 """
@@ -12,11 +12,12 @@ from typing import Final, Literal, NamedTuple
 
 from pghalab.course.models import Answer, Course
 from pghalab.course.step_lookup import find_practice_lesson
+from pghalab.image.node_programs.paths import PG_MAJOR
 from pghalab.markdown import create_block_parser
 
 WARNING: Final = "**Danger:**"
 """A paragraph that begins with this is shown in colour."""
-TESTED_ON: Final = "Tested on three Debian 13 servers: PostgreSQL 17, Patroni 4.1, etcd 3.5."
+TESTED_ON: Final = f"Tested on three Debian 13 servers: PostgreSQL {PG_MAJOR}, Patroni 4.1, etcd 3.5."
 """The note that names the cluster on which each built-in procedure is tested."""
 _NAME: Final = re.compile(r"(?<![\w$-])[A-Z][A-Z_]{3,}\d?(?![\w=])")
 _FIRST_HEADING: Final = re.compile(r"^(?=## )", re.MULTILINE)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Literal
 
 from pghalab.cluster.data_dirs import PATRONI_MARKER
 from pghalab.cluster.tables import format_lsn
-from pghalab.image.node_programs.paths import PGDATA
+from pghalab.image.node_programs.paths import PG_BIN_LINK, PGDATA
 from pghalab.lab.types import LabError, Node
 
 if TYPE_CHECKING:
@@ -68,28 +68,28 @@ class StartDecision:
 START = StartDecision("start")
 
 
-def decide_start_order(situation: StartContext, node: str, without: Collection[str] = ()) -> StartDecision:
+def decide_start_order(context: StartContext, node: str, without: Collection[str] = ()) -> StartDecision:
     """Decide whether Patroni may start on a node, based on the data of all members, running or not.
 
     Members in `without` are ignored if they are unreachable: the caller accepts the loss of rows that exist only there.
     """
-    target = next(member for member in situation.members if member.name == node)
-    if situation.leader:
+    target = next(member for member in context.members if member.name == node)
+    if context.leader:
         return START
-    unknown = [member for member in situation.members if member.data == "unknown"]
+    unknown = [member for member in context.members if member.data == "unknown"]
     if target in unknown:
         return _refuse_unknown([target])
     unknown = [member for member in unknown if member.name not in without]
-    with_data = [member for member in situation.members if member.data in ("primary", "replica")]
-    if situation.initialize:
+    with_data = [member for member in context.members if member.data in ("primary", "replica")]
+    if context.initialize:
         # Ignore data of other clusters: this one cannot lose it, and Patroni refuses to start on it.
-        with_data = [member for member in with_data if member.system_id == situation.initialize]
+        with_data = [member for member in with_data if member.system_id == context.initialize]
     elif len({member.system_id for member in with_data}) > 1:
         return _refuse_two_clusters(with_data)
     if not with_data:
         # If etcd answers, there is nothing to lose: either its `initialize` key makes members without data wait, or the
         # cluster was never created. If etcd does not answer, the unreachable nodes may have data.
-        return START if situation.etcd_answers or not unknown else _refuse_unknown(unknown)
+        return START if context.etcd_answers or not unknown else _refuse_unknown(unknown)
     newest = max(member.timeline for member in with_data)
     leaders = [member for member in with_data if member.data == "primary" and member.timeline == newest]
     if len(leaders) > 1:
@@ -158,7 +158,7 @@ def parse_lsn(text: str) -> int:
 
 _READ_DATA = f"""d={PGDATA}
 [ -s "$d/global/pg_control" ] || exit 3
-LC_ALL=C /usr/pgsql-17/bin/pg_controldata -D "$d" || exit 4
+LC_ALL=C {PG_BIN_LINK}/pg_controldata -D "$d" || exit 4
 for f in standby.signal recovery.signal backup_label; do [ -e "$d/$f" ] && echo "follows: $f"; done
 [ -e "$d/{PATRONI_MARKER}" ] && echo "patroni: yes"; true"""
 _WRITABLE_STATES = ("in production", "shut down", "shutting down", "in crash recovery")

@@ -6,10 +6,10 @@ import json
 from typing import Final
 
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.image.node_programs.paths import PGDATA
+from pghalab.image.node_programs.paths import PG_BIN, PGDATA
 from pghalab.lab.types import Node
 
-_WALDUMP: Final = "/usr/lib/postgresql/17/bin/pg_waldump"
+_WALDUMP: Final = f"{PG_BIN}/pg_waldump"
 _COUNT: Final = "awk '/^rmgr:/ { records++ } /desc: COMMIT/ { commits++ } END { print records + 0, commits + 0 }'"
 _MAX_DUMP_SECONDS: Final = 20.0
 

@@ -1,7 +1,7 @@
 """Gives a stopped copy of a database cluster a new system identifier. Run pg_resetwal afterwards.
 
-pg_createsubscriber of PostgreSQL 17 does the same. The control file begins with the identifier, and its contents end
-with their CRC-32C.
+PostgreSQL's pg_createsubscriber does the same. The control file begins with the identifier, and its contents end with
+their CRC-32C.
 """
 
 import os

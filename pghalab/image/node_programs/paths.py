@@ -1,8 +1,18 @@
-"""Paths on a node. They are here because the nodes' programs cannot import the rest of pghalab."""
+"""PostgreSQL's major version, and paths on a node.
+
+They are here because the nodes' programs cannot import the rest of pghalab. The nodes' shell scripts have the same
+values in `image/early/usr/local/lib/pghalab/postgresql.sh`.
+"""
 
 from typing import Final
 
-PGDATA: Final = "/pgdata/17/data"
+PG_MAJOR: Final = 17
+PG_BIN: Final = f"/usr/lib/postgresql/{PG_MAJOR}/bin"
+"""The directory in which Debian installs PostgreSQL's programs."""
+PG_BIN_LINK: Final = f"/usr/pgsql-{PG_MAJOR}/bin"
+"""The tutorial's path of `PG_BIN`. It exists only on the nodes, as a symlink."""
+PGDATA_PARENT: Final = f"/pgdata/{PG_MAJOR}"
+PGDATA: Final = f"{PGDATA_PARENT}/data"
 """The data directory of PostgreSQL. Users' volumes and courses depend on it."""
 ETCD_YAML: Final = "/pgha/config/etcd.yaml"
 PATRONI_YAML: Final = "/pgha/config/patroni.yaml"

@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from .background import build_detached_environment
-from .paths import ETCD_YAML, PATRONI_YAML, PGDATA, SWAP_STATE
+from .paths import ETCD_YAML, PATRONI_YAML, PGDATA, PGDATA_PARENT, SWAP_STATE
 from .servers import answers, list_servers, read_nodes, read_patroni, wait_until
 
 TUTORIAL: Final = "tutorial"
@@ -67,7 +67,7 @@ FOLDERS: Final = (
     Folder("/pgha/certs", "/pgha/.aside"),
     Folder("/pgha/.last-working", "/pgha/.aside"),
     Folder("/pgha/data/etcd", "/pgha/.aside"),
-    Folder("/pgdata/17", "/pgdata/.aside"),
+    Folder(PGDATA_PARENT, "/pgdata/.aside"),
     Folder("/var/log/etcd", "/var/log/.aside"),
     Folder("/var/log/patroni", "/var/log/.aside"),
     Folder("/var/lib/postgresql", "/pgha/.aside", ".pgpass", is_copied=True),

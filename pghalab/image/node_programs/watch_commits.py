@@ -1,4 +1,4 @@
-"""Prints this server's commits while it is the primary, for the failover test `pghalab drill`.
+"""Prints this server's commits while it is the primary, for `pghalab drill`.
 
 Run it as root, because the simulated power cut kills all processes of the user postgres. It prints these lines:
 
@@ -24,11 +24,11 @@ from threading import Thread
 
 import psycopg
 
-from .paths import PGDATA
+from .paths import PG_BIN, PGDATA
 from .servers import PASSFILE, Connection, fetch_row
 
 WAL = Path(f"{PGDATA}/pg_wal")
-WALDUMP = "/usr/lib/postgresql/17/bin/pg_waldump"
+WALDUMP = f"{PG_BIN}/pg_waldump"
 BEAT_EVERY = 0.2
 READ_EVERY = 0.5
 READ_AFTER_DEMOTION_SECONDS = 2.0

@@ -1,8 +1,11 @@
 # What a login shell of root or postgres on a node needs.
+# shellcheck source=early/usr/local/lib/pghalab/postgresql.sh
+. /usr/local/lib/pghalab/postgresql.sh
 # PostgreSQL's own programs come first: in /usr/bin the same names lead to a script that takes five times as long.
-PATH=/usr/local/sbin:/usr/local/bin:/usr/pgsql-17/bin:/usr/sbin:/usr/bin:/sbin:/bin
+PATH=/usr/local/sbin:/usr/local/bin:$pg_bin_link:/usr/sbin:/usr/bin:/sbin:/bin
 export PATH
-export PGDATA=/pgdata/17/data
+export PGDATA=$pgdata
+unset pg_major pg_bin pg_bin_link pgdata_parent pgdata
 export EDITOR=edit-yaml
 # Terminals scroll back by themselves; a pager would wait for a key, and what it draws tells nobody what was printed.
 export PAGER=cat
