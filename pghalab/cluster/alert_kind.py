@@ -1,4 +1,4 @@
-"""The kinds of alerts: the problems that the health checks can observe in a cluster."""
+"""The kinds of alerts that the health checks can raise."""
 
 from enum import StrEnum
 

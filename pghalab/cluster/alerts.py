@@ -1,7 +1,6 @@
 """List the cluster's problems as alerts: each cause once, the most severe first.
 
-The package `health` judges the cluster by five questions, about writes, replicas, failover, etcd and nodes. Each is
-answered with yes, no or unknown. An alert is a message about a problem that keeps an answer from being yes.
+The problems are those that keep an answer of the package `health` from being yes.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Detect what changed in the cluster between two polls, and describe it as events.
 
-Each poll of a source (the nodes, etcd or Patroni) is reduced to facts: one short value for each thing that can change.
-An unknown value is left out, so that it neither causes nor hides an event. Missing answers are debounced: they count
-only after two polls in a row (`confirm_changes`).
+Each poll of a source is reduced to facts: one short value for each thing that can change. An unknown value is left out,
+so that it neither causes nor hides an event. Missing answers are debounced: they count only after two polls in a row
+(`confirm_changes`).
 """
 
 from __future__ import annotations

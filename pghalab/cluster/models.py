@@ -1,8 +1,4 @@
-"""The state of the cluster, as immutable values.
-
-`ClusterState` has a `Reading` for each monitored source: the nodes, etcd, Patroni and the writers. A writer is the
-sample workload, a program on a node that inserts numbered rows.
-"""
+"""The state of the cluster, as immutable values."""
 
 from __future__ import annotations
 

@@ -1,9 +1,7 @@
 """Convert cluster states and events to the JSON of `pghalab status`.
 
-A reading is the latest value from one monitored source, such as etcd. Its JSON is `{"value": …, "error": …, "at": Unix
-time, "age": seconds}`. The value of etcd also has some derived fields (`majority`, `has_quorum`, …).
-
-An event is a change that was detected between two polls, such as a new leader.
+The JSON of a reading is `{"value": …, "error": …, "at": Unix time, "age": seconds}`. The value of etcd also has some
+derived fields (`majority`, `has_quorum`, …).
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Build the immutable `ClusterState` from the answers that the monitor has collected. No node is queried here.
-
-The monitor polls several sources: the nodes, etcd and Patroni. A reading is the latest value from one source, with its
-age and its error. The engine is Docker or Podman.
-"""
+"""Build the immutable `ClusterState` from the answers that the monitor has collected. No node is queried here."""
 
 from __future__ import annotations
 

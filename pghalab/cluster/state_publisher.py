@@ -1,8 +1,4 @@
-"""Publish the monitor's readings and events as a new `ClusterState`, without repeating unchanged readings.
-
-The monitor polls the cluster. Its sources are the nodes, etcd, Patroni and the sample workload's writes. A reading is
-the latest value from one source, with its age and error.
-"""
+"""Publish the monitor's readings and events as a new `ClusterState`, without repeating unchanged readings."""
 
 from __future__ import annotations
 

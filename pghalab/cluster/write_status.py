@@ -1,7 +1,4 @@
-"""Decide whether the cluster accepts writes, from the reports of its servers and of the sample workload.
-
-A writer is a workload program that inserts numbered rows. The lessons call the default writer the shop.
-"""
+"""Decide whether the cluster accepts writes, from the reports of its servers and of the writers."""
 
 from __future__ import annotations
 

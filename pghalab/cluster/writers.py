@@ -1,4 +1,4 @@
-"""Monitor the sample workload `writer`, which inserts numbered rows and saves its status in a file on its node."""
+"""Monitor each `writer` through the status file that it saves on its node."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """Read machines and networks from the configuration files of an earlier `pghalab export --real`.
 
-An export writes configuration files for real machines, and saves its command-line options with them. A new export
-checks those saved options against the configuration files, or suggests options if the saved ones cannot be read.
+A new export checks the saved options against these files, or suggests options if the saved ones cannot be read.
 `digests` are the checksums of the exported files, which show whether the user has edited a file.
 """
 

@@ -1,7 +1,4 @@
-"""The options of `pghalab export --real`, and the JSON file that stores them for the next export to that folder.
-
-That command writes the configuration files for a cluster on the user's own machines.
-"""
+"""The options of `pghalab export --real`, and the JSON file that stores them for the next export to that folder."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""The passwords of the cluster that `pghalab export --real` configures: generated, or read from an earlier export.
-
-That command writes the configuration files for a cluster on the user's own machines.
-"""
+"""The passwords of the cluster that `pghalab export --real` configures: generated, or read from an earlier export."""
 
 from __future__ import annotations
 

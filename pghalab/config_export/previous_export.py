@@ -1,8 +1,5 @@
 """Recover the options of an earlier `pghalab export --real`, and compare them with those of a new export.
 
-That command writes configuration files for the user's own machines. It also stores a digest (hash) of each file, so
-that later edits can be detected.
-
 The options come from the export's options file, or from the README of older releases. They are checked against the
 configuration files, which the user may have edited. The *store* is the machine that stores the backups.
 """

@@ -1,7 +1,4 @@
-"""Render the README of `pghalab export --real`: the installation steps, with their commands and machines.
-
-That command writes the configuration files for installing the course's cluster on the user's own servers.
-"""
+"""Render the README of `pghalab export --real`: the installation steps, with their commands and machines."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Follow the event stream of the container engine (Docker or Podman), and publish changes of the lab's containers."""
+"""Follow the engine's event stream, and publish changes of the lab's containers."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """The checks of `pghalab doctor`: whether this machine can run the lab's containers, with a fix for each problem.
 
-The *engine* is Docker or Podman. The *state folder* is the directory with pghalab's settings, keys and progress. A
-*finding* is the result of one check.
+A *finding* is the result of one check.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The two inter-process locks of a lab (a named set of containers): the control lock and the change lock.
+"""The two inter-process locks of a lab: the control lock and the change lock.
 
 A console, `pghalab run` and the commands that change a lab hold the control lock until they end. Only its holder, the
 *controller*, runs lesson steps and writes the progress. Each change of the lab's containers, network and volumes also
@@ -207,7 +207,7 @@ async def fetch_controller(engine: Engine, lab: str) -> ProcessIdentity | None:
 
 def remove_dead_locks(api: Any, lab: str) -> list[str]:
     """Remove a lab's lock volumes whose processes have ended, and return their names; raises the SDK's exceptions."""
-    return [name for right in get_args(LockKind) for name in _VolumeLock(lab, right).remove_dead(api)]
+    return [name for kind in get_args(LockKind) for name in _VolumeLock(lab, kind).remove_dead(api)]
 
 
 def remove_released_locks(api: Any) -> None:
@@ -225,10 +225,10 @@ def may_be_stale(lab: str, controller: ProcessIdentity) -> bool:
     return controller.is_elsewhere and _FileLock(lab).holder() is None
 
 
-def format_unlock_command(lab: str, right: LockKind = "driver") -> str:
+def format_unlock_command(lab: str, kind: LockKind = "driver") -> str:
     """Return the shell command with which the user can remove a lock that may be stale."""
     client = find_client_command()
-    return f"{client} volume rm $({client} volume ls -q -f label={LOCK_LABEL}={lab}/{right})"
+    return f"{client} volume rm $({client} volume ls -q -f label={LOCK_LABEL}={lab}/{kind})"
 
 
 def _lab_controlled_error(lab: str, holder: ProcessIdentity, fix: str) -> LabError:
@@ -352,9 +352,9 @@ class _VolumeLock:
     MAX_ATTEMPTS = 20
     """Attempts when several processes take the lock at the same moment."""
 
-    def __init__(self, lab: str, right: LockKind) -> None:
-        self._label = f"{LOCK_LABEL}={lab}/{right}"
-        self._prefix = f"pghalab.{lab}.{right}."
+    def __init__(self, lab: str, kind: LockKind) -> None:
+        self._label = f"{LOCK_LABEL}={lab}/{kind}"
+        self._prefix = f"pghalab.{lab}.{kind}."
         self._name = ""
         self._marker: LockMarker | None = None
         self.held = False

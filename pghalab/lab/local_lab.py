@@ -1,7 +1,7 @@
-"""`LocalLab`, the facade for a lab on this machine's container engine (Docker or Podman).
+"""`LocalLab`, the facade for a lab on this machine's container engine.
 
-A lab is a named set of containers (nodes) with their network, volumes and state folder. This module combines its
-settings, locks, SSH connections and snapshots, and provides the lab commands such as `up`, `stop` and `restore`.
+It combines the lab's settings, locks, SSH connections and snapshots, and provides the lab commands such as `up`, `stop`
+and `restore`.
 """
 
 from __future__ import annotations

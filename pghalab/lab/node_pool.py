@@ -1,4 +1,4 @@
-"""Keep an SSH connection open to each node (container) of a lab, and reconnect when its container changes."""
+"""Keep an SSH connection open to each node of a lab, and reconnect when its container changes."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """The interfaces and data types through which other packages use the lab.
 
-A lab is a named set of containers, its nodes, on a container *engine* (Docker or Podman). A node's *link* is pghalab's
-SSH connection to it. A *task* is a long operation, such as a restore, that reports lines of progress to a callback.
+A node's *link* is pghalab's SSH connection to it. A *task* is a long operation, such as a restore, that reports lines
+of progress to a callback.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Longer operations on a lab that the console offers, such as preparing or restarting a lesson.
-
-To prepare the lab is to run the earlier steps that a lesson or a step depends on. A lesson is unfinished while its last
-step, which reverts the lesson's changes, has not run.
-"""
+"""Longer operations on a lab that the console offers, such as preparing or restarting a lesson."""
 
 from __future__ import annotations
 
@@ -119,13 +115,13 @@ async def prepare_lab(
         problems.append(problem)
         write(problem)
 
-    lines = NumberedStepRunner(runner, report)
+    step_runner = NumberedStepRunner(runner, report)
     preparation = Preparation(
         runner,
         place,
-        lines.run,
+        step_runner.run,
         write,
-        report_total=lines.add,
+        report_total=step_runner.add,
         report_problem=write_problem,
         ends_any=ends_lesson,
         announce_repair=announce_repair,
@@ -134,7 +130,7 @@ async def prepare_lab(
     )
     if not await preparation.prepare():
         # Steps run at the same time, so the last line can be the title of one that succeeded.
-        raise LabError("\n".join([lines.failure, *problems]).strip(), kind="reported")
+        raise LabError("\n".join([step_runner.failure, *problems]).strip(), kind="reported")
     return preparation.has_worked
 
 
@@ -161,11 +157,11 @@ async def retake_exercise(runner: Runner, exercise: Step, report: Report = repor
     try:
         await _end_lesson(runner, lesson, report)
         await prepare_lab(runner, lesson.id, report, ends_lesson=True)
-        lines = NumberedStepRunner(runner, report)
-        lines.add(sum(not is_passive(step) for step in commands))
+        step_runner = NumberedStepRunner(runner, report)
+        step_runner.add(sum(not is_passive(step) for step in commands))
         for step in commands:
-            if not await lines.run(step, True):
-                raise LabError(lines.failure, kind="reported")
+            if not await step_runner.run(step, True):
+                raise LabError(step_runner.failure, kind="reported")
     except BaseException:
         # On a new cluster, nothing of the lesson is done.
         if any(progress.record(step.id).done for step in commands):
@@ -190,10 +186,10 @@ async def _end_lesson(runner: Runner, lesson: Lesson, report: Report) -> None:
             await start_nodes(runner.evaluator, lambda line: report(f"{line}\n"))
         else:
             await runner.start_services(lambda line: report(f"{line}\n"))
-        lines = NumberedStepRunner(runner, report)
-        if not await lines.run(runner.course.step(lesson.end), False):
+        step_runner = NumberedStepRunner(runner, report)
+        if not await step_runner.run(runner.course.step(lesson.end), False):
             report("The lesson could not be ended.\n")
-            raise LabError(lines.failure, kind="reported")
+            raise LabError(step_runner.failure, kind="reported")
 
 
 async def start_services(runner: Runner, report: Report) -> bool:

@@ -105,9 +105,11 @@ def _assess_successor(row: NodeHealth) -> Verdict:
     return combine([clients, replicas])
 
 
-def _assess_access(row: NodeHealth, access: Connectivity | None, kind: AlertKind, subject: str, action: str) -> Verdict:
-    if access is None or access.state == "unknown":
+def _assess_access(
+    row: NodeHealth, connectivity: Connectivity | None, kind: AlertKind, subject: str, action: str
+) -> Verdict:
+    if connectivity is None or connectivity.state == "unknown":
         return Verdict(unknown=[f"whether {subject} can {action} {row.name}"])
-    if access.state == "open":
+    if connectivity.state == "open":
         return Verdict()
-    return warn(kind, f"{subject} cannot {action} {row.name}: {access.reason}", row.name)
+    return warn(kind, f"{subject} cannot {action} {row.name}: {connectivity.reason}", row.name)

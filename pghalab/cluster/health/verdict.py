@@ -1,6 +1,6 @@
 """The answer to one question about the cluster's health (yes, no or unknown), and helpers for building it.
 
-An alert is an observed problem. Its severity is `critical`, `warning` or, for mere information, `notice`.
+An alert's severity is `critical`, `warning` or, for mere information, `notice`.
 """
 
 from __future__ import annotations

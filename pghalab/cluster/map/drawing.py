@@ -1,8 +1,6 @@
-"""Draw the cluster map: a box for each machine, with arrows for replication and for the sample workload's writes.
+"""Draw the cluster map: a box for each machine, with arrows for replication and for the shop's writes.
 
-The boxes keep their positions in a failover; only roles and arrows move. A writer is a workload program that inserts
-numbered rows, and the lessons call it the shop. An overlay marks the node that the user has selected and the failures
-that the user has injected.
+The boxes keep their positions in a failover; only roles and arrows move.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""Build the status lines around the boxes of the cluster map: the workload's writes, etcd and the leader key.
-
-The cluster map is a live diagram with a box for each server. A writer is a sample workload program that inserts
-numbered rows. The lessons call it the shop.
-"""
+"""Build the status lines around the boxes of the cluster map: the shop's writes, etcd and the leader key."""
 
 from __future__ import annotations
 

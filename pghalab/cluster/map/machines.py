@@ -1,7 +1,4 @@
-"""Derive the contents of the cluster map: the texts in each machine's box, and the replication links between them.
-
-The cluster map is the console's diagram of the lab, with a box for each machine (node).
-"""
+"""Derive the contents of the cluster map: the texts in each machine's box, and the replication links between them."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""Draw the strip: a compact form of the cluster map, of up to three lines, for a small terminal.
-
-The cluster map is a text diagram with a box for each machine, that is, each container of the cluster.
-"""
+"""Draw the strip: a compact form of the cluster map, of up to three lines, for a small terminal."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""Summarize the cluster for a screen without room for the map: one line, and more during writes or problems.
-
-The map is the text diagram of the cluster, with a box for each node.
-"""
+"""Summarize the cluster for a screen without room for the map: one line, and more during writes or problems."""
 
 from __future__ import annotations
 

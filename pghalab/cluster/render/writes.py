@@ -1,7 +1,4 @@
-"""Render the status of the writers, each with a sparkline (a "strip") of its throughput in the last seconds.
-
-A writer is the sample workload: a program that inserts numbered rows at a fixed rate.
-"""
+"""Render the status of the writers, each with a sparkline (a "strip") of its throughput in the last seconds."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Translate Patroni's log messages into plain sentences about its decisions.
 
-The sentences make up the story, the narrated log of a failure. Source: ha.py and postgresql/rewind.py of Patroni 4.1.
+Source: ha.py and postgresql/rewind.py of Patroni 4.1.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """Lay out the story as lines of styled text, independent of any screen.
 
-The story is the narrated log of Patroni's decisions during a failure. Each entry has a time, a node and a sentence, and
-below them the quoted log message as its evidence.
+Each entry has a time, a node and a sentence, and below them the quoted log message as its evidence.
 """
 
 from __future__ import annotations
@@ -44,8 +43,10 @@ _MINOR: Final = (
 """The less important decisions, in the order in which they are dropped if space is short. Errors are never dropped."""
 
 
-def draw_story(entries: Sequence[StoryEntry], now: Situation | None, since: float | None, width: int) -> list[Block]:
-    """Return a block of lines for each entry, and a last one for `now`, the explanation of the present state.
+def draw_story(
+    entries: Sequence[StoryEntry], situation: Situation | None, since: float | None, width: int
+) -> list[Block]:
+    """Return a block of lines for each entry, and a last one for `situation`, the explanation of the present state.
 
     Times are shown as seconds after `since`, or as the time of day if it is None.
     """
@@ -58,9 +59,10 @@ def draw_story(entries: Sequence[StoryEntry], now: Situation | None, since: floa
         if entry.event.node:
             head += (Cell(f"{one_line(entry.event.node):<{node_width}} ", bold=True),)
         blocks.append(_draw_entry(entry, head, width))
-    if now is not None:
+    if situation is not None:
         head = (Cell(f"{'now':<{time_width}}  ", "accent", bold=True),)
-        blocks.append(_draw_sentence(head, now.text, "warn" if now.is_failure else "", width, inferred=now.inferred))
+        tone: Tone = "warn" if situation.is_failure else ""
+        blocks.append(_draw_sentence(head, situation.text, tone, width, inferred=situation.inferred))
     return blocks
 
 

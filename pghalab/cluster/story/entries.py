@@ -1,7 +1,4 @@
-"""Select the events of the story, and merge identical decisions of several nodes into one entry.
-
-The story is the narrated log of Patroni's decisions during a failure.
-"""
+"""Select the events of the story, and merge identical decisions of several nodes into one entry."""
 
 from __future__ import annotations
 

@@ -1,8 +1,4 @@
-"""Infer the reasons for Patroni's decisions that it does not log, from the leader key and the replication state.
-
-A decision is an action of one node's Patroni that its log reports, such as to promote or to step down. The
-console lists the decisions with their reasons in its event log, the story.
-"""
+"""Infer the reasons for Patroni's decisions that it does not log, from the leader key and the replication state."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Explain the present state of the cluster in one sentence, such as why no replica takes over.
 
-The console shows the sentence below its narrated log of Patroni's decisions.
+The console shows the sentence below the story.
 """
 
 from __future__ import annotations

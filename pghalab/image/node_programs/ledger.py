@@ -1,9 +1,4 @@
-"""Read a writer's record of acknowledged inserts, and compute the outages and the lost rows from it.
-
-A writer is the sample workload, which inserts numbered rows. In an on-call exercise, it is called the shop and runs as
-root, and its rows are called orders. Figures are the measured numbers that a program prints about a failure: the outage
-and the lost rows.
-"""
+"""Read a writer's record of acknowledged inserts, and compute the outages and the lost rows from it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tests whether the learner's client ~/orders.py keeps inserting rows ("orders") after the leader loses power."""
+"""Tests whether the learner's client ~/orders.py keeps inserting orders after the leader loses power."""
 
 from __future__ import annotations
 

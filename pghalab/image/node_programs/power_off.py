@@ -1,10 +1,9 @@
 """Simulates a power cut on database servers, and prints the failover while it happens.
 
 On a dead node, all processes of the user postgres are killed, and the firewall drops all outgoing packets except those
-of ssh to the host. The shop is the sample workload of an on-call exercise, which inserts rows ("orders"). If it is
-running, its orders determine when the outage begins and ends.
+of ssh to the host. If the shop is running, its orders determine when the outage begins and ends.
 
-The command `shop count` reports the outage and the lost orders of such an exercise.
+The command `shop count` reports the outage and the lost orders of a night.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
-"""Runs the sample workload of a night (an on-call exercise), and computes the lost rows and the downtime.
+"""Runs the shop of a night, and computes the lost rows and the downtime.
 
-The shop is a `writer` process that only root controls. It inserts numbered rows, called orders. The alert is the moment
-at which the player is paged, and from which the downtime counts. A copy is the data on one server.
+Only root controls the shop's `writer` process. The alert is the moment at which the player is paged, and from which the
+downtime counts. A copy is the data on one server.
 
 The shop's directory has the writer's files, the time of the alert, the row hashes of the tables from `shop record`, and
-the records of `power-off`, the program that simulates a power cut. `shop record` saves the rows that a table has before
-the incident, so that their loss can be detected.
+the records of `power-off`. `shop record` saves the rows that a table has before the incident, so that their loss can be
+detected.
 """
 
 from __future__ import annotations

@@ -3,8 +3,7 @@
 The writer appends each row to a local file after the server has confirmed the commit. `writer report` compares that
 file with the table.
 
-In an on-call exercise, the program `shop` starts a writer as root. That writer is called the shop, and its rows are
-called orders. Other users can only read its files.
+In a night, the program `shop` starts a writer as root. Other users can only read its files.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Create, start, stop and remove a lab's containers (nodes), network and volumes on Docker or Podman.
+"""Create, start, stop and remove a lab's containers, network and volumes.
 
 Start with `planning.py`, which turns the settings into a `Deployment` and checks it for conflicts. `create.py` creates
 that deployment, and `lifecycle.py` starts, stops and removes it. `lab_export.py` writes files that run the lab without

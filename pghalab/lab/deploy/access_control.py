@@ -1,7 +1,7 @@
 """Control who can connect to the nodes: the console's SSH key, pinned host keys, and the packet filters.
 
 A node's packet filter is *closed* by default: from outside the lab, only its SSH port can be reached. An *open* filter
-allows every port. Keys are read and installed through the container engine (Docker or Podman), which needs no SSH.
+allows every port. Keys are read and installed through the engine, which needs no SSH.
 
 To pin a host key is to store it on this machine as the only key that SSH accepts from that container.
 """

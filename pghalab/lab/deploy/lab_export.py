@@ -1,7 +1,4 @@
-"""Export a lab's containers, network and volumes as a compose file or a shell script that works without pghalab.
-
-A deployment is the specification of these containers, their network and their volumes.
-"""
+"""Export a lab's containers, network and volumes as a compose file or a shell script that works without pghalab."""
 
 from __future__ import annotations
 
@@ -57,43 +54,43 @@ def write_file(path: Path, text: str, *, force: bool, executable: bool = False) 
         raise LabError(f"Cannot write {path}: {error.strerror}.") from error
 
 
-def to_compose_file(plan: Deployment) -> str:
+def to_compose_file(deployment: Deployment) -> str:
     """Return the deployment as a compose file, for `docker compose` and docker-compose 1.27 or later.
 
     The compose specification requires no version
     (https://github.com/compose-spec/compose-spec/blob/main/04-version-and-name.md).
     """
     document: dict[str, Any] = {
-        "services": _escape_dollars({node.name: _to_service(node) for node in plan.nodes}),
+        "services": _escape_dollars({node.name: _to_service(node) for node in deployment.nodes}),
         "networks": {
             "lab": {
-                "name": plan.network.name,
-                "labels": dict(plan.network.labels),
+                "name": deployment.network.name,
+                "labels": dict(deployment.network.labels),
                 "ipam": {
                     "config": [
                         {
-                            "subnet": plan.network.subnet,
-                            "gateway": plan.network.gateway,
-                            "ip_range": plan.network.ip_range,
+                            "subnet": deployment.network.subnet,
+                            "gateway": deployment.network.gateway,
+                            "ip_range": deployment.network.ip_range,
                         }
                     ]
                 },
             }
         },
-        "volumes": {volume.name: {"name": volume.name, "labels": dict(volume.labels)} for volume in plan.volumes},
+        "volumes": {volume.name: {"name": volume.name, "labels": dict(volume.labels)} for volume in deployment.volumes},
     }
     head = (
-        f"# Compose file for the lab {plan.lab}. It contains the password of the postgres superuser.\n"
-        f"# docker compose -p {plan.lab} -f THIS-FILE up -d\n"
+        f"# Compose file for the lab {deployment.lab}. It contains the password of the postgres superuser.\n"
+        f"# docker compose -p {deployment.lab} -f THIS-FILE up -d\n"
     )
-    if not _has_key(plan):
+    if not _has_key(deployment):
         for service in document["services"].values():
             service["environment"][KEY_VARIABLE] = f"${{{KEY_VARIABLE}:?{_GIVE_KEY}}}"
     return head + yaml.safe_dump(document, sort_keys=False, default_flow_style=False, width=10_000)
 
 
-def _has_key(plan: Deployment) -> bool:
-    return all(dict(node.environment)[KEY_VARIABLE] for node in plan.nodes)
+def _has_key(deployment: Deployment) -> bool:
+    return all(dict(node.environment)[KEY_VARIABLE] for node in deployment.nodes)
 
 
 def _to_service(node: NodeSpec) -> dict[str, Any]:
@@ -127,33 +124,36 @@ def _escape_dollars(value: Any) -> Any:
     return value
 
 
-def to_shell_script(plan: Deployment) -> str:
+def to_shell_script(deployment: Deployment) -> str:
     """Return a POSIX shell script that creates, starts, stops and removes the deployment with docker commands."""
     quote = shlex.quote
-    label = f"{LAB_LABEL}={plan.lab}"
-    network = plan.network
+    label = f"{LAB_LABEL}={deployment.lab}"
+    network = deployment.network
     make_network = (
         f"docker network create --subnet {network.subnet} --gateway {network.gateway} "
         f"--ip-range {network.ip_range} --label {quote(label)} {quote(network.name)}"
     )
     make_volumes = "\n".join(
         f"    made volume {quote(volume.name)} || docker volume create {_format_labels(volume)} {quote(volume.name)}"
-        for volume in plan.volumes
+        for volume in deployment.volumes
     )
     make_nodes = "\n".join(
-        f"    made container {quote(node.container)} || {_format_create_command(node)}" for node in plan.nodes
+        f"    made container {quote(node.container)} || {_format_create_command(node)}" for node in deployment.nodes
     )
+    require_key = f'    : "${{{KEY_VARIABLE}:?{_GIVE_KEY}}}"\n    export {KEY_VARIABLE}\n'
     return _SCRIPT.format(
-        lab=plan.lab,
+        lab=deployment.lab,
         label=quote(label),
-        secrets="\n".join(f"export {key}={quote(value)}" for key, value in plan.nodes[0].environment if key in _SECRET),
-        nodes=" ".join(quote(node.container) for node in plan.nodes),
-        volumes=" ".join(quote(volume.name) for volume in plan.volumes),
+        secrets="\n".join(
+            f"export {key}={quote(value)}" for key, value in deployment.nodes[0].environment if key in _SECRET
+        ),
+        nodes=" ".join(quote(node.container) for node in deployment.nodes),
+        volumes=" ".join(quote(volume.name) for volume in deployment.volumes),
         network=quote(network.name),
         make_network=make_network,
         make_volumes=make_volumes,
         make_nodes=make_nodes,
-        need_key="" if _has_key(plan) else f'    : "${{{KEY_VARIABLE}:?{_GIVE_KEY}}}"\n    export {KEY_VARIABLE}\n',
+        need_key="" if _has_key(deployment) else require_key,
     )
 
 

@@ -1,7 +1,4 @@
-"""Turn a lab's settings into a `Deployment`, and check it for conflicts with other objects on Docker or Podman.
-
-A lab is a named set of containers (nodes) with their network and volumes.
-"""
+"""Turn a lab's settings into a `Deployment`, and check it for conflicts with other objects on the engine."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """Marker files that show whether the holder of a lab's lock is still running, if its PID cannot be checked.
 
 A PID cannot be checked if the holder is in another PID namespace. The holder keeps an `flock` on its marker, which the
-system releases when the process ends. So every process with the same state folder (pghalab's data directory) can detect
-a stale lock, even after a restart of the container or WSL distribution, or under a new host name.
+system releases when the process ends. So every process with the same state folder can detect a stale lock, even after a
+restart of the container or WSL distribution, or under a new host name.
 """
 
 from __future__ import annotations

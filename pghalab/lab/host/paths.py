@@ -1,4 +1,4 @@
-"""The paths in pghalab's state folder, the per-user directory with its log and each lab's settings and progress."""
+"""The paths in pghalab's state folder."""
 
 from __future__ import annotations
 

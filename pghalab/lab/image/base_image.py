@@ -1,6 +1,6 @@
 """Get the Debian base of the nodes' container image: pull it, or fall back to creating it with debootstrap.
 
-The engine is Docker or Podman, and `api` is the Docker SDK's low-level client for it.
+`api` is the Docker SDK's low-level client for the engine.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Snapshots of a lab: crash-consistent copies of the data of all its nodes, stored in Docker or Podman volumes.
+"""Snapshots of a lab: crash-consistent copies of the data of all its nodes, stored in volumes of the engine.
 
 Start with `store.py` for the layout of a snapshot, and `manager.py` for the operations. `create.py` and `restore.py`
 run the shell scripts in `scripts.py`. `clone.py` and `rewrite.py` adapt a snapshot to another lab.

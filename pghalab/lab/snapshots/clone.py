@@ -1,4 +1,4 @@
-"""Copy a snapshot from one lab (a named set of containers) to another, so that the target lab can restore it.
+"""Copy a snapshot from one lab to another, so that the target lab can restore it.
 
 Source and target can be the same lab, if its settings have changed since the snapshot, for example its password.
 

@@ -1,8 +1,5 @@
 """Create a snapshot of a running lab.
 
-A lab is the set of containers (nodes) of one cluster, and the engine is Docker or Podman. A snapshot is a copy of the
-nodes' data in volumes of the engine.
-
 Most data is copied while the nodes run. The nodes are then paused together while the latest changes are copied. After a
 restore, etcd and PostgreSQL recover as from a power failure. The pause causes no failover, because it is much shorter
 than the 30 s TTL of Patroni's leader key, and etcd's election timers stop on all nodes as well.
@@ -66,14 +63,14 @@ async def create_snapshot(
     report: Report,
     *,
     versions: Mapping[str, str] | None,
-    place: CoursePosition,
+    position: CoursePosition,
     automatic: bool = False,
 ) -> SnapshotInfo:
     """Create a snapshot of the lab and return its metadata; raises LabError.
 
     If `name` is empty, a name is generated from the lesson or the time, and `automatic` is implied. An automatic
-    snapshot is pruned once there are newer ones. `versions` are the program versions in the image, and `place` is the
-    user's position in the course; both are stored in the metadata.
+    snapshot is pruned once there are newer ones. `versions` are the program versions in the image, and `position` is
+    the user's position in the course; both are stored in the metadata.
 
     If this fails or is cancelled, the nodes are resumed and the incomplete snapshot is removed.
     """
@@ -87,10 +84,10 @@ async def create_snapshot(
         )
     if not name:
         automatic = True
-        name = automatic_name(time.time(), existing, place.before)
+        name = automatic_name(time.time(), existing, position.before)
     purpose = settings.purpose
     data_purposes = store.list_data_purposes(volumes, settings.name)
-    if automatic and place.before and len(data_purposes) == 1:
+    if automatic and position.before and len(data_purposes) == 1:
         # The user has not asked for this copy, so it belongs to the owner of the data.
         purpose = data_purposes.pop() or purpose
     nodes = await lifecycle.fetch_nodes(engine, settings)
@@ -135,7 +132,7 @@ async def create_snapshot(
             leader=services.leader,
             writers=services.writers,
             proxies=services.proxies,
-            place=place,
+            place=position,
             pghalab=__version__,
             purpose=purpose,
         )

@@ -1,4 +1,4 @@
-"""Adapt a snapshot's data to another lab (set of containers): rename its volumes, and replace the IP addresses in it.
+"""Adapt a snapshot's data to another lab: rename its volumes, and replace the IP addresses in it.
 
 The source text of this module runs in a container with the image's Python, so it only uses the standard library. The
 nodes keep their host names, so only addresses change. PostgreSQL's tables and WAL contain no addresses.

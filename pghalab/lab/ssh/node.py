@@ -1,8 +1,7 @@
-"""A node (one of the lab's containers) over SSH: commands, shells and tunnels.
+"""A node over SSH: commands, shells and tunnels.
 
-A *run* is one execution of a command. Its processes carry the run's ID in their environment, so that they can be found
-and killed. A *probe* is a short internal command, such as a status query, that starts nothing on other nodes. Probes
-have their own quota of SSH sessions, so that long commands cannot block them.
+A *probe* is a short internal command, such as a status query, that starts nothing on other nodes. Probes have their own
+quota of SSH sessions, so that long commands cannot block them.
 """
 
 from __future__ import annotations

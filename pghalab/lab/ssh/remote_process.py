@@ -1,7 +1,7 @@
 """Build the shell commands that start, find and kill processes on a node over SSH, and buffer their output.
 
-A *run* is one execution of a command. All its processes inherit the run's ID in an environment variable, so that they
-can be killed later, even by another pghalab process.
+All processes of a run inherit its ID in an environment variable, so that they can be killed later, even by another
+pghalab process.
 """
 
 from __future__ import annotations
