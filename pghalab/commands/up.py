@@ -10,6 +10,7 @@ import sys
 from pghalab.commands.lab_context import open_lab, run_on_lab, with_options
 from pghalab.commands.parser import CommandParser
 from pghalab.lab.image.build import find_mismatch
+from pghalab.lab.settings import DEFAULT_IMAGE
 from pghalab.lab.types import LabError
 from pghalab.out import is_terminal, say
 
@@ -22,7 +23,7 @@ def add_arguments(parser: CommandParser) -> None:
     )
     parser.add_argument("-n", dest="nodes", type=int, metavar="NUMBER", help="number of nodes (default: 5)")
     parser.add_network_options()
-    parser.add_argument("-i", dest="image", metavar="IMAGE", help="image to use (default: pghalab-pg17:latest)")
+    parser.add_argument("-i", dest="image", metavar="IMAGE", help=f"image to use (default: {DEFAULT_IMAGE})")
     parser.add_argument("-p", dest="password", metavar="-", help="ask for the postgres password (default: random)")
     parser.add_argument(
         "-m", dest="auth_method", action="store_const", const="md5", help="store passwords as md5, not scram-sha-256"
