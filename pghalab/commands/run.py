@@ -68,9 +68,8 @@ async def _run_steps(arguments: argparse.Namespace) -> int:
                 fix=f"Run it: pghalab run --lesson {place} --to {arguments.to}",
             )
     except KeyError as error:
-        raise LabError(
-            f"The course has no lesson or step `{error.args[0]}`.", fix="To see the course: pghalab"
-        ) from error
+        fix = "`--to` takes the id of a step, and `--lesson` a lesson. To see the course: pghalab"
+        raise LabError(f"The course has no step `{error.args[0]}`.", fix=fix) from error
     with collect_reports(arguments.junit, course, steps) as reports:
         open_lab = open_lab_for_course if arguments.json or arguments.prove else open_lab_with_activity
         async with open_lab(arguments.lab) as lab:
