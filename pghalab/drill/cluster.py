@@ -9,14 +9,15 @@ import asyncio
 import json
 import secrets
 import shlex
-import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Any
 
 from pghalab.failures import DRILL_FAILURES, build_undo_script
 from pghalab.image.node_programs.paths import PGDATA
+from pghalab.lab.polling import poll
 from pghalab.lab.settings import DATA_NODES
+from pghalab.lab.speed import Deadline
 from pghalab.lab.types import Lab, LabError, Node, User
 from pghalab.text import clean, one_line
 
@@ -82,16 +83,18 @@ class DrillCluster:
 
         A LabError is expected meanwhile and is retried. The timeout error includes the last one.
         """
-        until = time.monotonic() + HEALTHY_WITHIN_SECONDS + 2 * self.cycle
         reason = ""
-        while time.monotonic() < until:
+
+        async def is_met() -> bool:
+            nonlocal reason
             try:
-                if await condition():
-                    return
+                return bool(await condition())
             except LabError as error:
                 reason = f" {error.node}: {error.what}"
-            await asyncio.sleep(POLL_EVERY)
-        raise LabError(f"The drill timed out while it waited for {goal}.{reason}", fix="Try again: pghalab drill")
+                return False
+
+        if not await poll(is_met, Deadline.fixed(HEALTHY_WITHIN_SECONDS + 2 * self.cycle), POLL_EVERY):
+            raise LabError(f"The drill timed out while it waited for {goal}.{reason}", fix="Try again: pghalab drill")
 
     async def configure(self, patch: Mapping[str, Any], clients: Sequence[str]) -> None:
         """Patch the dynamic configuration, add pg_hba rules for `clients`, and wait until all servers apply both.

@@ -6,12 +6,13 @@ The order of the servers is that of `DrillCluster.servers`: the first is the lea
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 
 from pghalab.drill.cluster import POLL_EVERY, DrillCluster, run
 from pghalab.failures import FAILURES, Failure, build_undo_script
+from pghalab.lab.polling import poll
+from pghalab.lab.speed import Deadline
 
 LAG_SECONDS = 3.0
 """Seconds for which the replicas receive nothing."""
@@ -40,14 +41,14 @@ async def lose_etcd(cluster: DrillCluster) -> None:
 
     If the leader stays writable, as in failsafe mode, they are started after the TTL of the leader key has passed.
     """
+
+    async def is_read_only() -> bool:
+        answer = await cluster.first.run("psql -AtX -c 'select pg_is_in_recovery()'", user="postgres")
+        return answer.stdout.strip() == "t"
+
     majority = cluster.nodes[len(cluster.nodes) // 2 :]
     await asyncio.gather(*(run(node, FAILURES["stop-etcd"].command, user="root") for node in majority))
-    until = time.monotonic() + cluster.cycle
-    while time.monotonic() < until:
-        answer = await cluster.first.run("psql -AtX -c 'select pg_is_in_recovery()'", user="postgres")
-        if answer.stdout.strip() == "t":
-            break
-        await asyncio.sleep(POLL_EVERY)
+    await poll(is_read_only, Deadline.fixed(cluster.cycle), POLL_EVERY)
     await asyncio.gather(*(run(node, build_undo_script(["stop-etcd"]), user="root") for node in majority))
     await cluster.wait_for(lambda: run(cluster.first, "curl -sSf -m 2 http://localhost:2379/health"), "etcd")
 

@@ -5,6 +5,7 @@ divides the wall-clock time by the CPU time that it got. This *slowdown factor* 
 CPU quota of the container.
 
 Every timeout for a node, its services or the container engine is a `Deadline`, or is set with `stretch_timeout`.
+A wait that must not grow, such as one of a drill, has a `Deadline.fixed`.
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ from pghalab.lab.docker.engine_kind import is_podman
 from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer
 from pghalab.lab.host.engine_address import find_client_command
 from pghalab.lab.lab_lock import UNLOCK_ADVICE, fetch_controller, format_unlock_command, may_be_stale, remove_dead_locks
-from pghalab.lab.polling import sleep_after_attempt
+from pghalab.lab.polling import poll, sleep_after_attempt
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import LabError, ProgressReporter, Report
@@ -381,15 +381,15 @@ async def _ensure_ports(engine: Engine, settings: LabSettings, names: tuple[str,
 
 async def _wait_for_ports(engine: Engine, settings: LabSettings, names: tuple[str, ...]) -> dict[str, FoundContainer]:
     """Return the running nodes that still have no SSH port after `PORT_SECONDS`; raises LabError if one stopped."""
-    deadline = Deadline(PORT_SECONDS, engine.speed)
-    while True:
+
+    async def find_without_port() -> dict[str, FoundContainer]:
         containers = await fetch_nodes(engine, settings)
         for name in names:
             await _require_alive(engine, settings, name, containers.get(name))
-        without_port = {name: containers[name] for name in names if lacks_port(containers[name])}
-        if not without_port or await deadline.is_over():
-            return without_port
-        await asyncio.sleep(POLL_SECONDS)
+        return {name: containers[name] for name in names if lacks_port(containers[name])}
+
+    deadline = Deadline(PORT_SECONDS, engine.speed)
+    return await poll(find_without_port, deadline, POLL_SECONDS, until=lambda containers: not containers)
 
 
 def require_connected(settings: LabSettings, name: str, container: FoundContainer) -> None:
