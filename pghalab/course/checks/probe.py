@@ -30,6 +30,7 @@ INCONCLUSIVE: frozenset[ErrorKind] = frozenset(
         "engine-timeout",
         "paused",
         "no-network",
+        "no-port",
         "connecting",
         "unreachable",
         "refused",

@@ -32,7 +32,7 @@ from pghalab.course.running.wait_notice import report_wait
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.polling import poll
 from pghalab.lab.speed import Deadline
-from pghalab.lab.types import LabError, Node, ReportLine, ReportText, report_nothing
+from pghalab.lab.types import Container, LabError, Node, ReportLine, ReportText, report_nothing
 from pghalab.text import join_words
 
 _COMMAND_SECONDS: Final = 20.0
@@ -221,7 +221,7 @@ async def _start_servers(
 async def list_stopped(evaluator: StepEvaluator) -> list[str]:
     """Return what `start_services` would start, such as `Patroni on pgha1`; raises LabError."""
     containers = await evaluator.lab.containers()
-    if nodes := [container.name for container in containers if container.state != "running"]:
+    if nodes := [container.name for container in containers if _needs_start(container)]:
         return nodes if await evaluator.lab.data_created() else []
     # A probe does not wait for a node that is still connecting.
     connecting = [node for node in evaluator.lab.nodes.values() if node.link == "connecting"]
@@ -275,8 +275,9 @@ async def undo_start(evaluator: StepEvaluator, step: Step, report: ReportText) -
 async def start_nodes(evaluator: StepEvaluator, report: ReportText) -> bool:
     """Create the missing nodes of a lab that has data, and start the stopped ones. Return whether there are nodes."""
     lab = evaluator.lab
-    states = {container.state for container in await lab.containers()}
-    if states == {"running"}:
+    containers = await lab.containers()
+    states = {container.state for container in containers}
+    if not any(map(_needs_start, containers)):
         return True
     if states == {"absent"} and not await lab.data_created():
         return False
@@ -291,6 +292,12 @@ async def start_nodes(evaluator: StepEvaluator, report: ReportText) -> bool:
     else:
         await lab.start(report_text)
     return True
+
+
+def _needs_start(container: Container) -> bool:
+    """Return whether a node is not running, or needs a restart because the engine has not published its SSH port."""
+    # A container that is disconnected from the network has no port either, but a start does not connect it.
+    return container.state != "running" or (bool(container.address) and container.ssh_port is None)
 
 
 async def _run_on_all(nodes: list[Node], command: str, report: ReportText) -> None:

@@ -8,7 +8,7 @@ import pytest
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.course.checks.patroni_start_order import StartDecision
 from pghalab.course.running import evaluator, service_start
-from pghalab.lab.types import CommandOutput, LabError
+from pghalab.lab.types import CommandOutput, Container, LabError
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.control import SYSTEM, at
 from tests.support.fake_lab.course import write_course
@@ -53,6 +53,15 @@ async def test_last_leader_starts_first(runner, order):
     assert order[0] == "pgha2" and sorted(order) == ["pgha1", "pgha2", "pgha3"]
     assert lines[0] == "pgha2: started Patroni"
     assert not await runner.start_services(lines.append), "nothing has stopped"
+
+
+@pytest.mark.parametrize(("address", "is_started"), [("192.168.50.11", True), ("", False)])
+async def test_connected_node_without_a_port_is_started(runner, lab, monkeypatch, address, is_started):
+    container = Container("pgha2", "running", address, None)
+    monkeypatch.setattr(lab, "containers", AsyncMock(return_value=[container]))
+    monkeypatch.setattr(lab, "start", AsyncMock())
+    await service_start.start_nodes(runner.evaluator, print)
+    assert lab.start.called is is_started
 
 
 async def test_unreachable_node_needs_consent(runner, order, lab):
