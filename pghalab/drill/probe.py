@@ -66,7 +66,8 @@ def parse_curl_output(output: str, timeout: float) -> str:
             return _describe_timeout(timeout)
         case [code, _, *message] if code.isdigit():
             return one_line(" ".join(message)) or f"curl error {code}"
-    raise LabError(f"Cannot run curl for `--probe`: {one_line(output)}", fix="Rebuild the image: pghalab build")
+    fix = "Rebuild the image: pghalab build" if "curl: not found" in output else "Check this machine: pghalab doctor"
+    raise LabError(f"Cannot run curl for `--probe`: {one_line(output)}", fix=fix)
 
 
 def build_shell_command(command: str, timeout: float) -> list[str]:

@@ -65,6 +65,8 @@ def test_other_urls_are_refused(url):
         probe.check_url(url)
 
 
-def test_missing_curl_is_not_the_fault_of_the_program():
-    with pytest.raises(LabError, match="Cannot run curl"):
-        probe.parse_curl_output("sh: 1: curl: not found", 10)
+@pytest.mark.parametrize(("output", "fix"), [("sh: 1: curl: not found", "pghalab build"), ("", "pghalab doctor")])
+def test_failure_to_run_curl_is_not_the_fault_of_the_program(output, fix):
+    with pytest.raises(LabError, match="Cannot run curl") as caught:
+        probe.parse_curl_output(output, 10)
+    assert caught.value.fix.endswith(fix)
