@@ -67,9 +67,15 @@ def measure_lab(lab, parts, baselines):
 def measure_open_steps(lab):
     """Yield what a console with an open shell adds to the processor time of a lab."""
     for step_id in open_step.STEPS:
-        load = open_step.measure_open_step(lab, step_id)
-        unit = f"% of a core; the console itself takes {load.console * 100:.2g} %"
-        yield compare(f"shell at {step_id} / idle lab", load.cost * 100, load.idle_lab * 100, unit, limit=0.8)
+        idle, loads_by_command = open_step.measure_open_step(lab, step_id)
+        yield compare_load(f"shell at {step_id}", idle, limit=0.8)
+        for command, load in loads_by_command.items():
+            yield compare_load(f"{command} typed at {step_id}", load, limit=open_step.LIMITS_BY_COMMAND[command])
+
+
+def compare_load(name, load, *, limit):
+    unit = f"% of a core; the console itself takes {load.console * 100:.2g} %"
+    return compare(f"{name} / idle lab", load.cost * 100, load.idle_lab * 100, unit, limit=limit)
 
 
 def compare_idle(name, core_share, baselines, *, limit):

@@ -14,6 +14,11 @@ STEPS = ("hba-edit", "week-setting")
 SETTLE_SECONDS = 30
 """The console polls less often after `IDLE_AFTER_SECONDS`, and the lab has finished its last step."""
 MEASURED_SECONDS = 60
+LIMITS_BY_COMMAND = {"ls": 1.5, "date": 3}
+"""pghalab knows that the first command changes nothing. After the second, it watches for errors of the programs."""
+COMMAND_SECONDS = 5
+"""The checks that directly follow a typed command are not measured."""
+TYPED_MEASURED_SECONDS = 30
 CLEAR_LINE = "\x15"
 
 
@@ -37,11 +42,11 @@ class NodeClock:
         self._api = engine.api
         self._containers = [node.id for node in list_containers(engine.client, lab_name) if node.state == "running"]
 
-    def measure(self, wait):
+    def measure(self, wait, seconds):
         """Return the result of `wait`, and the share of a core that the nodes have used meanwhile."""
         before = self._read_seconds()
         began = time.perf_counter()
-        result = wait(MEASURED_SECONDS)
+        result = wait(seconds)
         elapsed = time.perf_counter() - began
         return result, (self._read_seconds() - before) / elapsed
 
@@ -51,12 +56,12 @@ class NodeClock:
 
 
 def measure_open_step(lab, step_id):
-    """Prepare the lab for a step, and return its load without and with a console."""
+    """Prepare the lab for a step, and return its loads with a console: idle, and by typed command."""
     lab.pghalab("goto", step_id)
     with closing(Engine.connect()) as engine:
         clock = NodeClock(engine, lab.name)
         time.sleep(SETTLE_SECONDS)
-        _, idle_lab = clock.measure(time.sleep)
+        _, idle_lab = clock.measure(time.sleep, MEASURED_SECONDS)
         with Terminal([sys.executable, "-m", "pghalab", "--lab", lab.name]) as terminal:
             terminal.wait_for("5 of 5 nodes up")
             terminal.press("\r")
@@ -66,5 +71,10 @@ def measure_open_step(lab, step_id):
             # A shell that the step has opened itself gets the key as text.
             terminal.press(f"{CLEAR_LINE}\r")
             terminal.idle(SETTLE_SECONDS)
-            console, nodes = clock.measure(terminal.idle)
-    return Load(idle_lab, console, nodes)
+            idle = Load(idle_lab, *clock.measure(terminal.idle, MEASURED_SECONDS))
+            loads_by_command = {}
+            for command in LIMITS_BY_COMMAND:
+                terminal.press(f"{command}\r")
+                terminal.idle(COMMAND_SECONDS)
+                loads_by_command[command] = Load(idle_lab, *clock.measure(terminal.idle, TYPED_MEASURED_SECONDS))
+    return idle, loads_by_command
