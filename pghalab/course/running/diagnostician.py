@@ -13,7 +13,12 @@ from contextlib import aclosing
 from typing import Final
 
 from pghalab.course.diagnostics import MISTAKES, Diagnosis, diagnose, dynamic_config, find_step_nodes, service_errors
-from pghalab.course.diagnostics.config_drift import DifferenceFilter, describe_other_drift, find_config_drift
+from pghalab.course.diagnostics.config_drift import (
+    ConfigDrift,
+    DifferenceFilter,
+    describe_other_drift,
+    find_config_drift,
+)
 from pghalab.course.diagnostics.course_defined import create_mistakes
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab
 from pghalab.course.models import Lesson, Step
@@ -67,26 +72,36 @@ class Diagnostician:
 
         If such a mistake is the effect of another one, that cause is returned.
         """
-        return await self._find(step, step.diagnoses)
+        diagnoses, _ = await self._find(step, step.diagnoses)
+        return diagnoses
 
-    async def find_program_errors(self, step: Step, *, with_settings: bool = False) -> tuple[Diagnosis, ...]:
-        """Return the programs that have exited or keep logging an error. This is cheap enough to repeat."""
+    async def find_program_errors(
+        self, step: Step, *, with_settings: bool = False, with_differences: bool = False
+    ) -> tuple[Diagnosis, ...]:
+        """Return the programs that have exited or keep logging an error. This is cheap enough to repeat.
+
+        `with_differences` adds the notices of `find_differences`, unless an error already shows a file's differences.
+        """
         names = list(_PROGRAM_ERRORS)
         if with_settings and not self._conceals_cause(step):
             names += SETTING_ERRORS
-        diagnoses = [diagnosis for diagnosis in await self._find(step, names) if diagnosis.name in MISTAKES]
-        return self._select_unintended(step, diagnoses)
+        diagnoses, drifts = await self._find(step, names)
+        errors = self._select_unintended(step, [diagnosis for diagnosis in diagnoses if diagnosis.name in MISTAKES])
+        if with_differences and not any(error.has_drift for error in errors):
+            return errors + describe_other_drift((), drifts)
+        return errors
 
     async def find_differences(self, step: Step) -> tuple[Diagnosis, ...]:
         """Return a notice for each configuration file that differs from its last known-good copy."""
         async with aclosing(self._evaluator.new_probe()) as probe:
             return describe_other_drift((), await find_config_drift(probe, self._create_filter(step)))
 
-    async def _find(self, step: Step, mistakes: Sequence[str]) -> tuple[Diagnosis, ...]:
+    async def _find(self, step: Step, mistakes: Sequence[str]) -> tuple[tuple[Diagnosis, ...], list[ConfigDrift]]:
         names = self._evaluator.names
         async with aclosing(self._evaluator.new_probe()) as probe:
             drifts = await find_config_drift(probe, self._create_filter(step)) if mistakes else []
-            return await diagnose(mistakes, probe, find_step_nodes(step, probe, names), names, self._mistakes, drifts)
+            nodes = find_step_nodes(step, probe, names)
+            return await diagnose(mistakes, probe, nodes, names, self._mistakes, drifts), drifts
 
     def _select_unintended(self, step: Step, diagnoses: Iterable[Diagnosis]) -> tuple[Diagnosis, ...]:
         lesson = self._course.lesson_of(step.id)

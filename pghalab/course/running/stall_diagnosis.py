@@ -21,6 +21,8 @@ STALL_SECONDS: Final = 8.0
 """Seconds without progress before each diagnosis. A quick preparation needs none."""
 ERROR_INTERVAL: Final = 3.0
 """Seconds between two polls of the programs' logs while a step is waiting."""
+QUIET_FACTOR: Final = 3
+"""The interval is this many times as long if nothing was found for `SILENT_SECONDS`, more than Patroni's HA loop."""
 LASTING_SECONDS: Final = 12.0
 """Seconds for which an error must persist to be shown. Errors of a normal start end with Patroni's next HA loop."""
 SILENT_SECONDS: Final = 15.0
@@ -81,17 +83,20 @@ async def follow_errors(
     shown: set[tuple[str, tuple[str, ...]]] = set()
     first_seen: dict[tuple[str, tuple[str, ...]], float] = {}
     since = time.monotonic()
+    is_quiet = False
     while True:
-        await asyncio.sleep(ERROR_INTERVAL)
+        await asyncio.sleep(QUIET_FACTOR * ERROR_INTERVAL if is_quiet else ERROR_INTERVAL)
         if not is_waiting():
             since = time.monotonic()
+            is_quiet = False
             continue
-        diagnoses = await runner.diagnostician.find_program_errors(step, with_settings=with_settings)
+        is_silent = time.monotonic() - since >= SILENT_SECONDS
+        diagnoses = await runner.diagnostician.find_program_errors(
+            step, with_settings=with_settings, with_differences=is_silent or bool(shown)
+        )
         if not diagnoses and not first_seen:
             clear()
-        is_stalled = bool(shown) or time.monotonic() - since >= SILENT_SECONDS
-        if is_stalled and not any(diagnosis.has_drift for diagnosis in diagnoses):
-            diagnoses += await runner.diagnostician.find_differences(step)
+        is_quiet = is_silent and not diagnoses and not first_seen
         current = {(diagnosis.name, diagnosis.nodes): diagnosis for diagnosis in diagnoses}
         now = time.monotonic()
         first_seen = {key: first_seen.get(key, now) for key in current}

@@ -386,7 +386,8 @@ class LessonScreen(PaneScreen):
         self.step_view.note_command()
         self.show_state()
         self.hint_controller.repeat_diagnosis()
-        self.hint_controller.watch_programs()
+        if not message.event.run.is_navigation:
+            self.hint_controller.watch_programs()
 
     @on_session_event(StepAttempted)
     def _step_attempted(self, message: SessionMessage[StepAttempted]) -> None:

@@ -286,12 +286,15 @@ class CommandTracker:
             self._matching_output[step_id] = command, matching
         elif step.reads_output and not state.is_done(step_id) and _is_unread(command, target.command):
             state.bus.notice(UNREAD_PAGES, "warning")
-        self._step_watcher.command_ended(step)
         whole = matching
         if whole is None and is_right_shell:
             whole = self._find_step_command(step, command)
         if whole is None and self._find_refusal(step_id, command):
             whole = command
+        if whole is None and command.is_navigation:
+            self._step_watcher.check_soon()
+        else:
+            self._step_watcher.command_ended(step)
         # Before its fault exists, the checks of an exercise pass whatever was typed.
         is_early = step.kind.exercise and state.find_missing_cause(step) is not None
         if whole is not None and not state.read_only and not is_early:

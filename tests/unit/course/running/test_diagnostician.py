@@ -3,6 +3,7 @@
 import asyncio
 import io
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -78,6 +79,27 @@ async def test_error_or_earlier_exit_is_shown_while_the_step_waits(make, lab, so
     sources.silent.clear()
     node.processes["patroni"] = "postgres"
     assert (await running).ok
+
+
+async def test_logs_are_polled_less_often_only_while_they_have_no_error(make, node, monkeypatch):
+    monkeypatch.setattr(stall_diagnosis, "SILENT_SECONDS", 0)
+    runner = make(START)
+    delays = []
+
+    async def sleep(seconds):
+        delays.append(seconds)
+        if len(delays) == 2:
+            del node.processes["patroni"]
+            put_recorded_logs(node, "patroni", "data-dir")
+        elif len(delays) == 3:
+            raise TimeoutError
+
+    monkeypatch.setattr(stall_diagnosis, "asyncio", SimpleNamespace(sleep=sleep))
+    shown = []
+    with pytest.raises(TimeoutError):
+        await stall_diagnosis.follow_errors(runner, runner.course.step("start"), lambda: True, shown.append)
+    assert delays == [0.01, 0.01 * stall_diagnosis.QUIET_FACTOR, 0.01]
+    assert [diagnosis.name for diagnosis in shown] == ["patroni-exited"]
 
 
 @pytest.mark.parametrize(

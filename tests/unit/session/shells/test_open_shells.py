@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from pathlib import Path
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -275,6 +276,21 @@ async def test_typed_command_without_effect_fails(harness):
         await tester.type(terminal, "start etcd")
         await tester.published.until(lambda: tester.session.task_runner.runs["start"].outcome == "failed")
         assert tester.session.task_runner.runs["start"].reason.startswith("etcd is not running on pgha1")
+
+
+@pytest.mark.parametrize(("command", "is_awaited"), [("ls -l", False), ("touch /tmp/a", True)])
+async def test_no_effect_is_awaited_after_a_navigation_command(harness, monkeypatch, command, is_awaited):
+    async with shell_tester(harness, START) as tester:
+        step = tester.session.state.course.step("start")
+        watcher = tester.session.step_watcher
+        monkeypatch.setattr(watcher, "command_ended", Mock())
+        monkeypatch.setattr(watcher, "check_now", AsyncMock())
+        tester.session.progress_actions.open_step("start")
+        _, terminal = await tester.open("pgha1")
+        await tester.type(terminal, command)
+        await tester.published.until(lambda: not tester.session.command_tracker.is_checking(step))
+        watcher.check_now.assert_awaited_with("start")
+        assert watcher.command_ended.called is is_awaited
 
 
 async def test_output_of_an_editor_is_left_out(harness):
