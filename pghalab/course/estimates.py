@@ -41,7 +41,7 @@ class EstimateOutcome:
         return f"{answer}It was {format_value(self.measured, unit)}. {self.question.explain}"
 
 
-def list_predictions(
+def list_estimate_outcomes(
     lesson: Lesson, progress: Progress, get_output: Callable[[str], str | None]
 ) -> list[EstimateOutcome]:
     """Return a lesson's estimates with the measured values. `get_output` returns the output of a step's last run."""

@@ -57,7 +57,7 @@ class Playground:
         """The settings that were changed, but are not in effect yet."""
         self.experiment: Experiment | None = None
         """The current experiment, or else the last one."""
-        self.notebook = ExperimentHistory()
+        self.history = ExperimentHistory()
         self.actions: tuple[ClusterEvent, ...] = ()
         """The lines of the story that report the user's moves and pghalab's actions."""
         self.story_since = time.time()
@@ -295,7 +295,7 @@ class Playground:
             return
         experiment.result = experiment.build_result(measurement, self.cluster.events)
         experiment.is_over = experiment.has_recovered(time.time())
-        self.notebook.add(experiment, experiment.result)
+        self.history.add(experiment, experiment.result)
 
     async def _measure_shop(self, experiment: Experiment) -> shop.WriterMeasurement:
         return await shop.measure_shop(self.lab, experiment.began, self._clock_offset, experiment.survivor)

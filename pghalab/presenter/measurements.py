@@ -76,7 +76,7 @@ def build_measurement(
     saved = Figures(record.outage, record.lost) if state.is_done(step.id) else Figures()
     figures = _list_report_figures(course, step, read_figures(saved, output))
     guesses = []
-    for outcome in state.predictions(course.lesson_of(step.id)):
+    for outcome in state.estimate_outcomes(course.lesson_of(step.id)):
         question = outcome.question
         if question.measured_by == step.id:
             value = parse_measurement(question.pattern, output)
@@ -148,7 +148,7 @@ def _build_choice_guess(
     repeated = find_repeated_estimate(state.course, asked)
     if repeated is None:
         return guess
-    outcomes = state.predictions(state.course.lesson_of(repeated.id))
+    outcomes = state.estimate_outcomes(state.course.lesson_of(repeated.id))
     outcome = next(outcome for outcome in outcomes if outcome.step == repeated.id)
     unit = outcome.question.unit
     value = next((figure.value for figure in figures if figure.unit == unit), None)

@@ -220,7 +220,7 @@ class CourseEndScreen(ConsoleScreen):
         self._show_lessons(state.course, course_summary)
         if state.backend is not None:
             self._show_exercises_and_answers(state.course, state.backend.runner.progress)
-        outcomes = [outcome for lesson in state.course.lessons for outcome in state.predictions(lesson)]
+        outcomes = [outcome for lesson in state.course.lessons for outcome in state.estimate_outcomes(lesson)]
         given = [outcome for outcome in outcomes if outcome.estimate is not None]
         self.query(".predicted").set(display=bool(given))
         self.query_one("#predicted", Static).update(format_predictions(given, state.text))

@@ -16,7 +16,7 @@ from pghalab.cluster.models import ClusterState
 from pghalab.cluster.render.headline import build_headline
 from pghalab.cluster.tables import Line
 from pghalab.course.captured_values import add_placeholder_descriptions, describe_unknown_value, fill_without_lab
-from pghalab.course.estimates import EstimateOutcome, find_repeated_estimate, list_predictions
+from pghalab.course.estimates import EstimateOutcome, find_repeated_estimate, list_estimate_outcomes
 from pghalab.course.failures import MeasuredFailure, list_failures
 from pghalab.course.figures import Figures
 from pghalab.course.models import Course, Lesson, Step, StepState
@@ -376,20 +376,20 @@ class SessionState:
         """Return the command that a step would run now, and its node. Unknown placeholders stay in the text."""
         return self.backend.runner.fill_target(step, self.members) if self.backend is not None else step.kind.target
 
-    def predictions(self, lesson: Lesson) -> list[EstimateOutcome]:
+    def estimate_outcomes(self, lesson: Lesson) -> list[EstimateOutcome]:
         """Return the user's estimates in a lesson, each with the measured value; none until the lab is open."""
         if self.backend is None:
             return []
         runner = self.backend.runner
-        return list_predictions(
+        return list_estimate_outcomes(
             lesson, runner.progress, lambda step: runner.progress.record(step).own_output or runner.get_output(step)
         )
 
-    def own_predictions(self, lesson: Lesson) -> list[EstimateOutcome]:
+    def own_estimate_outcomes(self, lesson: Lesson) -> list[EstimateOutcome]:
         """Return the user's estimates in a lesson, with only the values that the user has measured."""
         if self.backend is None:
             return []
-        return list_predictions(lesson, self.backend.runner.progress, lambda step: self._get_own_result(step)[1])
+        return list_estimate_outcomes(lesson, self.backend.runner.progress, lambda step: self._get_own_result(step)[1])
 
     def _get_own_result(self, step_id: str) -> tuple[Figures, str | None]:
         """Return the figures and the output of the user's own run of a step; in a replay, of the recorded run."""
@@ -412,18 +412,18 @@ class SessionState:
         repeated = find_repeated_estimate(self.course, step)
         if repeated is None or self.get_record(step.id).choice is not None:
             return None
-        predictions = self.predictions(self.course.lesson_of(repeated.id))
-        return next((guess for guess in predictions if guess.step == repeated.id and guess.estimate is not None), None)
+        outcomes = self.estimate_outcomes(self.course.lesson_of(repeated.id))
+        return next((guess for guess in outcomes if guess.step == repeated.id and guess.estimate is not None), None)
 
-    def predictions_at(self, step: Step) -> list[EstimateOutcome]:
+    def estimate_outcomes_at(self, step: Step) -> list[EstimateOutcome]:
         """Return the estimates to show at a step: the one that it asks for, and those whose value it has measured."""
         lesson = self.course.lesson_of(step.id)
         is_done = self.is_done(step.id)
         return [
-            prediction
-            for prediction in self.predictions(lesson)
-            if step.id == prediction.step
-            or (step.id == prediction.question.measured_by and (is_done or prediction.measured is not None))
+            outcome
+            for outcome in self.estimate_outcomes(lesson)
+            if step.id == outcome.step
+            or (step.id == outcome.question.measured_by and (is_done or outcome.measured is not None))
         ]
 
     @property

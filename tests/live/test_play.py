@@ -51,7 +51,7 @@ async def wait_for_result(experiment):
 
 
 def read_result(playground, result):
-    lines = draw_result(playground.experiment, result, playground.notebook, 200)
+    lines = draw_result(playground.experiment, result, playground.history, 200)
     return " ".join("".join(map(format_cell, line)) for line in lines)
 
 

@@ -130,7 +130,7 @@ async def test_projector_shows_vote_experiment_answer_conclusion_and_rules(creat
     async with presentation(create_experiment_console(), size) as tester:
         for _ in ("rehearsal", "talk"):
             await tester.wait_for("text", "own/predict")
-            tester.show.session.bus.publish(VotesCounted("own/predict", (7, 2)))
+            tester.presentation.session.bus.publish(VotesCounted("own/predict", (7, 2)))
             await tester.press("pagedown")
             await tester.wait_for_text(WITHHELD, "█ 7")
             assert "Your prediction" not in tester.text
@@ -139,7 +139,7 @@ async def test_projector_shows_vote_experiment_answer_conclusion_and_rules(creat
             await tester.wait_for("ready", "own/measure")
             await tester.press("pagedown")
             await tester.wait_for_text("How long will it take?", "7 × A moment.", "✓   2 × Half a minute.", ANSWER)
-            while tester.show.position.step.id == "own/measure":
+            while tester.presentation.position.step.id == "own/measure":
                 await tester.press("pagedown")
             await tester.until(lambda: has_whole_frame(tester.text) and FIGURE in tester.text)
             await tester.press("pagedown")
@@ -178,9 +178,9 @@ async def test_rules_of_many_lessons_have_pages_that_fit(create_experiment_conso
         (console.lessons / f"{number:02}-l.md").write_text(lesson)
     async with presentation(console, SMALL) as tester:
         await tester.wait_for("text")
-        while tester.show.position.phase != "recap":
-            tester.show.press("skip")
-        pages = len(tester.show.slide.recap)
+        while tester.presentation.position.phase != "recap":
+            tester.presentation.press("skip")
+        pages = len(tester.presentation.slide.recap)
         seen = ""
         for page in range(1, pages + 1):
             await tester.wait_for_text(f"What to remember · {page} of {pages}")

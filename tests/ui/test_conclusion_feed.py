@@ -20,14 +20,14 @@ def read_stream(feed):
 
 async def test_page_gets_the_answer_with_the_experiment(create_experiment_console):
     async with presentation(create_experiment_console()) as tester:
-        feed = PageFeed(tester.show.session)
-        feed.follow(tester.show.status)
+        feed = PageFeed(tester.presentation.session)
+        feed.follow(tester.presentation.status)
         await tester.wait_for("text", "own/predict")
-        assert tester.show.notes.does.startswith("close the vote")
+        assert tester.presentation.notes.does.startswith("close the vote")
         await tester.press("pagedown")
         await tester.wait_for("result")
         assert json.dumps(WITHHELD) in read_stream(feed)
-        assert not tester.show.notes.question.revealed
+        assert not tester.presentation.notes.question.revealed
         await tester.press("pagedown")
         await tester.wait_for("ready", "own/measure")
         assert ANSWER not in read_stream(feed) and feed._entries["own/predict"].question.right is None
@@ -44,5 +44,5 @@ async def test_page_gets_the_answer_with_the_experiment(create_experiment_consol
         await tester.wait_for("recap")
         feed.update()
         assert feed._status.current == RECAP and RULE in feed._entries[RECAP].text
-        status = tester.show.notes
+        status = tester.presentation.notes
         assert (status.title, status.notes) == ("What to remember", f"A crash: {RULE}")

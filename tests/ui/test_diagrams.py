@@ -75,14 +75,14 @@ async def turn_to_diagram(tester, step, phase, rows):
     projector = tester.screen.projector
     # As an earlier page, the step is shown without being run.
     page = Page(0, step, phase)
-    tester.show.position = replace(tester.show.position, pages=(page,), earlier=page)
-    tester.show.tick()
+    tester.presentation.position = replace(tester.presentation.position, pages=(page,), earlier=page)
+    tester.presentation.tick()
     projector.draw()
 
     def is_shown():
         if shows_diagram(tester.text, rows):
             return True
-        if projector._is_drawn(tester.show.slide) and not projector.next_page():
+        if projector._is_drawn(tester.presentation.slide) and not projector.next_page():
             projector.page.turn(-projector.page.pages)
         return False
 

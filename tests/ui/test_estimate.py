@@ -153,7 +153,7 @@ async def test_projector_shows_the_estimates_of_the_audience(console, folder, tm
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: "lost 703\n"))
     async with presentation(Console(folder, console.lab, lessons=tmp_path / "lessons")) as tester:
         await tester.wait_for_text("How many rows will be lost?")
-        tester.show.session.bus.publish(EstimatesReceived("one-guess", (0.0, 100.0, 100.0, 5000.0)))
+        tester.presentation.session.bus.publish(EstimatesReceived("one-guess", (0.0, 100.0, 100.0, 5000.0)))
         await tester.press("pagedown")
         await tester.wait_for("ready", "one-crash")
         await tester.press("pagedown")

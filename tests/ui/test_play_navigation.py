@@ -68,15 +68,15 @@ async def test_presentation_stays_at_its_page(console, monkeypatch):
     async with console.app.run_test() as pilot:
         tester = await present(console, pilot)
         await tester.wait_for("text")
-        step = tester.show.position.step
+        step = tester.presentation.position.step
         await pilot.press("i")
-        await tester.until(lambda: AWAY in tester.show.notes.warnings)
-        assert tester.show.switches.stop_time
+        await tester.until(lambda: AWAY in tester.presentation.notes.warnings)
+        assert tester.presentation.switches.stop_time
         console.app.notes_server._press({"do": "skip"})
         await console.app.play_process.stop()
-        await tester.until(lambda: not tester.show.switches.stop_time)
-        assert tester.show.position.step is step
-        assert not tester.show.notices.current
+        await tester.until(lambda: not tester.presentation.switches.stop_time)
+        assert tester.presentation.position.step is step
+        assert not tester.presentation.notices.current
 
 
 @pytest.mark.parametrize(
@@ -87,5 +87,5 @@ async def test_error_is_only_in_the_notes(console, monkeypatch, code, message):
     async with console.app.run_test() as pilot:
         tester = await present(console, pilot)
         await pilot.press("i")
-        await tester.until(lambda: message in "".join(tester.show.notes.warnings))
+        await tester.until(lambda: message in "".join(tester.presentation.notes.warnings))
         assert message not in tester.text

@@ -56,7 +56,7 @@ async def test_keys_of_a_remote_are_enough(console):
         await tester.type_command()
         await tester.wait_for_text("etcd runs as a background process", START[:46])
         await tester.press("b")
-        assert tester.show.switches.black and not tester.text.strip()
+        assert tester.presentation.switches.black and not tester.text.strip()
         await tester.press("b", "pageup")
         await tester.wait_for_text("Five members of etcd are started.")
         await tester.press("escape")
@@ -69,7 +69,7 @@ async def test_keys_of_a_remote_are_enough(console):
         # The start button of a remote, which sends F5 and then Escape, runs nothing.
         await tester.press("f5", "escape", "f5")
         await tester.until(lambda: console.app.screen is tester.screen)
-        assert tester.show.position.phase == "result"
+        assert tester.presentation.position.phase == "result"
         await tester.wait_for_text("The process goes on after the command has ended.")
         # One key never ends the presentation.
         for keys in (["pagedown"], ["pageup", "pagedown"], ["escape"]):
@@ -108,8 +108,8 @@ async def test_audience_sees_neither_problems_nor_private_data(console, monkeypa
         for text in (PASSWORD, PASSWORD[:8], PASSWORD[-8:], "ada-lovelace", "analytical-engine", "notrunning", "✗"):
             assert text not in flat
         assert not console.app._notifications
-        assert "/home/ada-lovelace cannot be written" in tester.show.notes.warnings
-        assert any("etcd is not running" in warning for warning in tester.show.notes.warnings)
+        assert "/home/ada-lovelace cannot be written" in tester.presentation.notes.warnings
+        assert any("etcd is not running" in warning for warning in tester.presentation.notes.warnings)
         await tester.press("w")
         await tester.wait_for_text("etcd is not running")
 
@@ -136,28 +136,30 @@ async def test_shell_is_awaited_while_its_node_is_connected(console, monkeypatch
         await tester.skip_to("second-start")
         await tester.press("space")
         await tester.wait_for_text("◐ Waiting for a prompt on pgha1 · ")
-        assert tester.show.position.phase == "typing"
+        assert tester.presentation.position.phase == "typing"
         node.shells[-1].end(0)
         await tester.wait_for("refused")
-        assert "the shell has ended" in tester.show.notes.warnings[0]
+        assert "the shell has ended" in tester.presentation.notes.warnings[0]
 
 
 async def test_presenter_types_in_a_shell_of_their_own(console):
     async with presentation(console, typing_speed=TypingSpeed(1.0, 0.0)) as tester:
         await tester.skip_to("second-start")
         await tester.press("right")
-        await tester.until(lambda: tester.show.player.is_typing)
+        await tester.until(lambda: tester.presentation.player.is_typing)
         demonstrated = tester.shell
         await tester.press("s")
         await tester.until(lambda: isinstance(console.app.focused, TerminalView) and tester.shell is not demonstrated)
         await tester.press("l", "s", "b", "space", "pagedown")
         await tester.until(lambda: tester.shell.typed.startswith(b"lsb "))
         assert (
-            tester.show.switches.own_shell and not tester.show.switches.black and tester.show.position.phase == "typing"
+            tester.presentation.switches.own_shell
+            and not tester.presentation.switches.black
+            and tester.presentation.position.phase == "typing"
         )
         assert "] leaves the shell" in tester.text.splitlines()[-1]
         await tester.press("ctrl+right_square_bracket")
-        await tester.until(lambda: not tester.show.switches.own_shell and console.app.focused is None)
+        await tester.until(lambda: not tester.presentation.switches.own_shell and console.app.focused is None)
         await tester.press("right")
         await tester.wait_for("ready")
         assert demonstrated.line.decode() == START
@@ -177,9 +179,13 @@ async def test_text_for_a_shell_that_is_still_opening_runs_no_step(console, monk
         await tester.type_command()
         monkeypatch.setattr(tester.screen.projector.shell, "open", never_open)
         await tester.press("s")
-        await tester.until(lambda: tester.show.switches.own_shell)
+        await tester.until(lambda: tester.presentation.switches.own_shell)
         await tester.press(*"pmSR")
-        assert (tester.show.position.step.id, tester.show.position.phase, tester.show.switches.paused) == (
+        assert (
+            tester.presentation.position.step.id,
+            tester.presentation.position.phase,
+            tester.presentation.switches.paused,
+        ) == (
             "second-start",
             "ready",
             False,
@@ -190,10 +196,10 @@ async def test_any_key_types_the_next_character(console):
     async with presentation(console) as tester:
         await tester.skip_to("second-start")
         await tester.press("K", "right")
-        await tester.until(lambda: tester.show.player.is_typing)
+        await tester.until(lambda: tester.presentation.player.is_typing)
         await tester.press(*"absqS w")
         await tester.until(lambda: tester.shell.typed.endswith(b"nohup e"))
-        assert tester.show.position.phase == "typing" and not tester.show.switches.black
+        assert tester.presentation.position.phase == "typing" and not tester.presentation.switches.black
         await tester.press("pagedown")
         await tester.wait_for("ready")
         assert tester.shell.line.decode() == START
@@ -220,7 +226,7 @@ async def test_keys_for_panes_lessons_and_questions(console):
         await tester.skip_to("first-question")
         await tester.wait_for_text("How many members survive two failures?", "a  three", "c  four")
         console.app.session.bus.publish(VotesCounted("first-question", (1, 3, 0)))
-        await tester.until(lambda: tester.show.notes.question.votes == (1, 3, 0))
+        await tester.until(lambda: tester.presentation.notes.question.votes == (1, 3, 0))
         assert "█" not in tester.text and "Five members have" not in tester.text, "votes would influence the others"
         await tester.press("right")
         await tester.wait_for_text(
@@ -434,12 +440,12 @@ async def test_presentation_follows_the_size(console):
         await tester.until(lambda: page.max_scroll_y > 0 and tester.screen.projector.pages > 1)
         await tester.press("right")
         await tester.until(lambda: page.scroll_y > 0)
-        assert tester.show.position.step.id == "first-table", "a long page is read a screenful at a time"
+        assert tester.presentation.position.step.id == "first-table", "a long page is read a screenful at a time"
         await tester.type_command()
         for size in ((30, 8), (10, 3), (120, 40)):
             await tester.pilot.resize_terminal(*size)
             await tester.until(partial(lambda columns: tester.shell.sizes[-1][0] <= columns, size[0]))
-            small = any(f"has {size[0]}x{size[1]}" in warning for warning in tester.show.notes.warnings)
+            small = any(f"has {size[0]}x{size[1]}" in warning for warning in tester.presentation.notes.warnings)
             assert small == (size != (120, 40)), "the warning ends with the problem"
         await tester.wait_for_text(START[:46])
         await tester.press("right")
@@ -449,10 +455,10 @@ async def test_presentation_follows_the_size(console):
 async def test_key_does_not_skip_a_page_that_is_not_drawn_yet(console):
     async with presentation(console, typing_speed=TypingSpeed()) as tester:
         await tester.wait_for_text("What is read")
-        tester.show.press("next")
-        following = tester.show.position.step
-        tester.show.press("next")
-        assert (tester.show.position.step, tester.show.position.phase) == (
+        tester.presentation.press("next")
+        following = tester.presentation.position.step
+        tester.presentation.press("next")
+        assert (tester.presentation.position.step, tester.presentation.position.phase) == (
             following,
             "text",
         ) and following.id != "first-read"
@@ -481,10 +487,10 @@ async def test_list_of_lessons_opens_on_the_current_one(console):
 )
 async def test_open_vote_shows_where_to_vote_and_the_number_of_votes(console, address, participants, line):
     async with presentation(console, (80, 24)) as tester:
-        tester.show.session.state.page_address = address
-        tester.show.session.state.participants = participants
+        tester.presentation.session.state.page_address = address
+        tester.presentation.session.state.participants = participants
         await tester.skip_to("first-question")
-        tester.show.session.bus.publish(VotesCounted("first-question", (1, 3, 0)))
+        tester.presentation.session.bus.publish(VotesCounted("first-question", (1, 3, 0)))
         await tester.wait_for_text(line)
         await tester.press("pagedown")
         await tester.wait_for_text("✓ b  five")
@@ -501,7 +507,7 @@ async def test_preparation_shows_its_last_line_until_it_is_stopped(console, monk
         await tester.until(lambda: re.search(r"· [1-9]\d* s · Waiting for the cluster: it has no leader", tester.text))
         await tester.press("S")
         await tester.wait_for_text("The cluster is not ready yet.")
-        assert "Preparing" not in tester.text and "Press L" not in " ".join(tester.show.notes.warnings)
+        assert "Preparing" not in tester.text and "Press L" not in " ".join(tester.presentation.notes.warnings)
 
 
 async def test_first_command_shows_the_snapshot_that_it_waits_for(console, monkeypatch):
@@ -565,7 +571,7 @@ async def test_title_page_has_the_lessons_the_credit_and_the_address(console, si
         await tester.wait_for_text("• First things")
         assert "http" not in tester.text and not tester.text.splitlines()[-1].strip()
         for address, words in (("127.0.0.1", "On this machine only"), ("192.0.2.7", "Follow and vote")):
-            tester.show.session.state.page_address = f"http://{address}:8080/abcdefgh/"
+            tester.presentation.session.state.page_address = f"http://{address}:8080/abcdefgh/"
             await tester.wait_for_text(f"{words}: http://{address}:8080/abcdefgh/", "Jorge")
             assert ("█" in tester.text) == (address != "127.0.0.1")
         await tester.press("pagedown")
@@ -577,13 +583,15 @@ async def test_remote_answers_a_question_with_two_keys(console):
         await tester.wait_for("text")
         answers = []
         for keys in (["pagedown"], ["pageup", "pagedown"], ["pageup", "pageup"], []):
-            tester.show.confirmations.ask(Confirmation("Go back to that start?", "Go back"), answers.append)
+            tester.presentation.confirmations.ask(Confirmation("Go back to that start?", "Go back"), answers.append)
             await tester.wait_for_text("Go back to that start?", "twice is yes")
             await tester.press(*keys)
             if not keys:
-                tester.show.confirmations.press("next")
-            await tester.until(lambda: console.app.screen is tester.screen and not tester.show.confirmations.current)
-        assert answers == [False, False, True, False] and tester.show.position.step.id == "first-read"
+                tester.presentation.confirmations.press("next")
+            await tester.until(
+                lambda: console.app.screen is tester.screen and not tester.presentation.confirmations.current
+            )
+        assert answers == [False, False, True, False] and tester.presentation.position.step.id == "first-read"
 
 
 def record_map_heights(screen, monkeypatch):
@@ -641,7 +649,7 @@ async def test_each_output_is_below_its_command(shop, tmp_path, monkeypatch):
         await tester.wait_for("ready", "kill")
         await tester.press("right")
         await tester.wait_for_text("✓ Another server leads")
-        await tester.until(lambda: tester.show.slide.content == "result" and "it is gone" in tester.text)
+        await tester.until(lambda: tester.presentation.slide.content == "result" and "it is gone" in tester.text)
         lines = [line.split("$ ")[-1].strip() for line in tester.text.splitlines()]
         start = lines.index("echo one")
         assert lines[start : start + 6] == ["echo one", "ONE", "echo two", "TWO", "start haproxy", "it is gone"]

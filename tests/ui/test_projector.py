@@ -95,9 +95,9 @@ async def test_countdown_is_in_the_bottom_line_without_a_map(crash):
 async def test_one_key_shows_the_figures_with_the_guesses(crash, size):
     async with presentation(crash, size) as tester:
         await tester.wait_for("text", "guess")
-        tester.show.session.bus.publish(EstimatesReceived("guess", (5.0, 60.0)))
+        tester.presentation.session.bus.publish(EstimatesReceived("guess", (5.0, 60.0)))
         await tester.skip_to("predict")
-        tester.show.session.bus.publish(VotesCounted("predict", (7, 2)))
+        tester.presentation.session.bus.publish(VotesCounted("predict", (7, 2)))
         await kill_leader(tester)
         await tester.press("pagedown")
         await tester.wait_for_text(*draw_number("27.2", 2), *draw_number("794", 2), "longest gap     27.2 s")
@@ -124,15 +124,15 @@ async def test_going_back_shows_each_page_again(crash, tmp_path):
             for page in way[1:]:
                 await tester.press(key)
                 await tester.wait_for_text(*page)
-                await tester.until(lambda: tester.show.position.phase in ("ready", "result"))
-        assert tester.show.position.earlier is None and "pull" not in crash.ran
+                await tester.until(lambda: tester.presentation.position.phase in ("ready", "result"))
+        assert tester.presentation.position.earlier is None and "pull" not in crash.ran
 
 
 async def test_question_that_would_be_cut_off_moves_to_the_next_page(crash, tmp_path):
     paragraphs = "".join(f"Paragraph {number}.\n\n" for number in range(7))
     change_lesson(tmp_path, {"## Predict the outage\n\n": f"## Predict the outage\n\n{paragraphs}"})
     async with presentation(crash, (80, 24)) as tester:
-        tester.show.session.state.participants = 5
+        tester.presentation.session.state.participants = 5
         await tester.skip_to("predict")
         await tester.wait_for_text("Paragraph 6.", "0 of 5 answered")
         await tester.until(lambda: tester.screen.query_one(AudiencePage).is_measured)
@@ -147,10 +147,10 @@ async def test_detour_returns_to_the_same_part_of_a_long_page(crash, tmp_path):
     async with presentation(crash, (100, 28)) as tester:
         await kill_leader(tester)
         for text in (draw_number("27.2", 2), ("Paragraph 0.",), ("Paragraph 19.",)):
-            await tester.until(lambda: tester.show.position.phase == "result")
+            await tester.until(lambda: tester.presentation.position.phase == "result")
             await tester.press("pagedown")
             await tester.wait_for_text(*text)
-        tester.show.jump("repair")
+        tester.presentation.jump("repair")
         await tester.wait_for_text("EXERCISE  Repair it")
         await tester.press("escape")
         await tester.wait_for_text("Paragraph 19.")
@@ -203,7 +203,7 @@ async def test_step_without_a_text_that_is_only_opened_shows_its_work_and_waits(
     async with presentation(crash) as tester:
         await tester.skip_to("cable")
         await tester.wait_for_text("○ The leader is cut off")
-        assert tester.show.position.phase == "text" and not crash.ran
+        assert tester.presentation.position.phase == "text" and not crash.ran
 
 
 async def test_exercise_shows_its_task_and_then_its_solution(crash):

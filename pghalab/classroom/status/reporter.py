@@ -321,7 +321,7 @@ class StatusReporter:
         self._all_answers_read = True
         self._presented = {state.presented_question}
         for lesson in lessons:
-            outcomes = {outcome.step: outcome for outcome in state.predictions(lesson)}
+            outcomes = {outcome.step: outcome for outcome in state.estimate_outcomes(lesson)}
             for step in lesson.steps:
                 answer = self._read_choice(step)
                 if isinstance(step.kind, EstimateStep):

@@ -221,7 +221,7 @@ def add_results(
                 state.text(replace(outcome, estimate=None).describe()),
                 compare_estimates(estimates.get(outcome.step, ()), outcome.measured, outcome.question.unit),
             )
-            for outcome in state.predictions(state.course.lesson_of(step.id))
+            for outcome in state.estimate_outcomes(state.course.lesson_of(step.id))
             if outcome.question.measured_by == step.id and outcome.measured is not None
         ),
         explanation=state.text(remove_console_text(step, step.after))[:MAX_TEXT_CHARACTERS],

@@ -259,7 +259,7 @@ class LessonScreen(PaneScreen):
         if (choice := session.progress_actions.get_answer(step.id)) is not None:
             self.step_view.recall_answer(choice)
         self.step_view.show_earlier_guess(state.find_earlier_guess(step))
-        self.step_view.show_estimates(state.predictions_at(step))
+        self.step_view.show_estimates(state.estimate_outcomes_at(step))
         self.step_view.show_answered_predictions(list_answered_predictions(state, step))
         self.step_view.show_conclusion(find_due_conclusion(state, step))
         self._show_run()

@@ -141,10 +141,10 @@ class PlaygroundScreen(Screen[None]):
             if playground.measuring_error:
                 return plain(f"The result cannot be measured. {playground.measuring_error}", WARN)
             return self._build_wait()
-        question = playground.notebook.question
+        question = playground.history.question
         parts = [plain(question.text, f"bold {ACCENT}")]
-        if question in playground.notebook.guesses:
-            parts.append(plain(describe_guess(question.figure, playground.notebook.guesses[question])))
+        if question in playground.history.guesses:
+            parts.append(plain(describe_guess(question.figure, playground.history.guesses[question])))
         else:
             parts.append(link_keys(self, "{play.guess}: guess"))
         return Content(" ").join([*parts, build_key_button(self, "{play.try}: try it")])
@@ -165,7 +165,7 @@ class PlaygroundScreen(Screen[None]):
         lines = []
         if experiment is not None and experiment.result is not None and not self._jobs.activity:
             width = self.query_one("#main").size.width - PADDING_COLUMNS
-            lines = draw_result(experiment, experiment.result, self._playground.notebook, width)
+            lines = draw_result(experiment, experiment.result, self._playground.history, width)
         view.display = bool(lines)
         view.set_text(Content("\n").join(map(line_content, lines)))
 
@@ -220,11 +220,11 @@ class PlaygroundScreen(Screen[None]):
     def action_try_question(self) -> None:
         """Make the moves of the suggested question."""
         if not self._refuse_without_question():
-            self._jobs.try_question(self._playground.notebook.question)
+            self._jobs.try_question(self._playground.history.question)
 
     def action_guess(self) -> None:
         """Ask the user to guess the result of the suggested question."""
-        history = self._playground.notebook
+        history = self._playground.history
         question = history.question
 
         def save(guess: int | None) -> None:
@@ -237,7 +237,7 @@ class PlaygroundScreen(Screen[None]):
     def action_turn(self, by: int) -> None:
         """Suggest the next or the previous question."""
         if not self._refuse_without_question():
-            self._playground.notebook.turn(by)
+            self._playground.history.turn(by)
             self.show()
 
     def action_scroll_story(self, by: int) -> None:

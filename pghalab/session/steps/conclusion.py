@@ -19,7 +19,7 @@ def read_conclusion(state: SessionState, lesson: Lesson) -> Conclusion | None:
     if state.recorded:
         conclusion = build_conclusion(state.course, lesson, (), ())
     else:
-        conclusion = build_conclusion(state.course, lesson, state.own_predictions(lesson), state.failures)
+        conclusion = build_conclusion(state.course, lesson, state.own_estimate_outcomes(lesson), state.failures)
     return None if conclusion is None else conclusion.map_text(state.text)
 
 

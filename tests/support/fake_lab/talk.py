@@ -105,10 +105,10 @@ async def talk(harness, *lessons, **options):
         await published.until(lambda: harness.opened)
         assert not session.state.course.problems
         tester = PresentationTester(harness, session, published, lessons=lessons, **options)
-        tester.show.open()
+        tester.presentation.open()
         try:
             yield tester
         finally:
-            tester.show.close()
+            tester.presentation.close()
     finally:
         await session.close()

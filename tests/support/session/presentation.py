@@ -24,7 +24,7 @@ class PresentationTester:
         lessons = options.pop("lessons", ())
         self.projector = FakeProjector(session)
         typing_speed = options.pop("typing_speed", TypingSpeed(1.0, 0.0))
-        self.show = Presentation(
+        self.presentation = Presentation(
             session,
             create_playlist(course, lessons) if lessons else Playlist(course, course.lessons[first:]),
             self.projector,
@@ -36,7 +36,7 @@ class PresentationTester:
 
     @property
     def notes(self):
-        return self.show.notes
+        return self.presentation.notes
 
     @property
     def statuses(self):
@@ -54,62 +54,62 @@ class PresentationTester:
             while not holds():
                 await asyncio.sleep(0.01)
                 self.now += 0.01 * times
-                self.show.tick()
+                self.presentation.tick()
 
     @property
     def is_busy(self):
-        return self.show.position.phase in ("preparing", "running") or self.show.player.is_busy
+        return self.presentation.position.phase in ("preparing", "running") or self.presentation.player.is_busy
 
     def is_at(self, phase):
-        return self.show.position.phase == phase
+        return self.presentation.position.phase == phase
 
     async def wait_for(self, phase, step=""):
         # The clock runs faster while a time limit is awaited.
         times = 20.0 if phase in STOPS else 1.0
         try:
-            await self.until(lambda: self.is_at(phase) and step in ("", self.show.position.step.id), times)
+            await self.until(lambda: self.is_at(phase) and step in ("", self.presentation.position.step.id), times)
         except TimeoutError:
             raise AssertionError(
-                (phase, step, self.show.position.phase, self.show.position.step.id, self.notes.warnings)
+                (phase, step, self.presentation.position.phase, self.presentation.position.step.id, self.notes.warnings)
             ) from None
         if phase == "result":
             self.advance(MIN_PAGE_SECONDS + 0.1)
 
     def advance(self, seconds):
         self.now += seconds
-        self.show.tick()
+        self.presentation.tick()
 
     async def answer(self, words, *, yes):
         await self.until(lambda: self.projector.confirmation)
         assert words in self.projector.confirmation.question and self.notes.confirmation == self.projector.confirmation
-        self.show.confirmations.answer(yes)
+        self.presentation.confirmations.answer(yes)
 
     async def go_to(self, step, phase="text"):
         """Press the key that continues until a step is in a phase."""
         async with asyncio.timeout(30):
-            while (self.show.position.step.id, self.show.position.phase) != (step, phase):
-                assert self.show.position.phase not in STOPS and not self.projector.confirmation, self.notes
+            while (self.presentation.position.step.id, self.presentation.position.phase) != (step, phase):
+                assert self.presentation.position.phase not in STOPS and not self.projector.confirmation, self.notes
                 self.advance(MIN_PAGE_SECONDS + 0.1)
-                self.show.press("next")
+                self.presentation.press("next")
                 await self.until(lambda: not self.is_busy)
         self.advance(MIN_PAGE_SECONDS + 0.1)
 
     async def run_command(self):
-        self.show.press("next")
-        await self.until(lambda: self.show.player.is_typing)
-        self.show.press("next")
+        self.presentation.press("next")
+        await self.until(lambda: self.presentation.player.is_typing)
+        self.presentation.press("next")
         await self.wait_for("ready")
-        self.show.press("next")
+        self.presentation.press("next")
         # A quick command has its result at once.
-        await self.until(lambda: self.show.position.phase in ("running", "result", *STOPS))
+        await self.until(lambda: self.presentation.position.phase in ("running", "result", *STOPS))
 
 
 @asynccontextmanager
 async def presentation(harness, *steps, start=None, **options):
     async with opened(harness, *steps) as (session, published):
         made = PresentationTester(harness, session, published, **options)
-        made.show.open(start)
+        made.presentation.open(start)
         try:
             yield made
         finally:
-            made.show.close()
+            made.presentation.close()

@@ -18,7 +18,7 @@ class PresentationTester:
         self.console = console
         self.pilot = pilot
         self.screen = screen
-        self.show = screen.presentation
+        self.presentation = screen.presentation
         self.press = pilot.press
 
     async def until(self, condition):
@@ -27,20 +27,30 @@ class PresentationTester:
     async def wait_for(self, phase, step=""):
         """Wait for a phase, of any step or of this one."""
         try:
-            await self.until(lambda: self.show.position.phase == phase and step in ("", self.show.position.step.id))
+            await self.until(
+                lambda: self.presentation.position.phase == phase and step in ("", self.presentation.position.step.id)
+            )
         except TimeoutError:
-            at = (self.show.position.phase, self.show.position.step.id, self.show.notes.warnings, self.text)
+            at = (
+                self.presentation.position.phase,
+                self.presentation.position.step.id,
+                self.presentation.notes.warnings,
+                self.text,
+            )
             raise AssertionError(f"not at {phase} of {step}: {at}") from None
 
     async def skip_to(self, step):
         """Skip to a step."""
         await self.wait_for("text")
-        while self.show.position.step.id != step:
+        while self.presentation.position.step.id != step:
             await self.press("S")
-        state = self.show.session.state
-        is_first = self.show.position.playlist.begins_lesson(self.show.position.step) and self.show.slide.lesson.intro
+        state = self.presentation.session.state
+        is_first = (
+            self.presentation.position.playlist.begins_lesson(self.presentation.position.step)
+            and self.presentation.slide.lesson.intro
+        )
         await self.wait_for_text(
-            state.text(self.show.slide.lesson.intro[:20] if is_first else self.show.position.step.title)
+            state.text(self.presentation.slide.lesson.intro[:20] if is_first else self.presentation.position.step.title)
         )
 
     async def type_command(self, step="second-start"):

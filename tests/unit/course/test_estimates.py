@@ -9,7 +9,7 @@ from pghalab.course.estimates import (
     EstimateOutcome,
     find_repeated_estimate,
     format_value,
-    list_predictions,
+    list_estimate_outcomes,
     parse_measurement,
     read_estimate,
 )
@@ -31,7 +31,7 @@ from tests.support.session.presentation import presentation
 
 def predict(runner):
     """Return the first prediction of the lesson."""
-    return list_predictions(runner.course.lessons[0], runner.progress, runner.get_output)[0]
+    return list_estimate_outcomes(runner.course.lessons[0], runner.progress, runner.get_output)[0]
 
 
 def gap(value):
@@ -66,9 +66,9 @@ def test_measurement_of_an_earlier_release_is_kept(tmp_path):
     progress = Progress(tmp_path / "progress.json")
     lesson = shipped_course().lesson_of("lost-estimate")
     released = {"lost-crash": "lost rows       844 (34 to 877)"}
-    (prediction,) = list_predictions(lesson, progress, released.get)
+    (prediction,) = list_estimate_outcomes(lesson, progress, released.get)
     assert prediction.measured == 844
-    (prediction,) = list_predictions(lesson, progress, {**released, "lost-count": "lost rows       7"}.get)
+    (prediction,) = list_estimate_outcomes(lesson, progress, {**released, "lost-count": "lost rows       7"}.get)
     assert prediction.measured == 7
 
 
@@ -211,16 +211,16 @@ async def test_presentation_asks_for_estimates_and_keeps_them(harness_with_shell
     async with presentation(harness_with_shells, GUESS, READ, MEASURES) as tester:
         await tester.wait_for("text", "guess")
         assert tester.notes.question is None and tester.notes.does == "next step"
-        assert talk_time(tester.show.position.step) > THINKING_SECONDS
+        assert talk_time(tester.presentation.position.step) > THINKING_SECONDS
         (asked,) = [event for event in tester.published.events if isinstance(event, QuestionShown)]
         assert (asked.step, asked.text, asked.options) == ("guess", "How long is the outage?", ())
         tester.session.bus.publish(EstimatesReceived("guess", (5.0, 30.0)))
         assert QuestionHidden("guess") not in tester.published.events
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("text", "read")
         assert tester.session.state.steps["guess"] == "done" and QuestionHidden("guess") in tester.published.events
-        assert tester.show.status.estimates_by_step == {"guess": (5.0, 30.0)}, "a later step shows them"
-        tester.show.press("back")
-        tester.show.press("again")
+        assert tester.presentation.status.estimates_by_step == {"guess": (5.0, 30.0)}, "a later step shows them"
+        tester.presentation.press("back")
+        tester.presentation.press("again")
         await tester.wait_for("text", "guess")
-        assert not tester.show.status.estimates_by_step
+        assert not tester.presentation.status.estimates_by_step

@@ -243,14 +243,14 @@ async def test_client_controls_a_real_presentation(tmp_path, lab, sources):
     ):
         notes_server = NotesServer(tester.session.bus)
         tester.session.ipc_server.add_handler(NAME, notes_server.serve_client)
-        notes_server.set_presentation(tester.show)
+        notes_server.set_presentation(tester.presentation)
         await tester.wait_for("text")
         await until(lambda: updates and updates[-1].console == "presenting")
         first = updates[-1].notes
         assert first.step == "read" and 0 < first.for_step < first.planned
         reader.press("next")
         await until(lambda: updates[-1].notes is not None and updates[-1].notes.step == "more")
-        assert tester.show.position.step.id == "more"
+        assert tester.presentation.position.step.id == "more"
         reader.press("black")
         await until(lambda: updates[-1].notes is not None and updates[-1].notes.black)
         notes_server.set_presentation(None)

@@ -22,10 +22,12 @@ async def test_lab_is_prepared_and_saved_behind_the_title_page(talk_harness):
         ]
         tester.advance(600.0)
         assert (tester.notes.phase, tester.notes.elapsed, tester.notes.next_step) == ("title", 0.0, "hello")
-        tester.show.press("next")
-        assert tester.show.position.step.id == "hello" and tester.is_at("text") and tester.notes.elapsed == 0.0
-        tester.show.press("next")
-        assert tester.show.position.step.id == "predict" and tester.is_at("text"), "the audience waits for nothing"
+        tester.presentation.press("next")
+        assert tester.presentation.position.step.id == "hello" and tester.is_at("text") and tester.notes.elapsed == 0.0
+        tester.presentation.press("next")
+        assert tester.presentation.position.step.id == "predict" and tester.is_at("text"), (
+            "the audience waits for nothing"
+        )
         assert tester.notes.readiness == "" and talk_harness.lab.acted == ["snapshot before crash"]
 
 
@@ -61,9 +63,9 @@ async def test_lesson_without_a_command_does_not_wait_for_the_lab(talk_harness):
 
     node.script = slowly
     async with talk(talk_harness, "intro", "crash", titled=True) as tester:
-        tester.show.press("next")
-        assert tester.show.position.step.id == "hello" and tester.is_at("text")
-        tester.show.press("next")
+        tester.presentation.press("next")
+        assert tester.presentation.position.step.id == "hello" and tester.is_at("text")
+        tester.presentation.press("next")
         assert tester.is_at("preparing")
         released.set()
         await tester.wait_for("text", "predict")
@@ -78,7 +80,7 @@ async def test_failed_preparation_is_reported_and_repeated(talk_harness):
         await tester.until(lambda: tester.notes.readiness.startswith("✗"))
         assert tester.is_at("title") and "Prepare the lab: failed" in tester.notes.warnings[0]
         node.script = script
-        tester.show.press("repair")
+        tester.presentation.press("repair")
         await tester.until(lambda: tester.notes.readiness == READY)
         assert tester.is_at("title") and tester.notes.warnings == ()
 
@@ -89,7 +91,7 @@ async def test_only_a_new_talk_waits_on_the_title_page(talk_harness):
     async with talk(talk_harness, "crash", titled=True) as tester:
         await tester.wait_for("text", "explain")
         assert tester.projector.confirmation is None
-        tester.show.press("restart")
+        tester.presentation.press("restart")
         assert tester.is_at("title")
 
 

@@ -91,23 +91,23 @@ async def test_step_goes_through_its_phases(harness_with_shells):
         assert tester.notes.does == "type the command" and tester.notes.command is not None
         assert (tester.notes.command.who, tester.notes.command.text) == ("postgres@pgha1", "start etcd")
         assert tester.session.state.shown == "start", "a typed command belongs to the shown step"
-        tester.show.press("next")
-        await tester.until(lambda: tester.show.player.is_typing)
+        tester.presentation.press("next")
+        await tester.until(lambda: tester.presentation.player.is_typing)
         assert tester.is_at("typing") and tester.shell.typed == b""
         tester.advance(0.3)
         assert 0 < len(tester.shell.typed) < len("start etcd") and b"start etcd".startswith(tester.shell.typed)
         await tester.wait_for("ready")
         assert tester.shell.typed == b"start etcd" and tester.notes.does == "run the command"
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("result")
         assert tester.shell.entered == ["start etcd"] and tester.session.state.steps["start"] == "done"
         assert [(held.check, held.ok) for held in tester.notes.checks] == [("etcd is running", True)]
         assert [command.text for command in tester.notes.commands] == ["start etcd"]
         assert harness_with_shells.runner.ran == [], "the console ran no command"
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("text", "read")
         assert tester.notes.does == "end the presentation" and tester.notes.next_step == ""
-        tester.show.press("next")
+        tester.presentation.press("next")
         assert tester.is_at("ended") and tester.notes.remaining == 0.0
         assert tester.session.state.steps["read"] == "done"
 
@@ -146,7 +146,7 @@ async def test_no_command_follows_in_a_shell_that_the_presenter_took(harness_wit
         await tester.wait_for("text")
         await tester.run_command()
         await tester.until(lambda: tester.shell.entered)
-        tester.show.player.yield_shell()
+        tester.presentation.player.yield_shell()
         tester.shell.finish()
         await tester.wait_for("result")
         assert tester.shell.entered == ["echo first"]
@@ -155,12 +155,12 @@ async def test_no_command_follows_in_a_shell_that_the_presenter_took(harness_wit
 async def test_command_of_several_lines_is_typed_whole(harness_with_shells):
     async with presentation(harness_with_shells, PRINTS) as tester:
         await tester.wait_for("text")
-        tester.show.press("next")
-        await tester.until(lambda: tester.show.player.is_typing)
-        tester.show.press("next")
+        tester.presentation.press("next")
+        await tester.until(lambda: tester.presentation.player.is_typing)
+        tester.presentation.press("next")
         assert tester.is_at("ready") and tester.shell.entered == []
         await tester.until(lambda: tester.shell.line.count(b"\n") == 2)
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("result")
         assert tester.shell.who[1:] == ("root", "pgha2") and len(tester.shell.entered) == 1
 
@@ -192,7 +192,7 @@ async def test_step_that_only_prints_runs_again(harness_with_shells, monkeypatch
         await tester.run_command()
         await tester.wait_for("result")
         monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: "nothing\n"))
-        tester.show.press("restart")
+        tester.presentation.press("restart")
         await tester.wait_for("text")
         await tester.until(lambda: tester.session.state.steps["prints"] == "done")
         await tester.run_command()
@@ -205,13 +205,13 @@ async def test_finished_step_runs_again_only_on_request(harness_with_shells):
     async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("text")
         await tester.until(lambda: tester.notes.does == "show that the step is already done")
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("result")
         assert tester.projector.front is None
-        tester.show.press("again")
-        await tester.until(lambda: tester.show.player.is_typing)
-        tester.show.press("next")
-        tester.show.press("next")
+        tester.presentation.press("again")
+        await tester.until(lambda: tester.presentation.player.is_typing)
+        tester.presentation.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("result")
         assert tester.shell.entered == ["start etcd"]
         entries = [entry for entry in harness_with_shells.runner.journal.entries() if entry.get("step") == "start"]
@@ -232,9 +232,9 @@ async def test_step_without_a_needed_command_only_waits_for_its_checks(harness_w
     harness_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
     async with presentation(harness_with_shells, f"{START}\nonly_if:\n  - {ETCD_IS_STOPPED}") as tester:
         await tester.wait_for("text")
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("result")
-        tester.show.press("again")
+        tester.presentation.press("again")
         await tester.until(lambda: tester.notes.commands and tester.is_at("result"))
         assert tester.projector.front is None
         assert [command.text for command in tester.notes.commands] == [""]
@@ -243,10 +243,10 @@ async def test_step_without_a_needed_command_only_waits_for_its_checks(harness_w
 async def test_typed_command_is_not_entered_when_it_is_no_longer_needed(harness_with_shells):
     async with presentation(harness_with_shells, ONLY_IF_STOPPED) as tester:
         await tester.wait_for("text")
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("ready")
         harness_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("refused")
         assert tester.shell.entered == []
         assert "The cluster has changed since the command was typed." in " ".join(tester.notes.warnings)
@@ -258,9 +258,9 @@ async def test_step_is_done_only_according_to_a_new_check(harness_with_shells):
         await tester.wait_for("text")
         await tester.until(lambda: tester.session.state.is_done("start"))
         harness_with_shells.lab.nodes["pgha1"].processes.clear()
-        tester.show.press("next")
+        tester.presentation.press("next")
         assert tester.notes.does == "nothing until the step is ready"
-        await tester.until(lambda: tester.show.player.is_typing)
+        await tester.until(lambda: tester.presentation.player.is_typing)
         assert [result.ok for result in tester.session.state.statuses["start"].results] == [False]
 
 
@@ -271,27 +271,29 @@ async def test_earlier_step_runs_again(harness_with_shells):
             await tester.wait_for("text", step)
             await tester.run_command()
             await tester.wait_for("result")
-            tester.show.press("next")
+            tester.presentation.press("next")
         await tester.wait_for("text", "read")
         for _ in range(3):
-            tester.show.press("back")
+            tester.presentation.press("back")
         assert tester.notes.looking == "start"
-        tester.show.press("again")
-        await tester.until(lambda: tester.show.player.is_typing)
-        assert tester.show.position.step.id == "start" and tester.notes.looking == ""
-        tester.show.press("next")
-        tester.show.press("next")
+        tester.presentation.press("again")
+        await tester.until(lambda: tester.presentation.player.is_typing)
+        assert tester.presentation.position.step.id == "start" and tester.notes.looking == ""
+        tester.presentation.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("result")
         entered = [line for shell in harness_with_shells.lab.nodes["pgha1"].shells for line in shell.entered]
         assert entered == ["start etcd", "start etcd"]
-        tester.show.press("next")
-        assert tester.is_at("text") and tester.show.position.step.id == "read", "the presentation returns to its step"
+        tester.presentation.press("next")
+        assert tester.is_at("text") and tester.presentation.position.step.id == "read", (
+            "the presentation returns to its step"
+        )
 
 
 async def test_opening_a_postgres_shell_is_not_recorded(harness_with_shells):
     async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("text")
-        await tester.projector.open_shell(tester.show.position.step, "pgha1", "root")
+        await tester.projector.open_shell(tester.presentation.position.step, "pgha1", "root")
         tester.projector.type_text(BECOMES)
         tester.projector.press_enter()
         tester.shell.end(None)
@@ -310,13 +312,13 @@ async def test_saved_progress_alone_does_not_skip_a_step(harness_with_shells, is
         await tester.wait_for("text")
         assert tester.session.state.steps["start"] == "done"
         assert tester.notes.does == "type the command" and tester.notes.warnings == ()
-        tester.show.press("next")
-        tester.show.press("next")
+        tester.presentation.press("next")
+        tester.presentation.press("next")
         if is_there:
             await tester.wait_for("result")
             assert tester.projector.front is None
         else:
-            await tester.until(lambda: tester.show.player.is_typing)
+            await tester.until(lambda: tester.presentation.player.is_typing)
 
 
 async def test_console_runs_steps_that_are_not_typed(harness_with_shells):
@@ -326,19 +328,19 @@ async def test_console_runs_steps_that_are_not_typed(harness_with_shells):
     async with presentation(harness_with_shells, EVERYWHERE, WAITS) as tester:
         await tester.wait_for("text")
         assert tester.notes.does == "prepare the step"
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("ready")
-        tester.show.press("next")
-        assert not tester.show.player.is_busy, "a double click runs nothing"
+        tester.presentation.press("next")
+        assert not tester.presentation.player.is_busy, "a double click runs nothing"
         tester.advance(1.0)
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("result")
         assert [ran.step for ran in harness_with_shells.runner.ran] == ["everywhere"] and tester.projector.front is None
         assert tester.notes.commands[-1].who == "postgres on every node"
         harness_with_shells.lab.nodes["pgha1"].processes.clear()
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("text", "waits")
-        tester.show.press("again")
+        tester.presentation.press("again")
         await tester.wait_for("running")
         await tester.wait_for("failed")
         assert "etcd is not running on pgha1" in tester.notes.warnings[0]
@@ -355,27 +357,27 @@ async def test_question_is_asked_and_revealed(harness_with_shells):
         asked = tester.notes.question
         assert (asked.votes, asked.revealed, asked.right) == ((1, 3), False, 1)
         assert QuestionHidden("quorum") not in tester.published.events
-        tester.show.press("next")
+        tester.presentation.press("next")
         assert tester.is_at("result") and QuestionHidden("quorum") in tester.published.events
         asked = tester.notes.question
         assert asked.revealed and asked.votes == (1, 3)
         assert tester.session.state.steps["quorum"] == "done"
         tester.advance(0.15)
-        tester.show.press("next")
+        tester.presentation.press("next")
         assert tester.is_at("result"), "a double click does not hide the answer"
         tester.advance(MIN_PAGE_SECONDS)
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("text", "read")
-        assert tester.notes.question is None and tester.show.status.votes_by_step == {"quorum": (1, 3)}
+        assert tester.notes.question is None and tester.presentation.status.votes_by_step == {"quorum": (1, 3)}
 
 
 async def test_repeated_question_has_no_votes(harness_with_shells):
     async with presentation(harness_with_shells, QUESTION, READ) as tester:
         await tester.wait_for("text")
         tester.session.bus.publish(VotesCounted("quorum", (1, 3)))
-        tester.show.press("next")
+        tester.presentation.press("next")
         assert tester.is_at("result") and tester.notes.question.votes == (1, 3)
-        tester.show.press("again")
+        tester.presentation.press("again")
         asked = [event for event in tester.published.events if isinstance(event, (QuestionShown, QuestionHidden))]
         assert tester.is_at("text") and tester.notes.question.votes == ()
         assert [type(event) for event in asked] == [QuestionShown, QuestionHidden, QuestionShown]
@@ -385,7 +387,7 @@ async def test_repeated_question_has_no_votes(harness_with_shells):
 async def test_skipped_question_is_closed(harness_with_shells):
     async with presentation(harness_with_shells, QUESTION, READ) as tester:
         await tester.wait_for("text")
-        tester.show.press("skip")
+        tester.presentation.press("skip")
         await tester.wait_for("text", "read")
         assert (
             tester.published.events.count(QuestionHidden("quorum")) == 1
@@ -398,59 +400,61 @@ async def test_going_back_changes_nothing(harness_with_shells):
         await tester.wait_for("text")
         await tester.run_command()
         await tester.wait_for("result")
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("text", "read")
         seen = []
         for _ in range(4):
-            tester.show.press("back")
-            seen.append((tester.notes.looking, tester.show.position.earlier.phase))
+            tester.presentation.press("back")
+            seen.append((tester.notes.looking, tester.presentation.position.earlier.phase))
         assert seen == [("start", "result"), ("start", "ready"), ("start", "text"), ("start", "text")]
         assert tester.notes.does == "next page"
-        tester.show.press("next")
-        tester.show.press("next")
-        assert tester.show.position.earlier.phase == "result" and tester.show.position.step.id == "read"
-        tester.show.press("next")
+        tester.presentation.press("next")
+        tester.presentation.press("next")
+        assert tester.presentation.position.earlier.phase == "result" and tester.presentation.position.step.id == "read"
+        tester.presentation.press("next")
         assert tester.notes.looking == "" and tester.is_at("text")
         assert tester.shell.entered == ["start etcd"]
-        tester.show.press("back")
-        assert tester.show.show_step() and tester.notes.looking == "" and not tester.show.show_step()
+        tester.presentation.press("back")
+        assert tester.presentation.show_step() and tester.notes.looking == "" and not tester.presentation.show_step()
 
 
 async def test_pause_black_and_panes_pause_the_typing(harness_with_shells):
     async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("text")
-        tester.show.press("next")
-        await tester.until(lambda: tester.show.player.is_typing)
+        tester.presentation.press("next")
+        await tester.until(lambda: tester.presentation.player.is_typing)
         for key in ("pause", "black", "cluster"):
-            tester.show.press(key)
+            tester.presentation.press(key)
             tester.advance(9.0)
             assert tester.shell.typed == b"" and tester.is_at("typing")
-            tester.show.press(key)
-        tester.show.press("black")
+            tester.presentation.press(key)
+        tester.presentation.press("black")
         assert tester.notes.black and tester.notes.does == "show the step again"
-        tester.show.press("next")
+        tester.presentation.press("next")
         assert not tester.notes.black and tester.shell.typed == b"" and tester.is_at("typing")
-        tester.show.press("cluster")
-        tester.show.press("back")
-        assert not tester.show.switches.cluster and tester.notes.looking == ""
-        tester.show.press("pause")
-        tester.show.press("next")
+        tester.presentation.press("cluster")
+        tester.presentation.press("back")
+        assert not tester.presentation.switches.cluster and tester.notes.looking == ""
+        tester.presentation.press("pause")
+        tester.presentation.press("next")
         assert not tester.notes.paused and tester.is_at("ready")
 
 
 async def test_each_key_types_one_character(harness_with_shells):
     async with presentation(harness_with_shells, START) as tester:
-        tester.show.set_switches(by_keys=True)
+        tester.presentation.set_switches(by_keys=True)
         await tester.wait_for("text")
-        assert not tester.show.keystroke()
-        tester.show.press("next")
-        await tester.until(lambda: tester.show.player.is_typing)
+        assert not tester.presentation.keystroke()
+        tester.presentation.press("next")
+        await tester.until(lambda: tester.presentation.player.is_typing)
         tester.advance(30.0)
         assert tester.shell.typed == b""
         for _ in "start et":
-            assert tester.show.keystroke()
+            assert tester.presentation.keystroke()
         assert tester.shell.typed == b"start et" and tester.is_at("typing")
-        assert tester.show.keystroke() and tester.show.keystroke() and not tester.show.keystroke()
+        assert (
+            tester.presentation.keystroke() and tester.presentation.keystroke() and not tester.presentation.keystroke()
+        )
         assert tester.is_at("ready") and tester.shell.typed == b"start etcd" and tester.shell.entered == []
 
 
@@ -465,17 +469,17 @@ async def test_automatic_presentation_turns_pages(harness_with_shells):
         assert tester.projector.page == 2
         tester.advance(10.0)
         assert tester.projector.page == 2
-        tester.show.press("pause")
+        tester.presentation.press("pause")
         tester.advance(500.0)
-        tester.show.press("pause")
-        assert tester.projector.page == 2 and tester.show.position.step.id == "read"
+        tester.presentation.press("pause")
+        assert tester.projector.page == 2 and tester.presentation.position.step.id == "read"
         tester.advance(10.1)
         assert tester.projector.page == 3
         tester.advance(20.1)
         await tester.wait_for("text", "start")
         tester.advance(60.0)
         tester.advance(60.0)
-        await tester.until(lambda: tester.show.player.is_typing)
+        await tester.until(lambda: tester.presentation.player.is_typing)
         tester.advance(20.0)
         assert tester.is_at("ready")
         tester.advance(1.1)
@@ -498,7 +502,7 @@ async def test_failed_check_stops_the_presentation(harness_with_shells, monkeypa
         tester.advance(600.0)
         assert tester.is_at("failed"), "the presenter decides when to continue"
         # The key for the previous page repeats a stopped step, and its checks are evaluated again.
-        tester.show.press("back")
+        tester.presentation.press("back")
         assert tester.is_at("text") and not any("etcd" in warning for warning in tester.notes.warnings)
         monkeypatch.undo()
         tester.harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
@@ -512,8 +516,8 @@ async def test_one_key_continues_after_a_failed_step(harness_with_shells, monkey
         await tester.wait_for("text")
         await tester.run_command()
         await tester.wait_for("failed")
-        tester.show.press("next")
-        assert tester.is_at("text") and tester.show.position.step.id == "read"
+        tester.presentation.press("next")
+        assert tester.is_at("text") and tester.presentation.position.step.id == "read"
         assert {status.position.phase for status in tester.statuses if status.position.step.id == "read"} == {"text"}
 
 
@@ -533,18 +537,18 @@ async def test_repaired_step_runs_before_the_audience(harness_with_shells, monke
 
     async with presentation(harness_with_shells, START, database) as tester:
         await tester.wait_for("text")
-        tester.show.press("skip")
+        tester.presentation.press("skip")
         await tester.wait_for("text", "database")
         await tester.run_command()
         await tester.wait_for("failed")
-        tester.show.press("repair")
+        tester.presentation.press("repair")
         assert tester.is_at("preparing")
         await tester.wait_for("failed")
         assert "Repair the lab: failed" in tester.notes.warnings[0], "nothing starts etcd yet"
         assert tester.notes.does == "end the presentation, although this one failed"
         harness_with_shells.lab.nodes["pgha1"].script = starts
         monkeypatch.setattr(BashTerminal, "obeys", staticmethod(obeys))
-        tester.show.press("repair")
+        tester.presentation.press("repair")
         await tester.wait_for("result", "database")
         assert [ran.step for ran in harness_with_shells.runner.ran] == ["start", "start"], (
             "the console runs only what is missing"
@@ -576,7 +580,7 @@ async def test_node_that_dies_ends_the_wait_for_checks(harness_with_shells, monk
         harness_with_shells.feed(views.nodes())
         await tester.wait_for("text")
         if "kind: wait" in step:
-            tester.show.press("next")
+            tester.presentation.press("next")
             await tester.wait_for("running")
         else:
             await tester.run_command()
@@ -585,7 +589,7 @@ async def test_node_that_dies_ends_the_wait_for_checks(harness_with_shells, monk
         assert tester.is_at("failed") and tester.now == now
         assert tester.notes.warnings[0] == "pgha5 is down, so this step cannot finish."
         await tester.session.task_runner.wait()
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("text", "read")
 
 
@@ -595,7 +599,7 @@ async def test_wait_for_a_node_that_was_down_before_ends_too(harness_with_shells
         harness_with_shells.feed(views.nodes(containers=4))
         await tester.wait_for("text")
         began = tester.now
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("failed")
         assert tester.now - began < 60, "the time limit of the check"
 
@@ -604,7 +608,7 @@ async def test_stopped_node_stops_the_step_with_its_reason(harness_with_shells):
     harness_with_shells.lab.put("exited", "pgha1")
     async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("text")
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("refused")
         assert tester.notes.warnings[0] == f"pgha1: {harness_with_shells.lab.nodes['pgha1'].link_reason}"
 
@@ -614,7 +618,7 @@ async def test_slow_prompt_is_reported_and_awaited(harness_with_shells):
     node.opens = FakeTerminal
     async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("text")
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.until(lambda: node.shells)
         tester.advance(7)
         assert re.fullmatch(r"◐ Waiting for a prompt on pgha1 · \d+ s", tester.notes.wait.text)
@@ -651,7 +655,7 @@ async def test_endless_command_stops_the_presentation(harness_with_shells, monke
         await tester.wait_for("failed")
         assert tester.notes.warnings[0] == "The command had not ended after 25 s."
         assert harness_with_shells.lab.nodes["pgha1"].shells[-1].typed.endswith(b"\x03")
-        tester.show.press("skip")
+        tester.presentation.press("skip")
         await tester.wait_for("text", "read")
 
 
@@ -659,46 +663,46 @@ async def test_guard_stops_a_dangerous_command(harness_with_shells):
     harness_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
     async with presentation(harness_with_shells, GUARDED) as tester:
         await tester.wait_for("text")
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("refused")
         assert tester.notes.warnings[0].startswith(
             "It would take the data of a server that runs. Found: etcd is running"
         )
         assert tester.projector.front is None, "no command was typed"
         harness_with_shells.lab.nodes["pgha1"].processes.clear()
-        tester.show.press("back")
-        tester.show.press("next")
-        await tester.until(lambda: tester.show.player.is_typing)
-        tester.show.press("next")
+        tester.presentation.press("back")
+        tester.presentation.press("next")
+        await tester.until(lambda: tester.presentation.player.is_typing)
+        tester.presentation.press("next")
         # Minutes may pass before the command is run.
         harness_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("refused")
         assert tester.shell.entered == []
-        tester.show.press("skip")
+        tester.presentation.press("skip")
         await tester.until(lambda: tester.shell.line == b"")
 
 
 async def test_presenter_uses_the_shell(harness_with_shells):
     async with presentation(harness_with_shells, START) as tester:
         await tester.wait_for("text")
-        tester.show.press("next")
-        await tester.until(lambda: tester.show.player.is_typing)
+        tester.presentation.press("next")
+        await tester.until(lambda: tester.presentation.player.is_typing)
         tester.advance(0.3)
-        tester.show.set_switches(own_shell=True)
+        tester.presentation.set_switches(own_shell=True)
         assert tester.notes.own_shell
         tester.advance(9.0)
         assert tester.is_at("typing")
-        tester.show.return_from_shell(touched=False)
-        tester.show.set_switches(own_shell=True)
+        tester.presentation.return_from_shell(touched=False)
+        tester.presentation.set_switches(own_shell=True)
         tester.projector.front.write(b" something else")
-        tester.show.return_from_shell(touched=True)
-        await tester.until(lambda: tester.show.player.is_typing)
+        tester.presentation.return_from_shell(touched=True)
+        await tester.until(lambda: tester.presentation.player.is_typing)
         assert tester.shell.line == b"", "the typed text is removed"
-        tester.show.set_switches(own_shell=True)
+        tester.presentation.set_switches(own_shell=True)
         tester.projector.front.write(b"\x03start etcd\r")
         await tester.until(lambda: tester.session.state.steps["start"] == "done")
-        tester.show.return_from_shell(touched=True)
+        tester.presentation.return_from_shell(touched=True)
         await tester.wait_for("result")
         assert tester.shell.entered == ["start etcd"]
 
@@ -711,7 +715,7 @@ async def test_notes_have_no_checks_of_a_step_that_has_not_run(harness_with_shel
         await tester.wait_for("text")
         await tester.until(lambda: tester.session.state.statuses["start"].results)
         assert tester.notes.checks == ()
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("refused")
         assert tester.notes.checks == ()
 
@@ -728,18 +732,18 @@ async def test_presentation_continues_where_the_last_one_ended(harness_with_shel
         await tester.wait_for("text", "prints")
         assert tester.notes.warnings == (CONTINUED,) and tester.notes.elapsed >= 100
         assert harness_with_shells.runner.ran == [] and tester.projector.front is None, "nothing runs again"
-        tester.show.press("back")
-        assert (tester.notes.looking, tester.show.position.earlier.phase) == ("start", "result")
-        tester.show.show_step()
-        tester.show.press("skip")
+        tester.presentation.press("back")
+        assert (tester.notes.looking, tester.presentation.position.earlier.phase) == ("start", "result")
+        tester.presentation.show_step()
+        tester.presentation.press("skip")
         await tester.wait_for("text", "read")
-        assert not tester.show.position.is_continued and tester.notes.warnings == ()
+        assert not tester.presentation.position.is_continued and tester.notes.warnings == ()
     async with presentation(harness_with_shells, *steps) as tester:
         await tester.wait_for("text", "read")
-        tester.show.press("restart")
+        tester.presentation.press("restart")
         await tester.answer("past the start of lesson 1", yes=False)
         await tester.wait_for("text", "start")
-        assert tester.notes.elapsed < 100 and not tester.show.position.is_continued
+        assert tester.notes.elapsed < 100 and not tester.presentation.position.is_continued
 
 
 async def test_completed_or_chosen_presentation_starts_at_its_beginning(harness_with_shells):
@@ -747,32 +751,34 @@ async def test_completed_or_chosen_presentation_starts_at_its_beginning(harness_
         await tester.wait_for("text", "read")
     async with presentation(harness_with_shells, READ, START) as tester:
         await tester.wait_for("text", "read")
-        assert not tester.show.position.is_continued, "the first page is no place to continue"
-        tester.show.press("next")
+        assert not tester.presentation.position.is_continued, "the first page is no place to continue"
+        tester.presentation.press("next")
         await tester.wait_for("text", "start")
-    async with presentation(harness_with_shells, READ, START, start=tester.show.position.playlist.steps[0]) as tester:
+    async with presentation(
+        harness_with_shells, READ, START, start=tester.presentation.position.playlist.steps[0]
+    ) as tester:
         await tester.wait_for("text", "read")
-        tester.show.press("skip")
-        tester.show.press("skip")
+        tester.presentation.press("skip")
+        tester.presentation.press("skip")
         assert tester.is_at("ended")
     async with presentation(harness_with_shells, READ, START) as tester:
         await tester.wait_for("text", "read")
-        assert not tester.show.position.is_continued
+        assert not tester.presentation.position.is_continued
 
 
 async def test_automatic_detour_runs_the_prerequisites_of_its_first_command(harness_with_shells):
     async with presentation(harness_with_shells, START, READ, PRINTS, auto=True) as tester:
         await tester.wait_for("text")
         harness_with_shells.lab.nodes["pgha1"].script = start_etcd_silently
-        tester.show.jump("prints")
+        tester.presentation.jump("prints")
         assert tester.is_at("text") and harness_with_shells.runner.ran == []
         tester.advance(600)
-        tester.show.jump("read")
-        assert tester.is_at("preparing") and tester.show.position.step.id == "prints", "only one jump at a time"
+        tester.presentation.jump("read")
+        assert tester.is_at("preparing") and tester.presentation.position.step.id == "prints", "only one jump at a time"
         await tester.wait_for("ready", "prints")
         assert tester.session.state.is_done("start")
         with pytest.raises(KeyError):
-            tester.show.jump("nowhere")
+            tester.presentation.jump("nowhere")
 
 
 async def test_end_of_the_presentation_stops_a_jump(harness_with_shells):
@@ -786,10 +792,10 @@ async def test_end_of_the_presentation_stops_a_jump(harness_with_shells):
     async with presentation(harness_with_shells, START, PRINTS) as tester:
         await tester.wait_for("text")
         harness_with_shells.lab.nodes["pgha1"].script = hang
-        tester.show.jump("prints")
-        tester.show.press("next")
+        tester.presentation.jump("prints")
+        tester.presentation.press("next")
         await until(started.is_set)
-        tester.show.close()
+        tester.presentation.close()
         await until(lambda: not tester.session.task_runner.busy)
         assert not tester.session.state.is_done("start")
 
@@ -815,9 +821,9 @@ async def test_jump_to_an_earlier_lesson_keeps_the_history(harness_with_shells):
     write_course(harness_with_shells.folder.parent / "lessons", "id: earlier\nkind: read", lesson="earlier")
     async with presentation(harness_with_shells, READ, first=1) as tester:
         await tester.wait_for("text", "read")
-        tester.show.jump("earlier")
+        tester.presentation.jump("earlier")
         await tester.wait_for("text", "earlier")
-        tester.show.press("back")
+        tester.presentation.press("back")
         assert tester.notes.looking == "read"
 
 
@@ -825,14 +831,14 @@ async def test_failed_prerequisite_stops_the_presentation(harness_with_shells):
     harness_with_shells.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
     async with presentation(harness_with_shells, START, PRINTS) as tester:
         await tester.wait_for("text")
-        tester.show.jump("prints")
-        tester.show.press("next")
+        tester.presentation.jump("prints")
+        tester.presentation.press("next")
         await tester.wait_for("unprepared")
-        assert "Prepare the lab: failed" in tester.notes.warnings[0] and tester.show.position.earlier is None
-        tester.show.press("back")
+        assert "Prepare the lab: failed" in tester.notes.warnings[0] and tester.presentation.position.earlier is None
+        tester.presentation.press("back")
         assert tester.is_at("preparing"), "the jump is repeated"
         await tester.wait_for("unprepared")
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("text", "prints")
 
 
@@ -850,7 +856,7 @@ async def test_loop_restores_the_lab(harness_with_shells):
         )
         assert tester.notes.elapsed <= tester.now - before
     async with presentation(harness_with_shells, START, loop=True, typing_speed=TypingSpeed(instant=True)) as tester:
-        await tester.until(lambda: tester.show.position.phase != "preparing")
+        await tester.until(lambda: tester.presentation.position.phase != "preparing")
         assert f"remove snapshot {SNAPSHOT}" in harness_with_shells.lab.acted, (
             "the snapshot of an earlier presentation is removed"
         )
@@ -900,7 +906,7 @@ async def test_status_has_elapsed_and_planned_time(harness_with_shells):
         assert tester.notes.planned == pytest.approx(300.0) == tester.notes.remaining, "the lesson's five minutes"
         tester.advance(61.5)
         assert tester.notes.elapsed == pytest.approx(61, abs=1)
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("text", "start")
         assert 0 < tester.notes.remaining < 300
 

@@ -57,13 +57,13 @@ async def test_pause_is_ended_and_the_step_gets_its_result(talk_harness, monkeyp
         talk_harness.feed((name, replace(reading, value=replace(reading.value, paused=True))))
         assert PAUSED in tester.notes.warnings
         monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("failed")
         await tester.until(lambda: any(RESUME in finding.fix for finding in tester.notes.findings))
         assert all(finding.is_repairable == (RESUME in finding.fix) for finding in tester.notes.findings)
         ran = list(talk_harness.runner.ran)
         node.processes["rsync"] = "postgres"
-        tester.show.press("repair")
+        tester.presentation.press("repair")
         await tester.wait_for("result", "recover")
         assert RESUME in node.ran and talk_harness.runner.ran == ran and tester.shell.entered.count("start rsync") == 1
         assert tester.notes.findings == ()
@@ -75,22 +75,22 @@ async def test_failure_is_repeated_only_after_a_yes(talk_harness, yes):
     async with talk(talk_harness, "crash") as tester:
         await tester.go_to("explain")
         del processes["pgbouncer"]
-        tester.show.press("repair")
+        tester.presentation.press("repair")
         await tester.answer("causes this lesson's failure again", yes=yes)
         await tester.wait_for("text" if yes else "refused", "explain")
         assert ("pgbouncer" in processes) == yes
         if not yes:
             assert NOT_REPEATED in tester.notes.warnings[0]
-            tester.show.press("back")
+            tester.presentation.press("back")
             assert tester.is_at("text") and "pgbouncer" not in processes
 
 
 async def test_repair_does_not_enter_a_command_that_was_only_typed(talk_harness):
     async with talk(talk_harness, "crash") as tester:
         await tester.go_to("kill", "ready")
-        tester.show.press("repair")
+        tester.presentation.press("repair")
         await tester.wait_for("text", "kill")
-        assert tester.shell.entered == [] and not tester.show.player.is_busy
+        assert tester.shell.entered == [] and not tester.presentation.player.is_busy
 
 
 @pytest.mark.parametrize(
@@ -130,7 +130,7 @@ async def test_failed_repair_offers_to_start_over(talk_harness, monkeypatch, yes
     monkeypatch.setattr(lab_preparation, "can_start_over", AsyncMock(return_value=True))
     async with talk(talk_harness, "crash") as tester:
         await tester.go_to("kill", "ready")
-        tester.show.press("repair")
+        tester.presentation.press("repair")
         await tester.answer("The repair has failed. No leader.", yes=yes)
         await tester.wait_for("text" if yes else "refused", "kill")
         assert any(act.startswith(("restore", "remove data")) for act in talk_harness.lab.acted) == yes

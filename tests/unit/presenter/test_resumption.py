@@ -50,13 +50,13 @@ class Stage:
         await session.open()
         await published.until(lambda: self.harness.opened)
         self.tester = PresentationTester(self.harness, session, published)
-        self.tester.show.open()
+        self.tester.presentation.open()
         await self.tester.until(lambda: not self.tester.is_at("preparing"))
         return self.tester
 
     async def enter_drill(self, lesson):
         tester = await self.present(lesson)
-        tester.show.jump("start")
+        tester.presentation.jump("start")
         await tester.wait_for("text", "start")
         await tester.run_command()
         assert tester.is_at("running")
@@ -64,7 +64,7 @@ class Stage:
 
     async def close(self):
         if self.tester is not None:
-            self.tester.show.close()
+            self.tester.presentation.close()
             await self.tester.session.close()
 
 
@@ -85,20 +85,20 @@ async def test_failure_of_an_interrupted_step_stays(stage, lab, lesson):
     await stage.close()
     lab.nodes["pgha2"].processes["etcd"] = "postgres"
     tester = await stage.present(lesson)
-    assert (tester.show.position.step.id, tester.show.position.phase, tester.notes.warnings) == (
+    assert (tester.presentation.position.step.id, tester.presentation.position.phase, tester.notes.warnings) == (
         "start",
         "result",
         (CONTINUED,),
     )
     tester = await stage.present(lesson)
-    assert (tester.show.position.step.title, tester.show.position.phase) == ("Look", "text")
+    assert (tester.presentation.position.step.title, tester.presentation.position.phase) == ("Look", "text")
     assert stage.starts == [] and stage.harness.runner.ran == [] and "etcd" in lab.nodes["pgha2"].processes
 
 
 async def test_step_without_its_effect_is_presented_again(stage):
     await stage.enter_drill(SPANNING)
     tester = await stage.present(SPANNING)
-    assert (tester.show.position.step.id, tester.show.position.phase, tester.notes.warnings) == (
+    assert (tester.presentation.position.step.id, tester.presentation.position.phase, tester.notes.warnings) == (
         "start",
         "text",
         (CONTINUED,),
@@ -113,7 +113,7 @@ async def test_restart_of_the_lesson_is_announced_first(stage, lab):
     tester = await stage.present(SPANNING)
     assert stage.starts == [(RESTART,)]
     assert tester.notes.warnings == ("The cluster was repaired, and set up for this step.", CONTINUED)
-    tester.show.press("next")
+    tester.presentation.press("next")
     assert tester.notes.warnings == ()
 
 

@@ -23,8 +23,8 @@ async def test_nothing_changes_without_a_yes(talk_harness):
     async with talk(talk_harness, "intro", "build", titled=True) as tester:
         await tester.until(lambda: tester.projector.confirmation)
         assert tester.is_at("title") and tester.notes.does == "answer no"
-        tester.show.confirmations.press("back")
-        tester.show.confirmations.press("next")
+        tester.presentation.confirmations.press("back")
+        tester.presentation.confirmations.press("next")
         await tester.until(lambda: tester.notes.readiness.startswith("✓"))
         assert talk_harness.lab.acted == [] and tester.session.state.is_done("install")
 
@@ -52,7 +52,7 @@ async def test_new_nodes_keep_all_snapshots(talk_harness, monkeypatch):
 async def test_unfinished_lesson_is_put_back(talk_harness):
     async with talk(talk_harness, "crash", titled=True) as tester:
         await tester.go_to("explain")
-        tester.show.press("restart")
+        tester.presentation.press("restart")
         await tester.answer("past the start of lesson 4", yes=True)
         await tester.until(lambda: tester.notes.readiness.startswith("✓"))
         assert "pgbouncer" not in talk_harness.lab.nodes["pgha1"].processes and not tester.session.state.is_done("kill")
@@ -69,10 +69,10 @@ async def test_unattended_talk_asks_nothing(talk_harness, options):
 async def test_jump_backwards_offers_to_go_back(talk_harness):
     async with talk(talk_harness, "build", "switch", titled=True) as tester:
         await tester.go_to("why")
-        tester.show.jump("build")
+        tester.presentation.jump("build")
         await tester.answer(PAST_BUILD, yes=True)
         await tester.wait_for("text", "plan")
-        assert tester.show.position.suspension is None and "restore before-build" in talk_harness.lab.acted
+        assert tester.presentation.position.suspension is None and "restore before-build" in talk_harness.lab.acted
 
 
 async def test_built_cluster_is_found_without_any_progress(lab, sources, tmp_path):

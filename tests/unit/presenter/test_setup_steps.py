@@ -45,12 +45,12 @@ async def presentation(harness, **options):
     await session.open()
     await published.until(lambda: harness.opened)
     tester = PresentationTester(harness, session, published, **options)
-    tester.show.open()
+    tester.presentation.open()
     try:
         await tester.wait_for("text")
         yield tester
     finally:
-        tester.show.close()
+        tester.presentation.close()
         await session.close()
 
 
@@ -61,32 +61,32 @@ def has_shop(harness):
 async def test_one_key_shows_the_next_page_and_runs_its_setup_steps(harness):
     async with presentation(harness) as tester:
         assert tester.notes.next_title == "Kill it"
-        tester.show.press("next")
+        tester.presentation.press("next")
         assert (
-            tester.show.position.page_step.id == "kill"
-            and tester.show.slide.describe_setup_step() == "◐ Open the shop…"
+            tester.presentation.position.page_step.id == "kill"
+            and tester.presentation.slide.describe_setup_step() == "◐ Open the shop…"
         )
         await tester.wait_for("ready", "kill")
         assert has_shop(harness) and tester.notes.command.who == "postgres@pgha2"
         tester.advance(600)
         assert tester.is_at("ready") and not tester.shell.entered, "the command waits for a key"
-        tester.show.press("back")
-        assert tester.show.position.earlier.step.title == "Begin"
+        tester.presentation.press("back")
+        assert tester.presentation.position.earlier.step.title == "Begin"
 
 
 async def test_setup_step_that_was_only_opened_waits_for_a_key(harness):
     async with presentation(harness) as tester:
-        tester.show.press("skip")
+        tester.presentation.press("skip")
         tester.advance(600)
         assert (
-            tester.show.position.page_step.id == "kill"
-            and tester.show.slide.describe_setup_step() == "○ First: Open the shop"
+            tester.presentation.position.page_step.id == "kill"
+            and tester.presentation.slide.describe_setup_step() == "○ First: Open the shop"
         )
-        assert not tester.show.player.is_busy
+        assert not tester.presentation.player.is_busy
     async with presentation(harness) as tester:
-        assert tester.show.position.is_continued and tester.show.position.step.id == "open"
-        assert not tester.show.player.is_busy and not has_shop(harness)
-        tester.show.press("next")
+        assert tester.presentation.position.is_continued and tester.presentation.position.step.id == "open"
+        assert not tester.presentation.player.is_busy and not has_shop(harness)
+        tester.presentation.press("next")
         await tester.wait_for("text", "kill")
         assert has_shop(harness)
 
@@ -94,15 +94,15 @@ async def test_setup_step_that_was_only_opened_waits_for_a_key(harness):
 async def test_failed_setup_step_keeps_the_page_and_can_run_again(harness):
     async with presentation(harness) as tester:
         harness.lab.nodes["pgha4"].script = lambda *_: [Output("stderr", "no room\n"), CommandResult("exited", 0, 0.1)]
-        tester.show.press("next")
+        tester.presentation.press("next")
         await tester.wait_for("failed", "open")
         assert (
-            tester.show.position.page_step.id == "kill"
-            and tester.show.slide.describe_setup_step() == "◇ Open the shop: not done"
+            tester.presentation.position.page_step.id == "kill"
+            and tester.presentation.slide.describe_setup_step() == "◇ Open the shop: not done"
         )
         assert "The shop is closed." in tester.notes.warnings[0]
         play_on(harness.lab)
-        tester.show.press("again")
+        tester.presentation.press("again")
         await tester.wait_for("text", "kill")
         assert has_shop(harness)
 
@@ -116,12 +116,12 @@ async def test_automatic_presentation_runs_all_setup_steps(harness):
 
 async def test_audience_page_has_a_line_and_no_entry_for_a_setup_step(harness):
     async with presentation(harness) as tester:
-        serve_page(tester.session).follow(tester.show.status)
+        serve_page(tester.session).follow(tester.presentation.status)
         async with connected(harness) as page:
-            tester.show.press("skip")
+            tester.presentation.press("skip")
             await page.until(lambda: page.page.get("stage_work") == "○ First: Open the shop" and page.entry("kill"))
             assert page.page["current"] == "kill"
-            tester.show.press("next")
+            tester.presentation.press("next")
             await tester.wait_for("text", "kill")
             await page.until(lambda: not page.page["stage_work"] and page.entry("kill", where="postgres@pgha2"))
             assert not {"open", "fill"} & page.entries.keys()

@@ -96,7 +96,7 @@ async def test_goal_replaces_the_checks_and_is_reached_by_this_run_only(harness_
     harness = harness_with_shells
     goal = "pgha1 has its etcd"
     async with presentation(harness, f"{START}\n    goal: {goal}") as tester:
-        serve_page(tester.session).follow(tester.show.status)
+        serve_page(tester.session).follow(tester.presentation.status)
         async with connected(harness) as page:
             await tester.wait_for("text")
             await page.until(lambda: page.entry("start", checks=[{"text": goal, "result": "pending"}]))
@@ -104,7 +104,7 @@ async def test_goal_replaces_the_checks_and_is_reached_by_this_run_only(harness_
             await tester.wait_for("result")
             await page.until(lambda: page.entry("start", checks=[{"text": goal, "result": "holds"}]))
             assert tester.notes.goals == (GoalStatus(goal, reached=True),)
-            tester.show.press("restart")
+            tester.presentation.press("restart")
             await tester.answer("past the start", yes=False)
             await tester.wait_for("text")
             await page.until(lambda: page.entry("start", checks=[{"text": goal, "result": "pending"}]))
@@ -113,22 +113,22 @@ async def test_goal_replaces_the_checks_and_is_reached_by_this_run_only(harness_
 async def test_page_follows_the_title_page_and_marks_a_command_that_did_not_run(harness_with_shells):
     harness_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
     async with presentation(harness_with_shells, START, titled=True) as tester:
-        serve_page(tester.session).follow(tester.show.status)
+        serve_page(tester.session).follow(tester.presentation.status)
         async with connected(harness_with_shells) as page:
             await page.until(lambda: page.entry("_title"))
             assert page.entries["_title"]["text"].startswith("- A lesson\n\nFollows ")
             assert page.page["current"] == "_title" and "start" not in page.entries
-            tester.show.press("next")
+            tester.presentation.press("next")
             await tester.wait_for("text")
-            tester.show.press("next")
+            tester.presentation.press("next")
             await page.until(lambda: page.entry("start", status=LEFT_OUT, output=""))
 
 
 async def test_entry_is_headed_by_the_lessons_title_and_marks_a_solution(harness_with_shells):
     exercise = START.replace("kind: command", "kind: repair") + "\nhints: [Start it.]"
     async with presentation(harness_with_shells, exercise) as tester:
-        serve_page(tester.session).follow(tester.show.status)
-        step = tester.show.position.step.id
+        serve_page(tester.session).follow(tester.presentation.status)
+        step = tester.presentation.position.step.id
         async with connected(harness_with_shells) as page:
             await page.until(lambda: page.entry(step, lesson="A lesson", command="", is_solution=False))
             await tester.run_command()
@@ -214,7 +214,7 @@ async def test_failure_in_a_presentation_is_not_shown(harness_with_shells, monke
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: "permission denied\n"))
     async with presentation(harness, START) as tester:
         feed = serve_page(tester.session)
-        feed.follow(tester.show.status)
+        feed.follow(tester.presentation.status)
         async with connected(harness) as page:
             await tester.wait_for("text")
             # etcd does not start, so the check fails.
@@ -236,11 +236,11 @@ async def test_explanation_follows_the_result_of_a_presented_step(harness_with_s
     harness.lab.nodes["pgha1"].processes["etcd"] = "postgres"
     async with presentation(harness, START) as tester:
         feed = serve_page(tester.session)
-        feed.follow(tester.show.status)
+        feed.follow(tester.presentation.status)
         async with connected(harness) as page:
             await tester.wait_for("text")
             await page.until(lambda: page.entry("start", explanation=""))
-            tester.show.press("next")
+            tester.presentation.press("next")
             await tester.wait_for("result")
             await page.until(lambda: page.entry("start", explanation="After."))
 
@@ -249,7 +249,7 @@ async def test_handout_is_offered_once_the_last_answer_of_its_lesson_is_shown(ha
     harness = harness_with_shells
     async with presentation(harness, READ, ASKS) as tester:
         feed = serve_page(tester.session)
-        feed.follow(tester.show.status)
+        feed.follow(tester.presentation.status)
         async with connected(harness) as page:
             await tester.wait_for("text")
             await tester.go_to("asks")
@@ -269,7 +269,7 @@ async def test_late_server_gets_the_lessons_in_the_order_of_the_talk(talk_harnes
 
     monkeypatch.setattr("tests.support.session.presentation.create_playlist", reverse)
     async with talk(talk_harness, "intro", "build") as tester:
-        serve_page(tester.session).follow(tester.show.status)
+        serve_page(tester.session).follow(tester.presentation.status)
         await tester.wait_for("text")
         await tester.go_to("hello")
         async with connected(talk_harness) as page:
