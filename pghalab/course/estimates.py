@@ -45,12 +45,12 @@ def list_estimate_outcomes(
     lesson: Lesson, progress: Progress, get_output: Callable[[str], str | None]
 ) -> list[EstimateOutcome]:
     """Return a lesson's estimates with the measured values. `get_output` returns the output of a step's last run."""
-    predictions = []
+    outcomes = []
     for step in lesson.steps:
         if isinstance(step.kind, EstimateStep):
             measured = find_measurement(lesson, step.kind, get_output)
-            predictions.append(EstimateOutcome(step.id, step.kind, progress.record(step.id).estimate, measured))
-    return predictions
+            outcomes.append(EstimateOutcome(step.id, step.kind, progress.record(step.id).estimate, measured))
+    return outcomes
 
 
 def find_repeated_estimate(course: Course, step: Step) -> Step | None:

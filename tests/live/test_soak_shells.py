@@ -75,7 +75,7 @@ class ConsoleTester:
     async def enter(self, shell, line, limit=60.0):
         """Type a command and wait until its end is reported."""
         view = self.area._views[shell.number]
-        await until(lambda: shell.state == "open" and shell._parser._marks.at_prompt and not view.backlog, limit)
+        await until(lambda: shell.state == "open" and shell._parser._mark_parser.at_prompt and not view.backlog, limit)
         before = len(self.typed)
         # As in any terminal, what a binary asks the terminal is answered at the prompt: a search that such an answer
         # has begun is left (Ctrl+G), which would take the Enter, and what it has typed is taken away (Ctrl+U).
@@ -113,7 +113,7 @@ class ConsoleTester:
         shell.write(b"vi\r")
         await shell.close()
         again = await self.area.open(shell.node, shell.user)
-        await until(lambda: again.state == "open" and again._parser._marks.at_prompt)
+        await until(lambda: again.state == "open" and again._parser._mark_parser.at_prompt)
 
     async def failover(self, chance):
         """Kill and restart the leader while the shells print."""
@@ -146,7 +146,7 @@ async def open_console(settings, engine):
         tester.app.screen.focus_manager.set_shell(is_shown=True)
         for name in settings.node_names:
             shell = await tester.area.open(name, "postgres")
-            await until(lambda shell=shell: shell._parser._marks.at_prompt, 60)  # type: ignore[misc]
+            await until(lambda shell=shell: shell._parser._mark_parser.at_prompt, 60)  # type: ignore[misc]
         yield tester
 
 

@@ -36,7 +36,7 @@ class Keyboard:
 
     @property
     def at_prompt(self):
-        return self.typing._marks.at_prompt
+        return self.typing._mark_parser.at_prompt
 
     def press(self, keys):
         data = keys.encode()
@@ -121,7 +121,7 @@ async def test_shell_settings_do_not_break_the_marks(keys, does):
 
 async def test_shell_that_exits_on_an_error(keys):
     keys.press("bash\r")
-    await keys.until(lambda: len(keys.typing._marks._shells) == 2 and keys.at_prompt)
+    await keys.until(lambda: len(keys.typing._mark_parser._shells) == 2 and keys.at_prompt)
     await keys.enter("set -e")
     assert (await keys.enter("true")).status == 0
     keys.press("false\r")

@@ -38,7 +38,7 @@ class ShellTester:
 
     def who(self, shell):
         """Return the user and node of the current prompt, or an empty text."""
-        marks = shell._parser._marks
+        marks = shell._parser._mark_parser
         return marks.who if marks.at_prompt else ""
 
     async def enter(self, shell, line):
@@ -51,12 +51,12 @@ class ShellTester:
 
     async def go(self, shell, line, who):
         """Type a command that opens a nested shell, and wait for its prompt."""
-        depth = len(shell._parser._marks._shells)
+        depth = len(shell._parser._mark_parser._shells)
         shell.write(f"{line}\r".encode())
-        await until(lambda: len(shell._parser._marks._shells) > depth and self.who(shell) == who)
+        await until(lambda: len(shell._parser._mark_parser._shells) > depth and self.who(shell) == who)
 
     async def leave(self, shell):
         """Leave the innermost shell."""
-        depth = len(shell._parser._marks._shells)
+        depth = len(shell._parser._mark_parser._shells)
         shell.write(b"exit\r")
-        await until(lambda: len(shell._parser._marks._shells) < depth and bool(self.who(shell)))
+        await until(lambda: len(shell._parser._mark_parser._shells) < depth and bool(self.who(shell)))
