@@ -117,5 +117,5 @@ async def poll_in_background(search: Coroutine[None, None, None]) -> AsyncIterat
     finally:
         task.cancel()
         await asyncio.wait([task])
-        if not task.cancelled():
-            log.error("the search for causes failed", exc_info=task.exception())
+        if not task.cancelled() and (error := task.exception()) is not None:
+            log.error("the search for causes failed", exc_info=error)

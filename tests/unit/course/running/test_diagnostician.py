@@ -4,6 +4,7 @@ import asyncio
 import io
 from dataclasses import replace
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -168,3 +169,11 @@ async def test_change_that_the_lesson_asks_for_on_another_node_is_a_difference(m
     edit_patroni_yaml(lab, "pgha2", "INFO", "DEBUG")
     check = f"yaml: {{on: [pgha4], path: {PATRONI_YAML}, values: {{log.level: DEBUG}}}}"
     assert await make(f"{START}\n  - {check}", end="start").diagnose("start")
+
+
+@pytest.mark.parametrize(("error", "messages"), [(None, []), (ValueError(), ["the search for causes failed"])])
+async def test_background_search_is_logged_only_if_it_fails(caplog, error, messages):
+    search = AsyncMock(side_effect=error)
+    async with stall_diagnosis.poll_in_background(search()):
+        await until(lambda: search.await_count)
+    assert caplog.messages == messages
