@@ -25,7 +25,7 @@ MAX_TEXT_CHARACTERS: Final = 10_000
 
 @dataclass(frozen=True, slots=True)
 class ShopOutage:
-    """A period of a night (on-call exercise) in which the sample workload could not write."""
+    """A period of a night in which the shop could not write."""
 
     begin: float
     """Seconds since the alert that starts the exercise; negative before it."""

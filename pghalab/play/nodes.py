@@ -19,7 +19,7 @@ def list_servers(lab: Lab) -> list[Node]:
 
 
 def get_client(lab: Lab) -> Node:
-    """Return the node that runs the shop (the sample workload). The user can break only its etcd member."""
+    """Return the node that runs the shop. The user can break only its etcd member."""
     return list(lab.nodes.values())[DATA_NODES]
 
 

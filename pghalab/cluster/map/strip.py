@@ -26,7 +26,7 @@ MAX_NAME_CHARACTERS = 8
 def draw_strip(cluster: ClusterState, width: int, *, has_line_per_writer: bool = False) -> tuple[Line, ...]:
     """Return the strip: the status of the writes, a column for each machine, and etcd with the leader key.
 
-    Writers are the sample workload programs. Several of them share the first line, unless `has_line_per_writer` is set.
+    Several writers share the first line, unless `has_line_per_writer` is set.
     """
     if (missing := get_placeholder(cluster)) is not None:
         return ((missing,),)

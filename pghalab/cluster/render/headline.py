@@ -60,7 +60,7 @@ def build_headline(
 ) -> Line:
     """Return `lab pgha · ● the shop is writing to pgha1 · ● 5 of 5 nodes up · etcd 5 of 5 · ★ leader pgha1, …`.
 
-    The shop is the sample workload. The most important parts are bold. An empty `lab` leaves the lab's name out.
+    The most important parts are bold. An empty `lab` leaves the lab's name out.
     `lab_error` is why the lab cannot be used, `paused` whether the display is paused, and `empty_text` the placeholder
     until the nodes were first polled.
     """
