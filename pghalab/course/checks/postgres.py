@@ -129,9 +129,9 @@ async def login(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckR
     wrong = params.get("password") == "wrong"
     password = _make_wrong_password(ctx.probe.lab) if wrong else None
     was_accepted, refusal = await ctx.probe.login(via, to, user, database, password)
-    attempt = f"the login of {user} from {via.name}"
-    if wrong:
-        attempt += " with a wrong password"
+    # The server's error follows after a colon, and a word after "password:" would be redacted.
+    credentials = f"{user} with a wrong password" if wrong else user
+    attempt = f"the login of {credentials} from {via.name}"
     finding = f"{to.name} accepted {attempt}" if was_accepted else f"{to.name} refused {attempt}: {refusal}"
     if accepted:
         expected = "accepted"

@@ -94,7 +94,7 @@ async def test_wrong_password_is_accepted_only_by_trust(lab, sources):
     assert (seen.check, seen.ok) == ("pgha2 refuses postgres from pgha1 with a wrong password", True)
     sources.wrong_password = (True, "")
     assert failed(await run_check(lab, sources, "login", wrong)) == (
-        "pgha2 accepted the login of postgres from pgha1 with a wrong password"
+        "pgha2 accepted the login of postgres with a wrong password from pgha1"
     )
 
 
