@@ -29,7 +29,7 @@ TEAMS = (
     ("Team Lisbon", "etcd-start-pgha3", 14),
     ("Team Malmö", "etcd-status", 9),
     ("Team Oslo", "patroni-yaml-pgha1", 1),
-    ("Team Paris", "patroni-read-bootstrap", 2),
+    ("Team Paris", "patroni-write-bootstrap", 2),
     ("Team Rome", "leader-list", 0),
     ("Team Bern", "leader-log", 1),
 )
