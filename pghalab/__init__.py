@@ -6,6 +6,7 @@ app. The main packages, from the top down:
 
 - `commands/`: one module for each command of the command line.
 - `classroom/`, `drill/`, `presenter/`: classes in the browser, failover tests of the user's application, and talks.
+- `config_export/`: the configuration files for real machines.
 - `screens/`, `widgets/`, `terminal/`: the user interface and its terminal emulator. `actions/` defines the keys.
 - `oncall/`, `play/`, `replay/`: on-call exercises, the "What if?" failure sandbox, and the playback of a recording.
 - `session/`: the console's state and operations, independent of any screen.
@@ -17,4 +18,4 @@ Lower layers never import higher ones, and `session/` and the layers below it ne
 enforces both with import-linter. `docs/architecture.md` defines the terms and describes the data flow.
 """
 
-__version__ = "0.8.0"
+__version__ = "0.9.0"
