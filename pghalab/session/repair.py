@@ -4,18 +4,19 @@ from __future__ import annotations
 
 import time
 from dataclasses import dataclass
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.health import etcd
 from pghalab.cluster.models import ClusterState
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.progress.lesson_progress import find_building_lessons, list_needed_steps
-from pghalab.course.running.preparation import needs_lab
+from pghalab.course.progress.lesson_progress import find_building_lessons, list_needed_steps, needs_lab
 from pghalab.course.steps import ActionStep
-from pghalab.session.live_run import LiveRun
 from pghalab.session.state import SessionState
 from pghalab.text import start_sentence
+
+if TYPE_CHECKING:
+    from pghalab.session.live_run import LiveRun
 
 SETTLE_SECONDS = 5.0
 """For this long after a step that builds the cluster, the monitor can still report the earlier state."""

@@ -11,9 +11,9 @@ from pghalab.course.progress.lesson_progress import (
     credit_reopened_steps,
     has_ended,
     list_surviving_steps,
+    needs_lab,
     restore_progress,
 )
-from pghalab.course.running.preparation import needs_lab
 from pghalab.course.running.runner import Runner
 from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 from pghalab.lab.types import Lab, LabError, Report

@@ -41,4 +41,4 @@ def test_commands_import_only_the_libraries_that_they_need():
 def test_first_screen_imports_only_textual_and_not_the_session():
     modules = list_modules("import pghalab.commands.console, pghalab.app; pghalab.app.PghalabApp()")
     assert modules & HEAVY == {"textual", "rich"}
-    assert "pghalab.session.session" not in modules
+    assert modules & {"pghalab.session.session", "pghalab.course.running", "pghalab.course.checks"} == set()

@@ -20,6 +20,11 @@ FIRST_BUILT = "deploy"
 LAST_BUILT = "replication"
 
 
+def needs_lab(lesson: Lesson) -> bool:
+    """Return whether a lesson needs a lab. The first lessons do not, and work without an engine."""
+    return bool(lesson.begins_with or lesson.needs)
+
+
 def list_required_commands(lesson: Lesson) -> list[Step]:
     """Return the steps that a lesson requires and that act on the lab, except those that only wait."""
     return [

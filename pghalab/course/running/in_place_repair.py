@@ -18,9 +18,9 @@ from pghalab.course.diagnostics.base import DiagnosisContext
 from pghalab.course.diagnostics.fixes import PATRONICTL
 from pghalab.course.diagnostics.patroni import paused
 from pghalab.course.models import Course, Step
-from pghalab.course.progress.lesson_progress import list_needed_steps
+from pghalab.course.progress.lesson_progress import list_needed_steps, needs_lab
 from pghalab.course.running.intended_changes import list_intended_mistakes
-from pghalab.course.running.preparation import is_effect_gone, needs_lab
+from pghalab.course.running.preparation import is_effect_gone
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.service_start import Service, describe_services, find_stopped_services, start_nodes
 from pghalab.lab.types import LabError, ReportText

@@ -13,7 +13,7 @@ from typing import Final
 from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.events import CheckResult, explain
 from pghalab.course.models import ClusterPrecondition, Course, Lesson, Step
-from pghalab.course.progress.lesson_progress import can_continue, list_needed_steps
+from pghalab.course.progress.lesson_progress import can_continue, list_needed_steps, needs_lab
 from pghalab.course.running.cluster_identity import CHECKING_IDENTITY
 from pghalab.course.running.intended_changes import checks_file
 from pghalab.course.running.rejoin import rejoin_servers
@@ -77,11 +77,6 @@ def find_precondition(course: Course, lesson: Lesson) -> ClusterPrecondition | N
         return lesson.begins_with
     last = max((index for index, other in enumerate(course.lessons) if other.id in lesson.needs), default=-1)
     return next((later.begins_with for later in course.lessons[last + 1 :] if later.begins_with), None)
-
-
-def needs_lab(lesson: Lesson) -> bool:
-    """Return whether a lesson needs a lab. The first lessons do not, and work without an engine."""
-    return bool(lesson.begins_with or lesson.needs)
 
 
 def is_passive(step: Step) -> bool:

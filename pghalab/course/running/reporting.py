@@ -27,12 +27,12 @@ from pghalab.course.events import (
 from pghalab.course.models import Course, Step
 from pghalab.course.output_diff.compare import compare_step
 from pghalab.course.output_diff.models import OutputComparison, summarize
-from pghalab.course.progress.lesson_progress import list_needed_steps
+from pghalab.course.progress.lesson_progress import list_needed_steps, needs_lab
 from pghalab.course.run import Run
 from pghalab.course.running.activity import ActivityBar
 from pghalab.course.running.cluster_restart import restart_cluster
 from pghalab.course.running.failure_causes import find_causes, find_causes_while_preparing
-from pghalab.course.running.preparation import Preparation, needs_lab
+from pghalab.course.running.preparation import Preparation
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.stall import StallWatch, can_stall

@@ -17,10 +17,10 @@ from pghalab.cluster.models import ClusterEvent, ClusterState
 from pghalab.course.checks import CHECKS
 from pghalab.course.events import explain
 from pghalab.course.models import Lesson, Step
-from pghalab.course.progress.lesson_progress import has_begun
+from pghalab.course.progress.lesson_progress import has_begun, needs_lab
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.running.evaluator import is_node_slow
-from pghalab.course.running.preparation import find_precondition, needs_lab
+from pghalab.course.running.preparation import find_precondition
 from pghalab.course.steps import WaitStep
 from pghalab.lab.polling import Backoff, sleep_after_attempt
 from pghalab.session.backend import Backend
