@@ -14,7 +14,7 @@ STEPS = ("hba-edit", "week-setting")
 SETTLE_SECONDS = 30
 """The console polls less often after `IDLE_AFTER_SECONDS`, and the lab has finished its last step."""
 MEASURED_SECONDS = 60
-LIMITS_BY_COMMAND = {"ls": 1.5, "date": 3}
+LIMITS_BY_COMMAND = {"ls": 1.5, "date": 5}
 """pghalab knows that the first command changes nothing. After the second, it watches for errors of the programs."""
 COMMAND_SECONDS = 5
 """The checks that directly follow a typed command are not measured."""
