@@ -31,7 +31,11 @@ async def check_setup(settings: LabSettings) -> list[DoctorFinding]:
 
 
 NODE_MEMORY_MIB = 150
-"""MiB that a node takes in a presentation. docs/performance.md has the measurement of these values."""
+"""MiB that a node takes in a presentation.
+
+These three values are rounded from readings of the cgroups and `/proc`, once a second, during `pghalab demo 15 --auto
+--speed 3`: 141 MiB, 173 MiB, and on a 2 GHz Xeon 0.4 cores on average and 1.1 at most.
+"""
 PROGRAM_MEMORY_MIB = 200
 """MiB that the console, the notes and the audience's page take."""
 PROCESSOR_CORES = 1.0
