@@ -22,7 +22,7 @@ STALL_SECONDS: Final = 8.0
 ERROR_INTERVAL: Final = 3.0
 """Seconds between two polls of the programs' logs while a step is waiting."""
 QUIET_FACTOR: Final = 3
-"""The interval is this many times as long if nothing was found for `SILENT_SECONDS`, more than Patroni's HA loop."""
+"""The interval is this many times as long once the logs have had no error for `SILENT_SECONDS`."""
 LASTING_SECONDS: Final = 12.0
 """Seconds for which an error must persist to be shown. Errors of a normal start end with Patroni's next HA loop."""
 SILENT_SECONDS: Final = 15.0
