@@ -29,7 +29,7 @@ from pghalab.session.lesson_start import LessonStart, return_to_start
 
 TRY_LAB: Final = "pgtr"
 """The lab for tries. Its name is as long as that in the lessons, so that tables stay aligned."""
-TRY_OWNER: Final = LabOwner("try", "a try", legacy_lab=TRY_LAB)
+TRY_OWNER: Final = LabOwner("try", "a try")
 
 
 class _TryReporter(TextReporter):

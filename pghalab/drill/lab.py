@@ -6,7 +6,7 @@ from pghalab.session.lab_owner import LabOwner
 from pghalab.session.scratch_lab import ScratchLab
 
 DRILL = ScratchLab(
-    LabOwner("drill", "a drill", subnet="192.168.91", legacy_marker="drill"),
+    LabOwner("drill", "a drill", subnet="192.168.91"),
     subject="the drill",
     retry_advice="Your program was not tested. Start the drill again.",
 )

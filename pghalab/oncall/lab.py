@@ -14,7 +14,7 @@ from pghalab.session.lab_owner import REMOVE_ADVICE, LabOwner
 from pghalab.session.lesson_start import LessonStart, explain_failed_start, return_to_start
 from pghalab.session.overall_progress import PARTS_AFTER_BUILD, PARTS_AFTER_RESTORE, OverallProgress
 
-NIGHT_OWNER = LabOwner("night", "a night", REMOVE_ADVICE, subnet="192.168.90", legacy_marker="nights.json")
+NIGHT_OWNER = LabOwner("night", "a night", REMOVE_ADVICE, subnet="192.168.90")
 FIRST_START = "This is the first start of this night, so its lab has to be built. That takes some minutes."
 
 

@@ -13,8 +13,6 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from pghalab.lab.deploy.lifecycle import join_names
-from pghalab.lab.host.files import write_atomic
-from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import USER_PURPOSE
 from pghalab.lab.snapshots.store import unused_name
@@ -25,9 +23,7 @@ from pghalab.suggested_commands import complete_commands
 REMOVE_ADVICE = "Remove that lab: pghalab down -f"
 """The `refusal_advice` for a command that cannot use another lab."""
 _UNLABELLED = {""}
-"""The purposes of data that pghalab 0.6 or earlier has created."""
-_LEGACY_DATE_FILE = "prepared"
-"""The file in which pghalab 0.5 and 0.6 saved the date of the data that they had created."""
+"""The purposes of data from pghalab 0.6 or earlier, or from an exported file."""
 
 
 @dataclass(frozen=True)
@@ -41,28 +37,15 @@ class LabOwner:
     refusal_advice: str = "Choose another lab with --lab, or remove this one: pghalab down -f"
     subnet: str = ""
     """The subnet for a new lab of this command, because the first subnets are for the user's own labs."""
-    legacy_marker: str = ""
-    """The file with which earlier releases marked this command's lab.
-
-    If the file is empty, unlabelled data is the command's only if its creation date equals the saved one.
-    """
-    legacy_lab: str = ""
-    """The name of the lab that earlier releases reserved for this command without a marker file."""
     removes_snapshots: bool = False
     """Whether it deletes the lab's snapshots with the data."""
 
     async def may_wipe(self, lab: LocalLab) -> bool:
         """Return whether the lab has no data other than this owner's; raises LabError."""
-        purposes = await lab.data_purposes()
-        if purposes == _UNLABELLED:
-            return await self._owns_legacy_data(lab)
-        return purposes <= {self.purpose}
+        return await lab.data_purposes() <= {self.purpose}
 
     async def claim(self, lab: LocalLab) -> None:
-        """Label the lab's future volumes with this owner; raises LabError if the lab has another owner's data.
-
-        This owner's unlabelled data from an earlier release is deleted.
-        """
+        """Label the lab's future volumes with this owner; raises LabError if the lab has another owner's data."""
         purposes = await lab.data_purposes()
         if not await self.may_wipe(lab):
             raise LabError(self._describe_other_data(lab.name, purposes), fix=self.refusal_advice)
@@ -72,8 +55,6 @@ class LabOwner:
         if self.subnet and not purposes and settings.origin == "defaults":
             settings = replace(settings, subnet=self.subnet)
         await lab.configure(settings)
-        if purposes == _UNLABELLED:
-            await self._remove_legacy_data(lab)
 
     def _describe_other_data(self, lab: str, purposes: set[str]) -> str:
         if purposes == _UNLABELLED:
@@ -92,29 +73,6 @@ class LabOwner:
         else:
             return
         raise LabError(f"The lab {lab.name} has {what}.", fix=self.refusal_advice)
-
-    async def _owns_legacy_data(self, lab: LocalLab) -> bool:
-        """Return whether data without a label is this owner's. A marker file can outlive its lab, so it is no proof."""
-        folder = state_dir(lab.name)
-        marker = folder / self.legacy_marker
-        if self.legacy_marker and not marker.is_file():
-            return False
-        stamp = folder / _LEGACY_DATE_FILE
-        created = await lab.data_created()
-        if created and stamp.is_file() and stamp.read_bytes() == created.encode():
-            return True
-        may_lack_date = marker.stat().st_size > 0 if self.legacy_marker else lab.name == self.legacy_lab
-        # Snapshots are removed with their lab.
-        return may_lack_date and any(saved.name.startswith(f"{self.purpose}-") for saved in await lab.snapshots())
-
-    async def _remove_legacy_data(self, lab: LocalLab) -> None:
-        """Remove the volumes, because only new ones can get a label. The snapshots stay."""
-        marker = state_dir(lab.name) / self.legacy_marker
-        # The date changes with the first volume that is removed, and the user may interrupt after that.
-        if self.legacy_marker and not marker.stat().st_size:
-            write_atomic(marker, "running")
-        await lab.rm()
-        await lab.rmvolumes()
 
 
 async def save_users_data(lab: LocalLab, name: str, report: Report) -> None:

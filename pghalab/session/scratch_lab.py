@@ -68,7 +68,7 @@ class ScratchLab:
                 # The caller stops the nodes, so the user could not read a log there.
                 log = await _quote_patroni_log(lab.nodes[error.node])
                 raise LabError(f"{error.what}\n{log}", node=error.node) from error
-        report(ProgressLine("", 1, 1, "copying the lab's programs to the nodes"))
+        report(ProgressLine("", 1, 1, "copying the course's files to the nodes"))
         with closing(NodeFiles(self.start.course, lab)) as files:
             await files.copy(runner.names)
 
@@ -81,7 +81,7 @@ class ScratchLab:
 
 
 PLAY = ScratchLab(
-    LabOwner("play", "`pghalab play`", REMOVE_ADVICE, subnet="192.168.92", legacy_marker="play"),
+    LabOwner("play", "`pghalab play`", REMOVE_ADVICE, subnet="192.168.92"),
     subject="“What if?”",
     retry_advice="Start it again.",
     waits_for_replicas=False,

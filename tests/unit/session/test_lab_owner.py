@@ -4,7 +4,6 @@ import asyncio
 import json
 import shutil
 from dataclasses import replace
-from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
 import pytest
@@ -95,32 +94,6 @@ def test_command_leaves_the_users_data_in_its_lab(docker, line, name, tmp_path, 
     assert cli.main(line.split()) == 1
     assert f"The lab {name} has data that is not from" in capsys.readouterr().err
     assert docker.vols == before
-
-
-@pytest.mark.parametrize(
-    ("purpose", "name", "files", "snapshot", "is_own"),
-    [
-        ("drill", "pgdr", {"drill": "", "prepared": "Monday"}, "", True),
-        ("drill", "pgdr", {"drill": "", "prepared": "Sunday"}, "drill-after", False),
-        ("drill", "pgdr", {"drill": "running"}, "drill-after", True),
-        ("drill", "pgdr", {"drill": "running"}, "mine", False),
-        ("play", "pgif", {"drill": "", "prepared": "Monday"}, "drill-after", False),
-        ("night", "pgon", {"nights.json": "{}"}, "night-gitlab", True),
-        ("night", "pgon", {"nights.json": "{}", "prepared": "Sunday"}, "", False),
-        ("try", "pgtr", {}, "try-one", True),
-        ("try", "pgtr", {}, "", False),
-        ("try", "mine", {"prepared": "Monday"}, "try-one", True),
-        ("try", "mine", {}, "try-one", False),
-    ],
-)
-async def test_lab_of_an_earlier_release_needs_evidence(docker, monkeypatch, purpose, name, files, snapshot, is_own):
-    monkeypatch.setattr(LocalLab, "snapshots", AsyncMock(return_value=[SimpleNamespace(name=snapshot)]))
-    create_data(docker, replace(default_settings(name), purpose=""))
-    for file, text in files.items():
-        (state_dir(name) / file).write_text(text)
-    before = dict(docker.vols)
-    assert await is_accepted(purpose, name) is is_own
-    assert docker.vols == ({} if is_own else before)
 
 
 START = "night-gitlab-0123abcd"
