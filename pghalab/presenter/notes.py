@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 
-from pghalab.codec import STORED_NAME
 from pghalab.course.asides import split_text
 from pghalab.course.models import Step
 from pghalab.course.steps import QuestionStep
@@ -35,7 +34,7 @@ class CheckStatus:
     ok: bool
     known: bool
     """False if the check could not run."""
-    actual: str = field(metadata={STORED_NAME: "saw"})
+    actual: str
     node: str = ""
 
 

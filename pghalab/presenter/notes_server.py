@@ -1,6 +1,6 @@
 """Send the presenter's notes to other terminals, and accept keys from them.
 
-A client connects as `notes` and receives `{"standing": …}` with each new `PresenterNotes`, null while there is no
+A client connects as `notes` and receives `{"notes": …}` with each new `PresenterNotes`, null while there is no
 presentation. It may send a key, such as `{"do": "next"}`.
 """
 
@@ -17,7 +17,6 @@ from pghalab.codec import from_json, to_json
 from pghalab.lab.host.ipc import MAX_LINE_BYTES
 from pghalab.lab.host.json_lines import JsonLines, encode, keep_connected
 from pghalab.presenter.notes import PresenterNotes
-from pghalab.presenter.position import Phase
 from pghalab.presenter.status import PresentationChanged
 from pghalab.presenter.switches import KEYS, Key
 from pghalab.session.events import Bus, ClusterUpdated, SessionEvent, StatesChanged
@@ -35,19 +34,6 @@ _SIZE_LIMITS = ((8, 40, 8_000), (1, 8, 1_000), (0, 0, 100))
 
 They are tried in order until the message fits into one line of the socket's protocol.
 """
-_SENT_KEYS: dict[Key, str] = {"black": "darken", "cluster": "panes", "repair": "mend"}
-_SENT_PHASES: dict[Phase, str] = {
-    "preparing": "moving",
-    "text": "say",
-    "result": "seen",
-    "unprepared": "stopped",
-    "refused": "stopped",
-    "failed": "stopped",
-    "ended": "over",
-}
-"""The released protocol has other names for some keys and phases."""
-_RECEIVED_KEYS = {_SENT_KEYS.get(key, key): key for key in KEYS}
-_RECEIVED_PHASES = {sent: phase for phase, sent in _SENT_PHASES.items()}
 _log = logging.getLogger(__name__)
 
 
@@ -88,16 +74,16 @@ class NotesServer:
 
     def _press(self, message: Any) -> None:
         match message:
-            case {"do": str(name)} if name in _RECEIVED_KEYS:
+            case {"do": name} if name in KEYS:
                 if self._presentation is not None:
-                    self._presentation.press(_RECEIVED_KEYS[name])
+                    self._presentation.press(name)
             case _:
                 raise ValueError(f"not a command for the presentation: {message!r:.80}")
 
 
 def _to_message(notes: PresenterNotes | None) -> dict[str, Any]:
     """Return the message with the notes, shortened until its JSON is below `MAX_LINE_BYTES`."""
-    message: dict[str, Any] = {"standing": None}
+    message: dict[str, Any] = {"notes": None}
     if notes is None:
         return message
     for commands, items, longest in _SIZE_LIMITS:
@@ -108,8 +94,7 @@ def _to_message(notes: PresenterNotes | None) -> dict[str, Any]:
             warnings=notes.warnings[:items],
             findings=notes.findings[:items],
         )
-        data = to_json(notes) | {"phase": _SENT_PHASES.get(notes.phase, notes.phase)}
-        message = {"standing": map_texts(data, itemgetter(slice(longest)))}
+        message = {"notes": map_texts(to_json(notes), itemgetter(slice(longest)))}
         if len(encode(message)) < MAX_LINE_BYTES:
             break
     return message
@@ -149,11 +134,10 @@ class NotesClient:
     def _read(self, message: Any) -> NotesUpdate:
         try:
             match message:
-                case {"standing": None}:
+                case {"notes": None}:
                     self._last = None
                     return NotesUpdate("idle")
-                case {"standing": {"phase": str(phase), **data}}:
-                    data["phase"] = _RECEIVED_PHASES.get(phase, phase)
+                case {"notes": data}:
                     self._last = from_json(PresenterNotes, data, MAX_TEXT_CHARACTERS)
                     return NotesUpdate("presenting", self._last)
                 case _:
@@ -164,4 +148,4 @@ class NotesClient:
 
     def press(self, key: Key) -> bool:
         """Send a key; return False if no console is connected."""
-        return self._console is not None and self._console.send({"do": _SENT_KEYS.get(key, key)})
+        return self._console is not None and self._console.send({"do": key})

@@ -28,9 +28,6 @@ from pghalab.lab.types import DoctorFinding
 from pghalab.oncall.results import NightResult
 from pghalab.play.shop import WriterMeasurement
 from pghalab.presenter.audience.address import Address
-from pghalab.presenter.audience.entries import PageEntry
-from pghalab.presenter.audience.feed import Estimates, PageStatus, Votes
-from pghalab.presenter.notes import PresenterNotes
 from pghalab.presenter.saved_positions import SavedPosition
 from tests.support.paths import ROOT
 
@@ -38,10 +35,6 @@ RELEASED_KEYS = ROOT / "tests/unit/data/released_json_keys.txt"
 """A line for each format: its name, and the paths of its keys."""
 FORMATS = {
     "audience-address": Address,
-    "audience-entry": PageEntry,
-    "audience-estimates": Estimates,
-    "audience-status": PageStatus,
-    "audience-votes": Votes,
     "class": Classroom,
     "class-answers": ClassAnswers,
     "class-board": Board,
@@ -80,7 +73,6 @@ FORMATS = {
     "lock-holder": ProcessIdentity,
     "night-result": NightResult,
     "presentation-position": SavedPosition,
-    "presentation-status": PresenterNotes,
     "progress": Record,
     "recording-header": RecordingHeader,
     "recording-run": Run,

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.tables import format_cell, join_cells, split_cells
-from pghalab.codec import STORED_NAME, from_json, to_json
+from pghalab.codec import from_json, to_json
 from pghalab.course.models import Lesson, Step
 from pghalab.course.predictions import list_tested_questions
 from pghalab.course.steps import ReadStep, is_page
@@ -84,7 +84,7 @@ class PageStatus:
     alarm: bool = False
     """The cluster rejects the writes of the sample workload."""
     map: PageMap | None = None
-    setup_progress: str = field(default="", metadata={STORED_NAME: "stage_work"})
+    setup_progress: str = ""
     """The progress line of the setup step before the current step; empty if there is none."""
 
 

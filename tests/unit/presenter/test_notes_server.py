@@ -79,7 +79,7 @@ async def visits(folder):
 
 async def read_status(reader):
     async with asyncio.timeout(5):
-        return json.loads(await reader.readline())["standing"]
+        return json.loads(await reader.readline())["notes"]
 
 
 async def gone(reader):
@@ -124,17 +124,6 @@ async def test_commands_reach_the_presentation(tmp_path):
             assert client.press(key)
         await until(lambda: len(host.presentation.done) == len(KEYS))
         assert host.presentation.done == list(KEYS)
-
-
-async def test_protocol_keeps_its_released_names(tmp_path):
-    async with notes_host(tmp_path) as host, visits(tmp_path) as (reader, writer):
-        assert await read_status(reader) is None
-        for phase in ("preparing", "text", "result", "refused", "ended"):
-            host.shows(replace(STATUS, phase=phase))
-        phases = [(await read_status(reader))["phase"] for _ in range(5)]
-        assert phases == ["moving", "say", "seen", "stopped", "over"]
-        writer.writelines([b'{"do": "darken"}\n', b'{"do": "panes"}\n', b'{"do": "mend"}\n'])
-        await until(lambda: host.presentation.done == ["black", "cluster", "repair"])
 
 
 @pytest.mark.parametrize(
@@ -194,14 +183,14 @@ async def test_client_reconnects_to_the_next_console(tmp_path):
 @pytest.mark.parametrize(
     "line",
     [
-        b'{"standing": 7}\n',
-        b'{"standing": {"lesson": "x"}}\n',
-        json.dumps({"standing": {**{"lesson": 3}}}).encode() + b"\n",
+        b'{"notes": 7}\n',
+        b'{"notes": {"lesson": "x"}}\n',
+        json.dumps({"notes": {**{"lesson": 3}}}).encode() + b"\n",
         json.dumps({"show": "aGk="}).encode() + b"\n",
     ],
 )
 async def test_client_reports_an_unreadable_message(tmp_path, line):
-    lines = [line, b'{"standing": null}\n']
+    lines = [line, b'{"notes": null}\n']
 
     async def strange(reader, writer):
         writer.writelines(lines)

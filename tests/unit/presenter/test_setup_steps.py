@@ -119,11 +119,11 @@ async def test_audience_page_has_a_line_and_no_entry_for_a_setup_step(harness):
         serve_page(tester.session).follow(tester.presentation.status)
         async with connected(harness) as page:
             tester.presentation.press("skip")
-            await page.until(lambda: page.page.get("stage_work") == "○ First: Open the shop" and page.entry("kill"))
+            await page.until(lambda: page.page.get("setup_progress") == "○ First: Open the shop" and page.entry("kill"))
             assert page.page["current"] == "kill"
             tester.presentation.press("next")
             await tester.wait_for("text", "kill")
-            await page.until(lambda: not page.page["stage_work"] and page.entry("kill", where="postgres@pgha2"))
+            await page.until(lambda: not page.page["setup_progress"] and page.entry("kill", where="postgres@pgha2"))
             assert not {"open", "fill"} & page.entries.keys()
 
 

@@ -96,7 +96,7 @@ function showStatus(status) {
   setText("recording", status.recording);
   setText("cluster", status.cluster || "pghalab");
   byId("cluster").classList.toggle("alarm", status.alarm);
-  setText("setup-progress", status.stage_work);
+  setText("setup-progress", status.setup_progress);
   showMap(status.map);
   showHandout(status.handout_lessons);
   if (current !== status.current) {
