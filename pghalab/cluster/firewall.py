@@ -7,7 +7,7 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from pghalab.lab.firewall import build_command
+from pghalab.lab.firewall import LIST_RULES
 from pghalab.lab.types import LabError, Node
 
 log = logging.getLogger(__name__)
@@ -45,7 +45,7 @@ class FirewallProbe:
             ruleset = (await node.run(_PRINT_RULESET, timeout=COMMAND_TIMEOUT_SECONDS)).stdout
             # The listing starts a dozen programs, and every node is checked at each stage of a failover.
             if not ruleset or ruleset != self._rulesets.get(name):
-                listing = await node.run(build_command("list"), timeout=COMMAND_TIMEOUT_SECONDS)
+                listing = await node.run(LIST_RULES, timeout=COMMAND_TIMEOUT_SECONDS)
                 self._rules[name] = find_blocking_rule(listing.stdout)
                 self._rulesets[name] = ruleset
         except LabError as error:

@@ -145,7 +145,6 @@ def run_on_lab(
     activity: str = "",
     changes: bool = True,
     creates: bool = False,
-    build_first: bool = False,
 ) -> int:
     """Run an action on the lab, print its output and return the exit status; a signal cancels it gracefully.
 
@@ -159,9 +158,6 @@ def run_on_lab(
     async def run() -> int:
         async with open_lab(arguments.lab, force=force, creates=creates) as lab:
             await lab.configure(with_options(lab.settings, arguments))
-            if build_first:
-                with print_output() as report:
-                    await lab.build(report)
             bar = ActivityBar(activity=activity)
             with print_output(bar) as report:
                 async with bar.show_activity() if activity else nullcontext():

@@ -3,22 +3,19 @@
 from __future__ import annotations
 
 import argparse
-import asyncio
 import getpass
 import sys
 
-from pghalab.commands.lab_context import open_lab, run_on_lab, with_options
+from pghalab.commands.lab_context import run_on_lab
 from pghalab.commands.parser import CommandParser
-from pghalab.lab.image.build import find_mismatch
 from pghalab.lab.settings import DEFAULT_IMAGE
 from pghalab.lab.types import LabError
-from pghalab.out import is_terminal, say
 
 
 def add_arguments(parser: CommandParser) -> None:
     parser.describe(
-        "Existing nodes are started, not created again. With `-p -`, pghalab asks for the password of the postgres "
-        "superuser, or reads it from standard input.",
+        "Existing nodes are started. Those of another pghalab release are recreated with their data, from a new image. "
+        "With `-p -`, pghalab asks for the password of the postgres superuser, or reads it from standard input.",
         example="pghalab up -n 5 -c pgha -w pghanet -s 192.168.50",
     )
     parser.add_argument("-n", dest="nodes", type=int, metavar="NUMBER", help="number of nodes (default: 5)")
@@ -42,43 +39,12 @@ def add_arguments(parser: CommandParser) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Create and start the nodes, after rebuilding an old image if the user wants that."""
+    """Create and start the nodes."""
     if arguments.password is not None:
         arguments.password = _read_password(arguments.password)
     return run_on_lab(
-        arguments,
-        lambda lab, report: lab.up(report, auto=arguments.auto),
-        title="Create nodes",
-        creates=True,
-        build_first=wants_build(arguments),
+        arguments, lambda lab, report: lab.up(report, auto=arguments.auto), title="Create nodes", creates=True
     )
-
-
-def wants_build(arguments: argparse.Namespace) -> bool:
-    """Ask whether to rebuild the nodes' image if it is of another architecture or pghalab release.
-
-    Return False without asking if the image matches, or if there is no terminal.
-    """
-    if not sys.stdin.isatty() or not is_terminal():
-        return False
-
-    async def check() -> str:
-        try:
-            async with open_lab(arguments.lab, read_only=True, notify=lambda _: None) as lab:
-                await lab.configure(with_options(lab.settings, arguments))
-                if not await lab.should_build():
-                    return ""
-                return await find_mismatch(await lab.engine(), lab.settings.image)
-        except LabError:
-            # `up` meets the same error and reports it.
-            return ""
-
-    mismatch = asyncio.run(check())
-    if not mismatch:
-        return False
-    say(f"{mismatch} Rebuild it first? [Y/n] ", end="")
-    # Ctrl-D gives an empty string.
-    return sys.stdin.readline().lower() in ("\n", "y\n", "yes\n")
 
 
 def _read_password(value: str) -> str:

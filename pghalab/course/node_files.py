@@ -16,20 +16,11 @@ from typing import Final
 from pghalab.course.models import Course
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.junk_files import is_junk_file
-from pghalab.lab.image.sources import IMAGE_FOLDER, PACKAGE, ROOT, list_sources
 from pghalab.lab.types import Container, Lab, LabError, LinkChanged, Node
 
 FOLDER: Final = "files"
 MAX_TOTAL_BYTES: Final = 5_000_000
 """The most bytes of all files."""
-_PROGRAMS: Final = (
-    "usr/local/bin/",
-    PACKAGE,
-    "usr/local/lib/pghalab/common.sh",
-    "usr/share/pghalab/",
-    "etc/sudoers.d/pghalab",
-)
-"""The path prefixes of the lab's helper programs, such as the test client `writer`, and of the files they need."""
 _EXTRACT: Final = "base64 -d | tar -xzf - -C / --no-same-owner --keep-directory-symlink"
 _log = logging.getLogger(__name__)
 
@@ -54,15 +45,6 @@ def list_course_files(course: Course) -> dict[str, Path]:
     return {name: path for folder in folders for name, path in list_node_files(folder).items()}
 
 
-def list_programs() -> dict[str, Path]:
-    """Return the helper programs that the built-in lessons run on the nodes, by their path there.
-
-    They are part of the nodes' image, but an image of an earlier release lacks some or has older versions.
-    """
-    files = {name.removeprefix(ROOT): path for name, path in list_sources().items()}
-    return {name: path for name, path in files.items() if name.startswith(_PROGRAMS)}
-
-
 def pack_files(files: dict[str, Path], names: LabNames) -> str:
     """Return the files as a base64 tar.gz, with the lab's names filled in; raises LabError if they are too large."""
     packed = io.BytesIO()
@@ -70,13 +52,10 @@ def pack_files(files: dict[str, Path], names: LabNames) -> str:
     # The nodes are on this machine, so a smaller archive would not arrive sooner.
     with tarfile.open(fileobj=packed, mode="w:gz", compresslevel=1) as archive:
         for name, path in files.items():
-            if path.is_relative_to(IMAGE_FOLDER):
-                content = path.read_bytes()
-            else:
-                size += path.stat().st_size
-                if size > MAX_TOTAL_BYTES:
-                    raise LabError(f"The files of the course are larger than {MAX_TOTAL_BYTES / 1e6:g} MB.")
-                content = _adapt(path.read_bytes(), names)
+            size += path.stat().st_size
+            if size > MAX_TOTAL_BYTES:
+                raise LabError(f"The files of the course are larger than {MAX_TOTAL_BYTES / 1e6:g} MB.")
+            content = _adapt(path.read_bytes(), names)
             entry = tarfile.TarInfo(name)
             entry.size = len(content)
             entry.mode = 0o755 if content.startswith(b"#!") or path.stat().st_mode & 0o100 else 0o644
@@ -98,8 +77,7 @@ class NodeFiles:
 
     def __init__(self, course: Course, lab: Lab) -> None:
         self._lab = lab
-        programs = list_programs() if course.definition.has_builtin_lessons else {}
-        self._files = programs | list_course_files(course)
+        self._files = list_course_files(course)
         self._nodes_with_files: set[str] = set()
         self._failed_nodes: set[str] = set()
         """The nodes on which `tar` has failed, for example on a full disk."""

@@ -8,9 +8,8 @@ import logging
 from collections.abc import Awaitable, Callable, Iterator
 
 from pghalab.lab.deploy import lifecycle
-from pghalab.lab.deploy.create import outdated_warnings
+from pghalab.lab.deploy.create import find_outdated
 from pghalab.lab.docker.client import Engine
-from pghalab.lab.image.build import is_current
 from pghalab.lab.lab_lock import remove_released_locks
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import Container, LabError, LinkChanged
@@ -79,8 +78,8 @@ class ContainerWatcher:
         self._checking = asyncio.Lock()
         """Held during a check, so that no older result replaces a newer one."""
         self._ignores_pauses = False
-        self.warnings: list[str] = []
-        """Warnings about nodes that another pghalab release created, as of the last check."""
+        self.outdated: list[str] = []
+        """The nodes that another pghalab release created, as of the last check."""
 
     @property
     def running(self) -> list[str]:
@@ -120,7 +119,7 @@ class ContainerWatcher:
         engine = await self._engine()
         containers = await engine.containers()
         existing = lifecycle.by_node_name(containers, settings)
-        self.warnings = outdated_warnings(existing.values())
+        self.outdated = find_outdated(existing)
         foreign = {container.name for container in containers if container.lab != settings.name}
         result = {}
         for (name, address), container_name in zip(settings.addresses.items(), settings.container_names, strict=True):
@@ -136,7 +135,7 @@ class ContainerWatcher:
                     result[name] = before
                     continue
                 current = container.address_on(settings.network, address)
-                outdated = not is_current(container.release)
+                outdated = name in self.outdated
                 result[name] = Container(name, container.state, current, container.ssh_port, container.id, outdated)
             else:
                 result[name] = Container(name, "foreign" if container_name in foreign else "absent", address, None)

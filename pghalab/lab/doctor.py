@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from pghalab.lab.deploy import access_control, lifecycle, subnets
-from pghalab.lab.deploy.create import RECREATE, find_outdated
+from pghalab.lab.deploy.create import find_outdated
 from pghalab.lab.deploy.planning import survey_engine
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host import disk_space, engine_address, install, paths
@@ -190,10 +190,11 @@ async def _check_image(engine: Engine, settings: LabSettings) -> DoctorFinding:
 
 
 async def _check_releases(engine: Engine, settings: LabSettings) -> list[DoctorFinding]:
-    outdated = find_outdated((await lifecycle.fetch_nodes(engine, settings)).values())
+    outdated = find_outdated(await lifecycle.fetch_nodes(engine, settings))
     if not outdated:
         return []
-    return [DoctorFinding("nodes", False, f"{', '.join(outdated)}: created by another pghalab release", RECREATE)]
+    found = f"{', '.join(outdated)}: created by another pghalab release"
+    return [DoctorFinding("nodes", False, found, "Recreate them with their data.", "pghalab up")]
 
 
 async def _check_subnet(engine: Engine, settings: LabSettings) -> DoctorFinding:

@@ -4,27 +4,18 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping
-from functools import cache
-from typing import TYPE_CHECKING, Final, Literal
+from typing import TYPE_CHECKING, Final
 
-from pghalab.lab.image.sources import IMAGE_FOLDER, ROOT
 from pghalab.lab.types import LabError, Report
 
 if TYPE_CHECKING:
     from pghalab.lab.docker.client import Engine
     from pghalab.lab.docker.resources import FoundContainer
 
-_PROGRAM: Final = IMAGE_FOLDER / ROOT / "usr/local/bin/firewall-rules"
+LIST_RULES: Final = "/usr/local/bin/firewall-rules list"
+"""The command that lists a node's added firewall rules; it must run as root."""
+_REMOVE_RULES: Final = "/usr/local/bin/firewall-rules remove"
 _REMOVED: Final = "removed the firewall rules"
-
-
-@cache
-def build_command(action: Literal["list", "remove"]) -> str:
-    """Return a bash command that lists or removes a node's added firewall rules; it must run as root.
-
-    The command embeds the whole `firewall-rules` script, because nodes of earlier releases do not have it.
-    """
-    return f"(set -- {action}\n{_PROGRAM.read_text(encoding='utf-8')})"
 
 
 async def remove_rules(engine: Engine, nodes: Mapping[str, FoundContainer], report: Report) -> bool:
@@ -39,7 +30,7 @@ async def remove_rules(engine: Engine, nodes: Mapping[str, FoundContainer], repo
     async def remove(name: str, container: FoundContainer) -> None:
         try:
             # The last line has the result, also after a failure.
-            output = await engine.run_in(container.id, ["/bin/bash", "-c", f"{build_command('remove')} || true"])
+            output = await engine.run_in(container.id, ["/bin/bash", "-c", f"{_REMOVE_RULES} || true"])
         except LabError as error:
             report(f"{name}: its firewall rules could not be checked. {error.what}")
             return

@@ -22,7 +22,7 @@ from pghalab.lab.deploy.planning import plan_deployment
 from pghalab.lab.docker.client import Engine, finish_uncancelled
 from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer, FoundVolume
 from pghalab.lab.host import disk_space, paths
-from pghalab.lab.image.build import build_image, image_versions
+from pghalab.lab.image.build import build_image, find_mismatch, image_versions
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.node_pool import NodePool
 from pghalab.lab.settings import LabSettings, save_settings
@@ -38,6 +38,7 @@ from pghalab.lab.snapshots.store import (
 from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.ssh.node import SshNode
 from pghalab.lab.types import Container, LabError, Report, ReportLine, report_nothing
+from pghalab.suggested_commands import complete_commands
 
 log = logging.getLogger(__name__)
 
@@ -118,14 +119,23 @@ class LocalLab:
         """Messages for the user about the lab's state, such as repaired files and recovered settings."""
         notices = [
             *self._notices,
-            *self._containers.warnings,
             *self._snapshots.notices,
             *self._nodes.stopped_commands,
             *self._access.notices,
         ]
+        if self.outdated_notice:
+            notices.append(self.outdated_notice)
         if self._read_only:
             notices += self._nodes.login_refusals
         return notices
+
+    @property
+    def outdated_notice(self) -> str:
+        """A message that names the nodes of another pghalab release, and the fix; empty if there are none."""
+        if not self._containers.outdated:
+            return ""
+        names = lifecycle.join_names(self._containers.outdated)
+        return complete_commands(f"{names}: created by another pghalab release. To recreate with the data: pghalab up")
 
     @property
     def settings(self) -> LabSettings:
@@ -241,10 +251,6 @@ class LocalLab:
         """Return the program versions in the image, or None if it does not exist; raises LabError."""
         return await image_versions(await self.engine(), self._settings.image)
 
-    async def should_build(self) -> bool:
-        """Whether the lab has no nodes yet and its image is of another release or architecture; raises LabError."""
-        return await create.should_build(await self.engine(), self._settings)
-
     async def build(self, report: Report = report_nothing) -> None:
         """Build the image and report the build log."""
         engine = await self.engine()
@@ -252,13 +258,17 @@ class LocalLab:
         await build_image(engine, self._settings.image, report, self._settings.packages)
 
     async def up(self, report: Report = report_nothing, *, auto: bool = False) -> None:
-        """Create and start the nodes and wait for SSH; `auto` chooses a free subnet and free names."""
+        """Create and start the nodes and wait for SSH; `auto` chooses a free subnet and free names.
+
+        An image of another release is built again, and its nodes are recreated with their data. `start` and `restart`
+        do that, too.
+        """
         await self._run("is creating and starting nodes", partial(self._up, auto), report)
 
     async def start(self, report: Report = report_nothing) -> None:
         """Start or resume the existing nodes and wait for SSH."""
         work = self._with_settings(partial(lifecycle.start, can_log_in=self._nodes.can_log_in))
-        await self._run("is starting nodes", work, report)
+        await self._run("is starting nodes", partial(self._start_or_recreate, work), report)
 
     async def remove_firewall_rules(self, report: Report) -> None:
         """Remove the firewall rules that were added to the running nodes; raises LabError with those that are left."""
@@ -275,7 +285,7 @@ class LocalLab:
     async def restart(self, report: Report = report_nothing) -> None:
         """Restart the nodes and wait for SSH."""
         work = self._with_settings(partial(lifecycle.restart, can_log_in=self._nodes.can_log_in))
-        await self._run("is restarting nodes", work, report)
+        await self._run("is restarting nodes", partial(self._start_or_recreate, work), report)
 
     async def rm(self, report: Report = report_nothing) -> None:
         """Remove the containers, but keep the volumes."""
@@ -328,7 +338,12 @@ class LocalLab:
 
         `on_start` is called after all checks and before the first change of the lab.
         """
-        work = partial(self._snapshots.restore, name or "", on_start)
+
+        async def work(report: Report) -> None:
+            # A build can fail, so it must come before the nodes are removed.
+            await self._update_image(report)
+            await self._snapshots.restore(name or "", on_start, report)
+
         await self._run("is restoring a snapshot", work, report, finish_restore=False)
 
     async def clone(self, source: SnapshotInfo, report: Report) -> SnapshotInfo:
@@ -357,14 +372,31 @@ class LocalLab:
     async def _up(self, auto: bool, report: Report) -> None:
         ready = await self._create_nodes(auto, report)
         warnings = await self._access.apply_filters(await self.engine(), ready, to_open=self._settings.open_network)
-        for warning in (*warnings, *create.outdated_warnings(ready.values())):
+        for warning in warnings:
             report(f"{warning}\n")
+
+    async def _start_or_recreate(self, start: Callable[[Report], Awaitable[None]], report: Report) -> None:
+        await self._containers.fetch()
+        if self._containers.outdated:
+            await self._up(False, report)
+        else:
+            await start(report)
+
+    async def _update_image(self, report: Report) -> None:
+        """Build the image again if it is of another release or architecture."""
+        if await find_mismatch(await self.engine(), self._settings.image):
+            await self.build(report)
 
     async def _create_nodes(self, auto: bool, report: Report) -> dict[str, FoundContainer]:
         engine = await self.engine()
+        await self._update_image(report)
         taken: list[str] = []
         while True:
             settings, survey = await planning.check_plan(engine, self._settings, auto=auto, taken=taken)
+            if outdated := create.find_outdated(lifecycle.by_node_name(survey.containers, settings)):
+                report(f"{lifecycle.join_names(outdated)}: created by another release; recreating with the data\n")
+                await lifecycle.remove_for_upgrade(engine, settings, report)
+                continue
             if settings != self._settings:
                 report(f"using {settings.prefix}1 to {settings.node_names[-1]} in {settings.subnet}.0/24\n")
                 await self.configure(settings)
@@ -383,6 +415,7 @@ class LocalLab:
                 taken.append(settings.subnet)
         report("the console is connected to every node\n")
         await self._access.remove_other_pins(container.id for container in ready.values())
+        await self._containers.fetch()
         await self._nodes.wait_for_hooks()
         return ready
 

@@ -47,6 +47,7 @@ ErrorKind = Literal[
     "paused",
     "no-network",
     "no-port",
+    "no-filter",
     "connecting",
     "unreachable",
     "refused",
@@ -381,6 +382,10 @@ class Lab(Protocol):
     @property
     def speed(self) -> SpeedMeter:
         """The meter that detects CPU overload on the nodes, so that timeouts can be extended."""
+
+    @property
+    def outdated_notice(self) -> str:
+        """A message that names the nodes of another pghalab release, and the fix; empty if there are none."""
 
     async def containers(self) -> Sequence[Container]:
         """Return the lab's containers in node order, including absent ones; raises LabError without an engine."""

@@ -135,6 +135,7 @@ class RecordedLab:
             name: RecordedNode(position, name, address) for name, address in self.settings.addresses.items()
         }
         self.notices: Sequence[str] = ()
+        self.outdated_notice = ""
         self.no_engine: LabError | None = None
         self._versions = head.versions.image
         self._on_close = on_close

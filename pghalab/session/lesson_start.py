@@ -55,7 +55,7 @@ class LessonStart:
 
     @property
     def stem(self) -> str:
-        """The first part of the snapshot's name, before the hash. Older releases used it as the whole name."""
+        """The first part of the snapshot's name, before the hash."""
         parts = ("after", *self.lesson.needs) if self.shared else (self.lesson.id,)
         return "-".join((self.purpose, *map(to_local_id, parts)))
 
@@ -203,7 +203,7 @@ async def wait_for_replicas(lab: LocalLab, snapshot: SnapshotInfo, report: Repor
 
 async def _create_nodes(lab: LocalLab, runner: Runner, report: Report, *, has_data: bool) -> None:
     """Give the lab new nodes without data. Its snapshots stay."""
-    if await lab.image_versions() is None or await lab.should_build():
+    if await lab.image_versions() is None:
         await lab.build(report)
     if has_data:
         await lab.down(report)

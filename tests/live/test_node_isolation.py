@@ -11,6 +11,7 @@ from pghalab.lab import doctor
 from pghalab.lab.deploy.access_control import FILTER, STATE_FILE
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import load_settings
+from pghalab.lab.types import LabError
 from tests.support.live.labs import ids
 from tests.support.reported import output_of
 from tests.support.waiting import until
@@ -101,7 +102,7 @@ async def test_only_the_lab_reaches_its_nodes_unless_it_is_open(lab, engine):
     assert (await check_reach(lab)).ok and lab.notices == []
     await _open(lab, engine)
     await _use_another_filter(lab, engine)
-    await _report_missing_filter(lab, engine)
+    await _require_filter_or_open(lab, engine)
     await _follow_no_links_of_a_user(lab)
     await _remove_nothing_through_links(lab, engine)
 
@@ -156,19 +157,22 @@ async def _use_another_filter(lab, engine):
     assert (await first.run(f"{FILTER} closed && iptables-legacy -S")).stdout == f"closed\n{rules}"
 
 
-async def _report_missing_filter(lab, engine):
+async def _require_filter_or_open(lab, engine):
     first = next(iter(lab.nodes.values()))
     await first.run(f"{FILTER} open && {HIDE.format('xtables-legacy-multi')}")
     container = (await ids(engine, lab.settings))[first.name]
     engine.api.restart(container, timeout=5)
     await until(lambda: first.link == "up" and any("the lab is open" in notice for notice in lab.notices))
+    with pytest.raises(LabError, match="cannot filter packets") as refused:
+        await lab.up()
+    assert "pghalab stop" in refused.value.fix and not (await check_reach(lab)).ok
+    with pytest.raises(LabError, match="cannot filter packets") as refused:
+        await lab.restart()
+    assert refused.value.node == first.name and refused.value.fix.endswith("up --open")
+    assert not engine.api.inspect_container(container)["State"]["Running"]
+    await lab.configure(replace(lab.settings, open_network=True))
     await lab.up()
-    (notice,) = lab.notices
-    assert f"on {first.name}, because the kernel has no packet filter" in notice
-    await lab.restart()
-    assert "ANSWERS EVERYBODY" in await engine.last_log(container, 50)
-    finding = await check_reach(lab)
-    assert not finding.ok and "pghalab up --open" in finding.fix
+    assert (await first.run("cat /run/pghalab/filter")).stdout == "open\n"
 
 
 async def _follow_no_links_of_a_user(lab):

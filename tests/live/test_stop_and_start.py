@@ -5,15 +5,10 @@ import itertools
 import pytest
 
 from pghalab.image.node_programs.paths import PGDATA
-from tests.support.live.cluster import START_ETCD
 from tests.support.live.course_lab import wait
 
 ROUNDS = 30
 START = ("run", "--to", "hba-proof", "--no-optional")
-# A restarted node assigns process ids from 1 again. Here, the ids in the lock files belong to etcd for certain.
-REUSE_IDS = f"""thread=$(ps -L -C etcd -o tid= | tail -n 1 | tr -d ' ')
-sed "1s/.*/$thread/" /tmp/postmaster.pid > {PGDATA}/postmaster.pid
-head -n 5 {PGDATA}/postmaster.pid > /run/postgresql/.s.PGSQL.5432.lock"""
 
 
 def get_container(cluster, number):
@@ -68,14 +63,9 @@ def test_old_lock_files_do_not_keep_the_cluster_from_starting(cluster):
     cluster.pghalab("restore", "empty")
     name = run_on(cluster, 0, "etcdctl get --print-value-only /pgha/pgha_patroni_cluster/leader")
     leader = cluster.settings.node_names.index(name)
-    run_on(cluster, leader, f"cp {PGDATA}/postmaster.pid /tmp/")
     stop(cluster, "kill")
     cluster.pghalab("start")
     run_on(cluster, leader, f"test ! -e {PGDATA}/postmaster.pid")
-    # Nodes of earlier releases keep both files.
-    run_on(cluster, leader, START_ETCD)
-    wait(lambda: run_on(cluster, leader, "pgrep -x etcd || true"), "etcd")
-    run_on(cluster, leader, REUSE_IDS)
     cluster.pghalab(*START)
     add_row(cluster, 1)
 

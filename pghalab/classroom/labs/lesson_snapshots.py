@@ -157,7 +157,7 @@ async def _read_prepared(course: Course, group: str) -> dict[str, SnapshotInfo]:
 async def build_nodes_image(name: str, course: Course, report: Report) -> str:
     """Build the image of a lab if it is missing or belongs to another release, and return its name; raises LabError."""
     async with open_lab(name, course.definition, doing=COURSE) as lab:
-        if await lab.image_versions() is None or await lab.should_build():
+        if await lab.image_versions() is None:
             await lab.build(_report_progress("Building the image", report))
         return lab.settings.image
 

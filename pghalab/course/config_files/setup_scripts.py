@@ -1,8 +1,7 @@
-"""Render the `etcd.yaml` and `patroni.yaml` that this release's setup scripts would write on a node.
+"""Render the `etcd.yaml` and `patroni.yaml` that the setup scripts would write on a node.
 
 The templates are taken from the scripts' here-documents, and their variables are set here. So no node is queried or
-changed, and nodes of an earlier release are compared with the same text. A live test checks that the result equals the
-output of the real scripts.
+changed. A live test checks that the result equals the output of the real scripts.
 """
 
 from __future__ import annotations

@@ -42,7 +42,6 @@ from pghalab.course.diagnostics.base import Detection, Diagnosis, MistakeType, d
 from pghalab.course.diagnostics.causes import find_effects, find_possible_causes, select_causes
 from pghalab.course.diagnostics.config_drift import ConfigDrift, add_evidence
 from pghalab.course.diagnostics.least_harm import select_least_harmful
-from pghalab.course.diagnostics.nodes import OUTDATED
 from pghalab.course.models import Step
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import Node
@@ -80,15 +79,14 @@ async def diagnose(
     """Detect the named `mistakes`, and return their diagnoses in that order; `nodes` are the current step's nodes.
 
     If a mistake follows from another one, its cause is returned instead. `drifts` are the changed configuration files,
-    which are added as evidence. Nodes that another pghalab release created are reported first, because any step can
-    fail on them.
+    which are added as evidence.
     """
 
     async def detect(types: Mapping[str, MistakeType]) -> list[Detection]:
         groups = await asyncio.gather(*(detect_mistake(name, mistake, probe, nodes) for name, mistake in types.items()))
         return [detection for group in groups for detection in group]
 
-    detections = await detect({"nodes-outdated": OUTDATED, **{name: mistake_types[name] for name in mistakes}})
+    detections = await detect({name: mistake_types[name] for name in mistakes})
     possible = find_possible_causes({detection.name for detection in detections}, mistake_types) - set(mistakes)
     others = await detect({name: mistake_types[name] for name in mistake_types if name in possible})
     detections += [

@@ -98,7 +98,7 @@ async def filter_broken(probe: ClusterProbe, node: Node) -> str | None:
 
 async def packets_blocked(probe: ClusterProbe, node: Node) -> str | None:
     """Detect a firewall rule that a test or the user has left; the detail is the rule."""
-    return find_blocking_rule(await probe.read(node, firewall.build_command("list"))) or None
+    return find_blocking_rule(await probe.read(node, firewall.LIST_RULES)) or None
 
 
 MISTAKES: Mapping[str, MistakeType] = {

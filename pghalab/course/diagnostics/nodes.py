@@ -76,12 +76,6 @@ async def node_stopped(context: DiagnosisContext) -> Sequence[Symptom]:
     ]
 
 
-async def nodes_outdated(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect nodes that were created from the container image of another release of pghalab."""
-    names = tuple(container.name for container in await context.probe.containers() if container.outdated)
-    return [Symptom(names)] if names else []
-
-
 async def hosts_have_wrong_address(probe: ClusterProbe, node: Node) -> str | None:
     """Detect that /etc/hosts has a wrong address for a node."""
     addresses = _get_addresses(probe)
@@ -348,13 +342,6 @@ def started_elsewhere(
 
     return detect
 
-
-OUTDATED = MistakeType(
-    nodes_outdated,
-    "Created by another pghalab release: {nodes}.",
-    "Recreate all nodes, which keeps the data: pghalab build, pghalab rm, pghalab up",
-)
-"""Not in `MISTAKES`: any step can fail because of it, and the lab's notices report it too."""
 
 MISTAKES: Mapping[str, MistakeType] = {
     "node-stopped": MistakeType(

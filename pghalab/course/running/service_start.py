@@ -29,7 +29,7 @@ from pghalab.course.running.start_order_guard import (
     StartOrderGuard,
 )
 from pghalab.course.running.wait_notice import report_wait
-from pghalab.image.node_programs.paths import PGDATA
+from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
 from pghalab.lab.polling import poll
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import Container, LabError, Node, ReportLine, ReportText, report_nothing
@@ -45,10 +45,7 @@ _START_ETCD: Final = f"""if [ -d {ETCD_MEMBER_DIR} ] && ! pgrep -x etcd > /dev/n
   {_DETACHED} etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 < /dev/null &
   echo "started etcd"
 fi"""
-# After a restart of the node, a thread of etcd can have the process id in PostgreSQL's lock files. Nodes of earlier
-# releases do not remove them when they start.
-_START_PATRONI: Final = f"""pgrep -x postgres > /dev/null || rm -f {PGDATA}/postmaster.pid /run/postgresql/.s.PGSQL.*
-{_DETACHED} patroni /pgha/config/patroni.yaml > /var/log/patroni/patroni.out 2>&1 < /dev/null &
+_START_PATRONI: Final = f"""{_DETACHED} patroni {PATRONI_YAML} > /var/log/patroni/patroni.out 2>&1 < /dev/null &
 echo started Patroni"""
 
 _REMOVED: Final = "removed an incomplete database"
@@ -295,9 +292,11 @@ async def start_nodes(evaluator: StepEvaluator, report: ReportText) -> bool:
 
 
 def _needs_start(container: Container) -> bool:
-    """Return whether a node is not running, or needs a restart because the engine has not published its SSH port."""
+    """Return whether a node is not running, is of another release, or lacks its published SSH port."""
+    if container.state != "running" or container.outdated:
+        return True
     # A container that is disconnected from the network has no port either, but a start does not connect it.
-    return container.state != "running" or (bool(container.address) and container.ssh_port is None)
+    return bool(container.address) and container.ssh_port is None
 
 
 async def _run_on_all(nodes: list[Node], command: str, report: ReportText) -> None:

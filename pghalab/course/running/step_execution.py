@@ -247,8 +247,11 @@ class StepExecution:
         """If the step may not run now, end the run as refused and return its last event; else return None.
 
         A step is refused while another lesson has not yet reverted its changes to the cluster, or if its guard fails.
-        It is also refused if it would start Patroni on a node that must wait for the last leader.
+        It is also refused on nodes of another release, and if it would start Patroni on a node that must wait for the
+        last leader.
         """
+        if self.lab.outdated_notice and not isinstance(self.step.kind, ActionStep):
+            return self.end("refused", self.lab.outdated_notice, code="lab")
         progress = self._evaluator.progress
         names = self._evaluator.names
         unfinished = find_unfinished_lesson(progress, self._course)

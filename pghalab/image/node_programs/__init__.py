@@ -6,5 +6,5 @@ outage and the lost rows. In a night, `shop.py` runs a writer as root, and its r
 cluster alone.
 
 On a node, this package is `/usr/local/lib/pghalab/node_programs`, so its imports are relative, and it cannot import the
-rest of pghalab. It is also copied to nodes of earlier releases, so its modules must keep their names.
+rest of pghalab.
 """

@@ -195,9 +195,6 @@ def stop_services() -> None:
     stop("patroni", "TERM", STOP_SECONDS)
     # In maintenance mode, Patroni leaves its server running.
     stop("postgres", "INT", STOP_SECONDS)
-    # Nodes of earlier releases keep these files through a restart, after which another process can have their id.
-    for lock in Path("/run/postgresql").glob(".s.PGSQL.*"):
-        lock.unlink()
     if is_running("etcd"):
         wait_until(lambda: not any(list_other_patronis()), 3 * STOP_SECONDS)
     stop("etcd", "TERM", ETCD_STOP_SECONDS)

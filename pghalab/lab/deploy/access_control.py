@@ -15,8 +15,9 @@ from pathlib import Path
 
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.deploy.lifecycle import join_names
-from pghalab.lab.docker.client import Engine
+from pghalab.lab.docker.client import ContainerCommandFailed, Engine
 from pghalab.lab.docker.resources import FoundContainer
+from pghalab.lab.image.builder import pack
 from pghalab.lab.ssh import keys
 from pghalab.lab.ssh.connection import LoginFailureCause
 from pghalab.lab.types import LabError, Node
@@ -35,10 +36,8 @@ chown root:root $file && chmod 600 $file && echo added"""
 
 FILTER = "/usr/local/sbin/node-filter"
 STATE_FILE = "/run/pghalab/filter"
-# The states of a node's packet filter; `none` is followed by the kernel's error.
 CLOSED = "closed"
 OPEN = "open"
-NONE = "none"
 
 _EXPOSED = (
     "Anyone on the lab's network (on Linux: every user of this machine) can connect to etcd, Patroni and PostgreSQL"
@@ -108,15 +107,13 @@ class AccessControl:
 
         Each filter's state is read first, because a restart of the node may have changed it.
         """
+        target = OPEN if to_open else CLOSED
 
         async def apply(name: str, container: str) -> None:
             async with self._locks.setdefault(name, asyncio.Lock()):
-                state = await read_filter(engine, container)
-                if state and (state == OPEN) != to_open:
-                    # The choice persists across restarts of the node. The last line is the new state.
-                    printed = await engine.run_in(container, [FILTER, OPEN if to_open else CLOSED])
-                    state = printed.strip().rpartition("\n")[2]
-                self._filter_states[name] = state
+                if await read_filter(engine, container) != target:
+                    await _set_filter(engine, name, container, target)
+                self._filter_states[name] = target
 
         await lifecycle.run_all(apply(name, container.id) for name, container in containers.items())
         return filter_warnings({name: self._filter_states[name] for name in containers})
@@ -169,7 +166,7 @@ class AccessControl:
 
 
 async def read_filter_by_ssh(node: Node) -> str:
-    """Return the state of a connected node's filter, empty if its image has none; raises LabError.
+    """Return the state of a connected node's filter, empty if it has none; raises LabError.
 
     This is cheaper than `read_filter`, for which the engine starts a program and mounts the container's files.
     """
@@ -189,15 +186,25 @@ async def read_filter(engine: Engine, container: str) -> str:
         raise
 
 
+async def _set_filter(engine: Engine, name: str, container: str, state: str) -> None:
+    """Open or close a running node's filter, also for its later starts; raises LabError."""
+    try:
+        await engine.run_in(container, [FILTER, state])
+    except ContainerCommandFailed as error:
+        fix = "The node is still open. Stop the lab: pghalab stop. Or accept that: pghalab up --open"
+        raise LabError(error.what, node=name, fix=fix, kind="no-filter") from error
+
+
+async def open_filter(engine: Engine, container: FoundContainer) -> None:
+    """Make a stopped node start with an open filter, which it needs if it cannot filter packets; raises LabError."""
+    archive = pack({"filter": f"{OPEN}\n".encode()})
+    await engine.call(f"Opening {container.name}", engine.api.put_archive, container.id, "/etc/pghalab", archive)
+
+
 def filter_warnings(states: Mapping[str, str]) -> list[str]:
-    """Return warnings about nodes that are open to connections from outside the lab, one for each reason."""
-    texts = []
-    if names := [name for name, state in states.items() if state == OPEN]:
-        texts.append(f"{_EXPOSED} on {join_names(names)}, because the lab is open. To close it: pghalab up --no-open")
-    if names := [name for name, state in states.items() if state.startswith(NONE)]:
-        reason = states[names[0]].removeprefix(NONE).strip() or "no reason given"
-        texts.append(f"{_EXPOSED} on {join_names(names)}, because the kernel has no packet filter ({reason}).")
-    if names := [name for name, state in states.items() if not state]:
-        recreate = "Recreate the nodes, which keeps the data: pghalab build, pghalab rm, pghalab up"
-        texts.append(f"{_EXPOSED} on {join_names(names)}, because the image has no packet filter. {recreate}")
-    return [complete_commands(text) for text in texts]
+    """Return a warning if nodes are open to connections from outside the lab."""
+    names = [name for name, state in states.items() if state != CLOSED]
+    if not names:
+        return []
+    warning = f"{_EXPOSED} on {join_names(names)}, because the lab is open. To close it: pghalab up --no-open"
+    return [complete_commands(warning)]

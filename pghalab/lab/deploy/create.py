@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
 from pghalab.lab.deploy import lifecycle, node_dns
-from pghalab.lab.deploy.lifecycle import join_names
+from pghalab.lab.deploy.access_control import open_filter
 from pghalab.lab.deploy.planning import (
     CAPABILITIES,
     Deployment,
@@ -21,15 +21,12 @@ from pghalab.lab.deploy.planning import (
 from pghalab.lab.docker.client import Engine, finish_uncancelled
 from pghalab.lab.docker.engine_kind import is_podman, is_rootless
 from pghalab.lab.docker.resources import READ_WRITE, SSH_PORT, FoundContainer
-from pghalab.lab.image.build import find_mismatch, is_current
+from pghalab.lab.image.build import is_current
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError, ProgressReporter, Report
-from pghalab.suggested_commands import complete_commands
 
 log = logging.getLogger(__name__)
 
-RECREATE = "Recreate all nodes, which keeps the data: pghalab build, pghalab rm, pghalab up"
-"""The advice for nodes that another pghalab release created."""
 PING_SYSCTLS = {"net.ipv4.ping_group_range": "0 65534"}
 """Lets every user run `ping`, as rootful Docker does. The range stays within the group IDs of a rootless engine."""
 MAX_OPEN_FILES = 16384
@@ -60,8 +57,8 @@ async def create(
     """
     created = _Created()
     existing = survey.nodes(plan.lab)
-    if not existing and (mismatch := await find_mismatch(engine, settings.image)):
-        report(f"{mismatch}\n")
+    if settings.open_network:
+        await lifecycle.run_all(open_filter(engine, node) for node in existing.values() if node.state != "running")
     progress = ProgressReporter(report, len(plan.nodes) + 2)
     progress.next("creating the network and the volumes")
     try:
@@ -105,10 +102,7 @@ async def _wait_ready(
         if not created.containers or error.kind not in ("timeout", "not-running"):
             raise
         # These errors advise reading the logs of containers that are about to be removed.
-        if await find_mismatch(engine, settings.image):
-            fix = "The image is of another release or architecture. Rebuild it: pghalab build, then pghalab up"
-        else:
-            fix = "Check this machine: pghalab doctor. Then try again: pghalab up"
+        fix = "Check this machine: pghalab doctor. Then try again: pghalab up"
         raise LabError(error.what, node=error.node, fix=fix, kind=error.kind) from error
 
 
@@ -281,24 +275,6 @@ async def _undo(engine: Engine, created: _Created, report: Report) -> None:
         raise LabError(failures[0].what, fix="Remove the rest: pghalab down -f", kind=failures[0].kind)
 
 
-async def should_build(engine: Engine, settings: LabSettings) -> bool:
-    """Whether the lab has no nodes yet and its image is of another release or architecture; raises LabError."""
-    if not await find_mismatch(engine, settings.image):
-        return False
-    return not await lifecycle.fetch_nodes(engine, settings)
-
-
-def find_outdated(nodes: Iterable[FoundContainer]) -> list[str]:
+def find_outdated(nodes: Mapping[str, FoundContainer]) -> list[str]:
     """Return the names of nodes that were created from an image of another release."""
-    return [node.name for node in nodes if not is_current(node.release)]
-
-
-def outdated_warnings(nodes: Iterable[FoundContainer]) -> list[str]:
-    """Return a warning about nodes that were created from an image of another release."""
-    names = find_outdated(nodes)
-    if not names:
-        return []
-    return [
-        f"{join_names(names)}: created by another pghalab release. Nodes of different releases may be unable to "
-        f"connect to each other. {complete_commands(RECREATE)}"
-    ]
+    return [name for name, container in nodes.items() if not is_current(container.release)]

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import re
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
 from typing import Any
@@ -42,6 +43,8 @@ MAX_PORT_RESTARTS = 3
 POLL_SECONDS = 0.2
 MAX_POLL_SECONDS = 0.3
 """Longest delay between login attempts. It is short, because a slow attempt means that logins have begun to work."""
+_NO_FILTER = re.compile(r"the kernel cannot filter packets: .*\Z")
+"""The last line in the log of a node whose script `node-filter` has failed."""
 LoginCheck = Callable[[str, FoundContainer], Awaitable[bool]]
 """A callback that returns whether SSH login to a node's container works; raises LabError if it is refused.
 
@@ -143,6 +146,16 @@ async def remove(engine: Engine, settings: LabSettings, report: Report) -> None:
     await remove_containers(engine, labelled, ProgressReporter(report, len(labelled) + 1), save=True)
 
 
+async def remove_for_upgrade(engine: Engine, settings: LabSettings, report: Report) -> None:
+    """Remove the nodes, so that they can be created from a new image; raises LabError.
+
+    The user has not asked for this removal, so it also keeps the folders that `remove` deletes.
+    """
+    nodes = list((await fetch_nodes(engine, settings)).values())
+    await run_all(_save_files(engine, node, "opt", "tmp") for node in nodes)
+    await remove_containers(engine, nodes, ProgressReporter(report, len(nodes) + 1), save=False)
+
+
 async def remove_containers(
     engine: Engine, containers: Sequence[FoundContainer], progress: ProgressReporter, *, save: bool
 ) -> None:
@@ -160,7 +173,7 @@ async def remove_containers(
     await run_sequentially(map(remove_container, holders_last))
 
 
-async def _save_files(engine: Engine, container: FoundContainer) -> None:
+async def _save_files(engine: Engine, container: FoundContainer, *more_folders: str) -> None:
     """Archive a node's files before its container is removed, and start or resume it for that; raises LabError."""
     if container.state == "created":  # It never ran, so it has none.
         return
@@ -168,7 +181,7 @@ async def _save_files(engine: Engine, container: FoundContainer) -> None:
         await _unpause(engine, container, container.name)
         if container.state == "exited":
             await engine.start_node(container.id)
-        await node_files.save_files(engine, container)
+        await node_files.save_files(engine, container, *more_folders)
     except LabError as error:
         if error.kind == "not-found":  # Another program removed it.
             return
@@ -413,6 +426,13 @@ async def _require_alive(engine: Engine, settings: LabSettings, name: str, conta
         )
     if container.state == "exited":
         last = await engine.last_log(container.id)
+        if refusal := _NO_FILTER.search(last):
+            raise LabError(
+                f"{refusal[0]}. Without a filter, every user of this machine can change etcd, which has no password.",
+                node=name,
+                fix="To accept that, and start the nodes anyway: pghalab up --open",
+                kind="no-filter",
+            )
         raise LabError(
             f"the container stopped right after its start. Last log lines: {last or '(none)'}",
             node=name,

@@ -9,11 +9,12 @@ from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import FoundContainer
 from pghalab.lab.types import LabError
 
-# Prints the paths that changed since the container was created, at $1 in seconds since 1970. Left out are the files
-# that the engine or `node-start` writes for each container, and what belongs to the image's users and packages.
+# Prints the paths that changed since the container was created, at $1 in seconds since 1970. Further arguments are
+# more folders to search. Left out are the files that the engine or `node-start` writes for each container, and what
+# belongs to the image's users and packages.
 CHANGED = r"""
 changed() {
-    find etc home root srv usr/local var -xdev \( \
+    find etc home root srv usr/local var "${@:2}" -xdev \( \
         -path etc/hosts -o -path etc/hostname -o -path etc/resolv.conf -o -path etc/mtab \
         -o -path etc/pghalab -o -path 'etc/ssh/ssh_host_*' \
         -o -path '*/.ssh/authorized_keys' -o -path '*/.ssh/known_hosts*' \
@@ -26,7 +27,8 @@ pack() { tar -c --null --no-recursion --warning=no-file-changed --warning=no-fil
 """
 
 # Extracts the archive $1. tar cannot put a link in place of a folder that has files, so such a folder is removed first.
-# Few archives have a link, and Python takes longer to start than tar to extract.
+# Few archives have a link, and Python takes longer to start than tar to extract. Archives up to pghalab 0.9.0 contain
+# that release's copies of the nodes' programs, which must not replace those of the image.
 EXTRACT = r"""
 make_room_for_links() {
     python3 - "$1" <<'END'
@@ -40,7 +42,10 @@ END
 }
 extract() {
     if tar -tvf "$1" | grep ^l >/dev/null; then make_room_for_links "$1"; fi
-    tar -xpf "$@" -C /
+    tar --anchored --exclude={usr/local/lib/pghalab,etc/sudoers.d/pghalab} \
+        --exclude=usr/local/bin/{acceptance,alerts,edit-yaml,failover-report,fault,firewall-rules,heal,inherited} \
+        --exclude=usr/local/bin/{orders,power-off,second-site,shop,swap-cluster,tls,watch-commits,writer} \
+        -xpf "$@" -C /
 }
 """
 
@@ -57,19 +62,20 @@ for file in {_SAVED}.*.tar; do
 done
 """
 
-# $1: the container's ID, $2: when it was created. An earlier container's archive is extracted first.
+# $1: the container's ID, $2: when it was created, then more folders to save.
+# An earlier container's archive is extracted first.
 SAVE = f"""{RESTORE}
 umask 077
 cd /
 {CHANGED}
-changed "$2" | pack -f {_SAVED}.new -T -
+changed "${{@:2}}" | pack -f {_SAVED}.new -T -
 mv {_SAVED}.new {_SAVED}.$1.tar
 """
 
 
-async def save_files(engine: Engine, container: FoundContainer) -> None:
+async def save_files(engine: Engine, container: FoundContainer, *more_folders: str) -> None:
     """Archive the files that a running node has changed outside its volumes; raises LabError."""
-    await _run(engine, container, SAVE, str(container.created))
+    await _run(engine, container, SAVE, str(container.created), *more_folders)
 
 
 async def restore_files(engine: Engine, container: FoundContainer) -> None:

@@ -1,7 +1,4 @@
-"""The shell scripts that take and restore snapshots, and the temporary container that copies volumes with them.
-
-The scripts are passed to bash as text, so that snapshots also work with nodes of older images.
-"""
+"""The shell scripts that take and restore snapshots, and the temporary container that copies volumes with them."""
 
 from __future__ import annotations
 

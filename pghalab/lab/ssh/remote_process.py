@@ -40,7 +40,7 @@ CLIENTS = ("psql", "pgbench", "vacuumdb", "reindexdb", "clusterdb")
 """Clients that cancel their query on the server when they get SIGINT."""
 
 # First SIGINT for PostgreSQL's clients, which then cancel their query on the server (fe_utils/cancel.c). Otherwise the
-# query would keep running. The image's script stops the other processes; the lines after it do the same for old images.
+# query would keep running. The image's script stops the other processes.
 # Zombies are ignored, because their environ is empty.
 _END = """
 ask='n=0
@@ -53,14 +53,7 @@ while found=$(for path in $(grep -lszxF {variable}={run} /proc/[0-9]*/environ); 
     sleep 0.1; n=$((n+1))
 done 2>/dev/null'
 sh -c "$ask"; setpriv --reuid postgres --regid postgres --clear-groups sh -c "$ask" 2>/dev/null
-if [ -x {script} ]; then exec {script} {run}; fi
-left() {{ grep -lszxF {variable}={run} /proc/[0-9]*/environ | sed -n 's|^/proc/\\([0-9]*\\)/environ$|\\1|p'; }}
-try() {{ kill -"$1" $found 2>/dev/null; }}
-found=$(left); [ -n "$found" ] && try TERM; n=0
-while found=$(left); [ -n "$found" ] && [ $n -lt 20 ]; do sleep 0.1; n=$((n+1)); done
-n=0
-while [ -n "$found" ] && [ $n -lt 20 ]; do try KILL; sleep 0.05; n=$((n+1)); found=$(left); done
-[ -z "$found" ]
+exec {script} {run}
 """
 
 # Without ptrace permission, each user can only read the environment of its own processes, so both users are checked.

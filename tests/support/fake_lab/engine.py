@@ -14,6 +14,7 @@ import docker.errors
 import docker.types
 import requests
 
+from pghalab.lab.deploy.access_control import STATE_FILE
 from pghalab.lab.deploy.planning import plan_deployment
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import RELEASE_LABEL
@@ -298,6 +299,9 @@ class FakeDocker:
 
     def _run(self, container: FakeContainer) -> None:
         container.state = "running"
+        container.files.setdefault(
+            STATE_FILE, "open\n" if container.environment.get("PGHALAB_OPEN") == "1" else "closed\n"
+        )
         if self.starts_without_port[container.name]:
             self.starts_without_port[container.name] -= 1
             container.port = 0
@@ -368,6 +372,12 @@ class FakeDocker:
     def logs(self, container: str, *, tail: int) -> bytes:
         """The last lines that a container printed."""
         return "\n".join(self._one(container).printed.splitlines()[-tail:]).encode()
+
+    def put_archive(self, container: str, path: str, data: io.BytesIO) -> None:
+        """Write files into a container, also a stopped one."""
+        with tarfile.open(fileobj=data) as archive:
+            for member in archive:
+                self._one(container).files[f"{path}/{member.name}"] = archive.extractfile(member).read().decode()
 
     def get_archive(self, container: str, path: str) -> tuple[list[bytes], dict[str, Any]]:
         """A file of a container, as an archive."""

@@ -83,6 +83,12 @@ class FakeLab:
         return self.settings.subnet
 
     @property
+    def outdated_notice(self) -> str:
+        """A message that names the nodes of another release."""
+        names = [name for name, container in self.states.items() if container.outdated]
+        return f"{', '.join(names)}: created by another pghalab release." if names else ""
+
+    @property
     def network(self) -> str:
         """The name of the nodes' network."""
         return self.settings.network

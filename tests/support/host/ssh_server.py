@@ -15,10 +15,12 @@ from pathlib import Path
 
 import asyncssh
 
+from pghalab.lab.image.sources import IMAGE_FOLDER
 from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.ssh.connection import ConnectionTimeouts, LoginFailureCause, SilenceCheck
 from pghalab.lab.ssh.keys import KEY_NAME, ensure_console_key
 from pghalab.lab.ssh.node import SshNode
+from pghalab.lab.ssh.remote_process import END_RUN
 from pghalab.lab.types import LinkChanged
 from tests.support.host.children import ON_ITS_TERMINAL
 
@@ -29,6 +31,13 @@ shift 5
 [ "$*" = "--reset-env /bin/bash -l" ] || exit 99
 exec env -i TERM="$TERM" HOME="$HOME" LOGGED_IN=postgres /bin/bash -l
 """
+END_RUN_CHANGES = {
+    "/usr/local/lib/": f"{IMAGE_FOLDER}/rootfs/usr/local/lib/",
+    "((EUID == 0))": "true",
+    'setpriv --reuid "$user" --regid "$user" --clear-groups "$@"': 'env "$@"',
+    "as postgres kill": "kill",
+}
+"""What lets the image's script `end-run` work outside a node, where all processes belong to one user."""
 
 
 class Proxy:
@@ -105,6 +114,12 @@ class Machine:
         program = self.bin / "setpriv"
         program.write_text(SETPRIV)
         program.chmod(0o755)
+        script = (IMAGE_FOLDER / f"rootfs{END_RUN}").read_text()
+        for old, new in END_RUN_CHANGES.items():
+            script = script.replace(old, new)
+        self.end_run = self.bin / "end-run"
+        self.end_run.write_text(script)
+        self.end_run.chmod(0o755)
         self.host_key = asyncssh.generate_private_key("ssh-ed25519")
         self.authorized = folder / "authorized_keys"
         self.environments: list[dict[str, str]] = []
@@ -182,7 +197,7 @@ class Machine:
 
     async def _run(self, process: asyncssh.SSHServerProcess[bytes]) -> None:
         env = {"PATH": f"{self.bin}:/usr/bin:/bin", "HOME": str(self.home)}
-        argv = ["/bin/bash", "-c", process.command or ""]
+        argv = ["/bin/bash", "-c", (process.command or "").replace(END_RUN, str(self.end_run))]
         if process.term_type:
             await self._on_terminal(process, argv, env)
             return

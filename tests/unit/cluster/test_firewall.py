@@ -19,17 +19,17 @@ from tests.support.fake_lab.node import FakeNode
     ],
 )
 async def test_first_blocking_rule_is_stored(lab, rule):
-    lab.nodes["pgha1"].answers["iptables"] = f"-N fence\nINPUT -i lo -j ACCEPT\n{rule}\n"
+    lab.nodes["pgha1"].answers["firewall-rules list"] = f"-N fence\nINPUT -i lo -j ACCEPT\n{rule}\n"
     probe = FirewallProbe(lab.nodes)
     assert await probe.poll("pgha1") == (not rule)
     assert probe.rule("pgha1") == rule
 
 
 async def test_rules_are_listed_again_only_after_a_change():
-    node = FakeNode("pgha1", answers={"set -- list": "", "nft -as": "one ruleset"})
+    node = FakeNode("pgha1", answers={"firewall-rules list": "", "nft -as": "one ruleset"})
     probe = FirewallProbe({"pgha1": node})
     assert await probe.poll("pgha1")
-    node.answers["set -- list"] = "INPUT -j DROP"
+    node.answers["firewall-rules list"] = "INPUT -j DROP"
     assert await probe.poll("pgha1")
     node.answers["nft -as"] = "another ruleset"
     assert not await probe.poll("pgha1")

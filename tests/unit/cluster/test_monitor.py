@@ -156,8 +156,8 @@ async def test_stopped_member_is_missed_after_its_key_has_expired(monitored):
 async def test_firewall_is_checked_only_while_something_is_wrong(monitored):
     rule = "OUTPUT -p tcp -m tcp --dport 2379 -j DROP"
     for node in monitored.lab.nodes.values():
-        node.answers["iptables"] = "OUTPUT -o lo -j ACCEPT\n"
-    monitored.lab.nodes["pgha2"].answers["iptables"] = f"{rule}\n"
+        node.answers["firewall-rules list"] = "OUTPUT -o lo -j ACCEPT\n"
+    monitored.lab.nodes["pgha2"].answers["firewall-rules list"] = f"{rule}\n"
 
     async def find_rules():
         cluster = await monitor.Monitor(monitored.lab, cluster=ClusterState(data_nodes=1)).poll_once()
@@ -166,7 +166,7 @@ async def test_firewall_is_checked_only_while_something_is_wrong(monitored):
     monitored.patroni["pgha1"] = {"state": "running", "role": "primary", "timeline": 1, "xlog": {"location": 9}}
     monitored.postgres["pgha1"] = ServerRole(True, "7")
     assert await find_rules() == ["", "", ""]
-    assert not [command for node in monitored.lab.nodes.values() for command in node.ran if "iptables" in command]
+    assert not [command for node in monitored.lab.nodes.values() for command in node.ran if "firewall-rules" in command]
     monitored.etcd["pgha2"] = NoAnswer("no answer", node="pgha2")
     assert await find_rules() == ["", rule, ""]
 

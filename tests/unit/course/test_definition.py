@@ -12,7 +12,7 @@ from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.definition import CourseDefinition, read_definition
 from pghalab.course.diagnostics import diagnose
 from pghalab.course.diagnostics.course_defined import create_mistakes
-from pghalab.course.node_files import NodeFiles, list_node_files, list_programs, pack_files
+from pghalab.course.node_files import NodeFiles, list_node_files, pack_files
 from pghalab.course.parsing.course_folder import parse_course
 from pghalab.course.parsing.lab_settings import fit_settings
 from pghalab.course.parsing.lint import lint
@@ -187,16 +187,6 @@ async def test_failed_copy_is_retried_by_the_next_step_but_not_by_checks(folder,
     for _ in range(2):
         assert [event async for event in runner.run(step_id)]
     assert count_copies() == 2
-
-
-def test_programs_of_the_lab_are_copied_unchanged():
-    programs = list_programs()
-    packed = pack_files(programs, LabNames(prefix="db"))
-    with tarfile.open(fileobj=io.BytesIO(base64.b64decode(packed))) as archive:
-        assert {entry.name: archive.extractfile(entry).read() for entry in archive} == {
-            name: path.read_bytes() for name, path in programs.items()
-        }
-        assert archive.getmember("usr/local/bin/fault").mode == 0o755
 
 
 def test_new_lab_has_the_nodes_of_the_course(folder, own_state):

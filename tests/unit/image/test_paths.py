@@ -5,7 +5,6 @@ import subprocess
 
 import pytest
 
-from pghalab.course.node_files import list_node_files, list_programs
 from pghalab.image.node_programs import paths
 from pghalab.lab.host.junk_files import is_junk_file
 from pghalab.lab.image.sources import IMAGE_FOLDER
@@ -23,8 +22,6 @@ LITERAL_FILES = (
     "lessons/course.yaml",
     "lessons/files/usr/share/pghalab/task.txt",
 )
-# The commands of earlier releases keep the version that they had.
-FORMER_COMMANDS = "course/answers/former_commands.yaml"
 
 
 @pytest.fixture(scope="module")
@@ -46,17 +43,10 @@ def test_shell_and_python_agree(name):
 
 
 def test_no_other_file_spells_out_a_versioned_path(versions_by_file):
-    assert [name for name in versions_by_file if not name.startswith((*LITERAL_FILES, FORMER_COMMANDS))] == []
+    assert [name for name in versions_by_file if not name.startswith(LITERAL_FILES)] == []
 
 
 @pytest.mark.parametrize("prefix", LITERAL_FILES)
 def test_literal_paths_have_the_current_version(prefix, versions_by_file):
     majors = {major for name, versions in versions_by_file.items() if name.startswith(prefix) for major in versions}
     assert majors == {paths.PG_MAJOR}
-
-
-def test_copied_files_do_not_source_the_shell_file():
-    """The nodes of earlier releases get these files, and their image lacks the shell file."""
-    files = list_programs() | list_node_files(PACKAGE / "lessons")
-    sourcing = re.compile(rf"^[^#\n]*(?:\.|source) \S*{re.escape(SHELL_FILE.name)}", re.MULTILINE)
-    assert [name for name, path in files.items() if sourcing.search(path.read_text())] == []

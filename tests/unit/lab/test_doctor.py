@@ -79,15 +79,6 @@ def test_packet_filters_are_checked_against_the_settings():
     assert ok
     ((ok, found, _),) = reached("closed", "closed", to_open=True)
     assert not ok and "although" in found
-    told = reached("none no such table", "", "open", "closed")
-    assert [(ok, found.split(" PostgreSQL on ")[1].split(",")[0]) for ok, found, _ in told] == [
-        (False, "pgha11"),
-        (False, "pgha9"),
-        (False, "pgha10"),
-    ]
-    assert "(no such table)" in told[1][1] and "pghalab build" in told[2][1]
-    # If the kernel or an old image has no packet filter, the user can open the lab.
-    assert all(ok for ok, _, _ in reached("none", "", to_open=True))
 
 
 def test_remote_engine_is_not_started_here(monkeypatch):

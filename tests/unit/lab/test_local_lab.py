@@ -9,8 +9,10 @@ from unittest.mock import AsyncMock
 import pytest
 
 from pghalab.course.running.step_execution import stream_lab_command
-from pghalab.lab.deploy import planning
+from pghalab.lab.deploy import node_files, planning
 from pghalab.lab.docker.client import Engine
+from pghalab.lab.docker.resources import RELEASE_LABEL
+from pghalab.lab.image.build import current_release
 from pghalab.lab.lab_lock import LOCK_LABEL
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import default_settings, load_settings
@@ -62,6 +64,43 @@ async def test_commands_report_their_progress(lab, docker):
         *(f"volume {name} removed\n" for name in node_volumes),
     ]
     assert (docker.held, docker.nets, docker.vols) == ({}, {}, {})
+
+
+@pytest.fixture
+def older_lab(lab, docker, monkeypatch):
+    """A lab whose image and nodes are of an earlier release, on an engine that builds at once."""
+    image_labels = docker.images[SETTINGS.image]["Config"]["Labels"]
+    for labels in (image_labels, *(container.labels for container in docker.held.values())):
+        labels[RELEASE_LABEL] = "0.9.0+000000000000"
+
+    async def build(report):
+        image_labels[RELEASE_LABEL] = current_release()
+
+    monkeypatch.setattr(lab, "build", build)
+    monkeypatch.setattr(lab._nodes, "can_log_in", AsyncMock(return_value=True))
+    return lab
+
+
+@pytest.mark.parametrize("command", [LocalLab.up, LocalLab.start, LocalLab.restart])
+async def test_nodes_of_another_release_are_recreated_with_their_data(older_lab, docker, command):
+    old_nodes = set(docker.held)
+    volumes = set(docker.vols)
+    await older_lab.containers()
+    assert older_lab.outdated_notice.startswith("pgha1, pgha2 and pgha3: created by another")
+    await command(older_lab)
+    assert len(docker.held) == 3 and not old_nodes & set(docker.held)
+    assert volumes <= set(docker.vols) and older_lab.outdated_notice == ""
+    scripts = [words[2] for _, words, _ in docker.ran if words[0] == "/bin/bash"]
+    assert scripts == [node_files.SAVE] * 3 + [node_files.RESTORE] * 3
+
+
+async def test_old_nodes_stay_if_the_image_cannot_be_built(older_lab, docker, monkeypatch):
+    old_nodes = set(docker.held)
+    monkeypatch.setattr(older_lab, "build", AsyncMock(side_effect=LabError("There is no network.")))
+    for command in (older_lab.up, older_lab.restore):
+        with pytest.raises(LabError, match="no network"):
+            await command()
+    assert set(docker.held) == old_nodes
 
 
 async def test_older_state_of_the_containers_replaces_no_newer_one(lab, docker, monkeypatch):

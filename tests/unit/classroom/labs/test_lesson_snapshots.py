@@ -46,13 +46,9 @@ def ran(monkeypatch, disk):
     async def connected(lab):
         pass
 
-    async def no_build(lab):
-        return False
-
     monkeypatch.setattr(lesson_start, "run_prerequisites", run)
     monkeypatch.setattr(NodePool, "start", lambda pool: None)
     monkeypatch.setattr(LocalLab, "wait_for_connections", connected)
-    monkeypatch.setattr(LocalLab, "should_build", no_build)
     return found
 
 

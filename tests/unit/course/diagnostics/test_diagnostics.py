@@ -3,7 +3,6 @@ import json
 import os
 import subprocess
 from contextlib import aclosing
-from dataclasses import replace
 from unittest.mock import AsyncMock
 
 import pytest
@@ -415,14 +414,6 @@ async def test_stopped_nodes(lab, sources):
     assert await problems(lab, sources, "node-stopped") == [], "nothing was deployed"
 
 
-async def test_nodes_of_another_release_are_the_first_cause(lab, sources):
-    lab.states["pgha2"] = replace(lab.container("pgha2", "running"), outdated=True)
-    lab.put("exited", "pgha4")
-    first, second = await problems(lab, sources, "node-stopped")
-    assert first.startswith("Created by another pghalab release: pgha2.")
-    assert "pghalab build, pghalab rm, pghalab up" in first and "pgha4" in second
-
-
 async def test_wrong_address_in_hosts(lab, sources):
     node = lab.nodes["pgha2"]
     node.answers["/etc/hosts"] = f"{HOSTS}192.168.50.12 pgha3 etcd3 # right\n#192.168.1.1 pgha1\n"
@@ -679,7 +670,7 @@ async def test_full_disk_and_broken_packet_filter(lab, sources):
 
 async def test_firewall_rule_of_a_test(lab, sources):
     rule = "-A OUTPUT -d 192.168.50.10/32 -j DROP"
-    lab.nodes["pgha3"].answers["set -- list"] = f"INPUT -i lo -j ACCEPT\n{rule}\n"
+    lab.nodes["pgha3"].answers["firewall-rules list"] = f"INPUT -i lo -j ACCEPT\n{rule}\n"
     (words,) = await problems(lab, sources, "packets-blocked")
     assert words.startswith(f"A firewall rule blocks packets on pgha3: {rule} Press `B`")
 

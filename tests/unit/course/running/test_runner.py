@@ -1,9 +1,11 @@
 import asyncio
 from collections.abc import Callable
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
+from pghalab.course import node_files
 from pghalab.course.events import (
     ChecksEvaluated,
     CommandEnded,
@@ -418,6 +420,7 @@ async def test_new_nodes_get_the_files_of_the_course_without_a_further_step(tmp_
         node.link = "up"
 
     monkeypatch.setattr(lab, "up", up)
+    monkeypatch.setattr(node_files, "list_course_files", lambda course: {"etc/motd": Path(__file__)})
     assert (await ended(runner(tmp_path, lab, UP), "up")).outcome == "done"
     assert any("tar -x" in command for command in node.ran)
 

@@ -174,24 +174,15 @@ async def test_filter_changes_only_where_needed(docker, access):
     assert access.notices == [warning]
 
 
-async def test_node_without_filter_is_reported(docker, access):
-    del docker.named("pgha1").files[STATE]
-    (warning,) = await access.apply_filters(docker.engine(), await found(docker), to_open=False)
-    assert "on pgha1, because the image has no packet filter" in warning
-    assert docker.ran == []
+async def test_open_node_that_cannot_filter_is_an_error(docker, access):
+    docker.named("pgha2").files[STATE] = "open\n"
+    docker.answers = lambda *_: (1, "node-filter: the kernel cannot filter packets: no such table")
+    with pytest.raises(LabError, match="no such table") as raised:
+        await access.apply_filters(docker.engine(), await found(docker), to_open=False)
+    assert raised.value.node == "pgha2" and "pghalab stop" in raised.value.fix
 
 
-def test_filter_warnings_group_nodes_by_reason():
-    states = {
-        "pgha10": "open",
-        "pgha9": "open",
-        "pgha2": "open",
-        "a": "none x_tables missing",
-        "b": "none",
-        "c": "closed",
-    }
-    opened, filterless = access_control.filter_warnings(states)
-    assert "on pgha2, pgha9 and pgha10, because the lab is open. To close it: pghalab up --no-open" in opened
-    assert "on a and b, because the kernel has no packet filter (x_tables missing)." in filterless
-    assert "(no reason given)" in access_control.filter_warnings({"b": "none"})[0]
+def test_filter_warning_names_each_node_that_is_not_closed():
+    (warning,) = access_control.filter_warnings({"pgha10": "open", "pgha9": "", "pgha2": "open", "pgha3": "closed"})
+    assert "on pgha2, pgha9 and pgha10, because the lab is open. To close it: pghalab up --no-open" in warning
     assert access_control.filter_warnings({"c": "closed"}) == []

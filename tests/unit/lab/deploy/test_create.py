@@ -3,13 +3,11 @@
 import asyncio
 import threading
 from dataclasses import replace
-from unittest.mock import AsyncMock
 
 import pytest
 
 from pghalab.lab.deploy import create, lifecycle, planning
 from pghalab.lab.deploy.planning import plan_deployment
-from pghalab.lab.docker.resources import RELEASE_LABEL
 from pghalab.lab.settings import NodeLimits, default_settings
 from pghalab.lab.types import LabError, ProgressLine
 from tests.support.fake_lab.engine import FakeDocker, refusal
@@ -233,15 +231,6 @@ async def test_unreachable_new_nodes_are_rolled_back(docker, output, monkeypatch
     assert everything(docker) == (set(), set(), set())
 
 
-async def test_rebuild_is_advised_for_an_image_of_another_release(docker, output, monkeypatch):
-    monkeypatch.setattr(lifecycle, "READY_SECONDS", 0.05)
-    monkeypatch.setattr(lifecycle, "READY_PER_NODE", 0.0)
-    docker.images[SETTINGS.image]["Config"]["Labels"][RELEASE_LABEL] = "0.1.0"
-    with pytest.raises(LabError) as caught:
-        await up(docker, output, can_log_in=AsyncMock(return_value=False))
-    assert caught.value.fix.endswith("Rebuild it: pghalab build, then pghalab up")
-
-
 async def test_new_node_without_a_port_is_restarted(docker, output, monkeypatch):
     monkeypatch.setattr(lifecycle, "PORT_SECONDS", 0.01)
     docker.starts_without_port["pgha2"] = 3
@@ -438,4 +427,4 @@ async def test_nodes_without_a_limit_of_open_files_are_kept(docker, output):
     before = set(docker.held)
     await planning.check_plan(docker.engine(), SETTINGS, auto=False)
     ready = await up(docker, output)
-    assert set(docker.held) == before and create.outdated_warnings(ready.values()) == []
+    assert set(docker.held) == before and create.find_outdated(ready) == []

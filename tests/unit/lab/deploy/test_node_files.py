@@ -136,6 +136,20 @@ def test_scripts_move_changed_files_to_the_next_container(tmp_path):
 
 
 @pytest.mark.linux_only("the scripts of the nodes", gnu=True)
+def test_upgrade_keeps_more_folders_but_not_the_old_programs(tmp_path):
+    kept = {"tmp/dump.sql": "a", "usr/local/bin/mine": "b", "root/usr/local/bin/writer": "c"}
+    old = Node(tmp_path, "old")
+    for path, text in kept.items():
+        old.write(path, text)
+    for path in ("usr/local/bin/writer", "usr/local/lib/pghalab/common.sh", "etc/sudoers.d/pghalab"):
+        old.write(path, "of the old release")
+    old.run(node_files.SAVE, "0", "tmp")
+    new = Node(tmp_path, "new")
+    new.run(node_files.RESTORE)
+    assert new.read() == kept
+
+
+@pytest.mark.linux_only("the scripts of the nodes", gnu=True)
 def test_files_that_still_wait_are_not_lost(tmp_path):
     old = Node(tmp_path, "old")
     old.write("root/notes", "a")

@@ -1,6 +1,5 @@
 # shellcheck shell=sh disable=SC2034
 # PostgreSQL's major version and its paths. node_programs/paths.py has the same values for Python.
-# Older images lack this file, so the scripts that pghalab copies to their nodes must not source it.
 pg_major=17
 pg_bin=/usr/lib/postgresql/$pg_major/bin
 # The tutorial's path, a symlink to Debian's.

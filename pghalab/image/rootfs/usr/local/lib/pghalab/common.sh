@@ -13,7 +13,6 @@ bad_usage() {
     exit 2
 }
 
-# This is here, and not in the two scripts, because nodes of earlier releases get this file but keep their scripts.
 if [[ -e /pgha/.swap && ${0##*/} =~ ^(etcd|patroni)Setup\.sh$ ]]; then
     fail "in lesson 42, you write this file yourself. The script works again after the lesson's last step."
 fi
