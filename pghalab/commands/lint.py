@@ -69,11 +69,9 @@ def _print_sorted(problems: Sequence[Problem]) -> None:
 
 
 def _find_folder(name: str) -> Path | None:
-    """Return the folder of lessons that the user named: with or without course.yaml, one of its files, or a course."""
+    """Return the folder of the course that the user named, also by one of its files; raises LabError."""
     path = Path(name)
-    if path.is_file():
-        return path.parent
-    return path if path.exists() else find_course(name)
+    return find_course(str(path.absolute().parent) if path.is_file() else name)
 
 
 def _watch(folder: Path) -> int:

@@ -19,6 +19,7 @@ from pghalab.screens.dialogs import HelpScreen
 from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.session.output_buffer import MAX_SHOWN_LINES
 from pghalab.widgets.lesson.output import OutputView
+from tests.support.course.lesson_files import write_lesson
 from tests.support.live.course_lab import image_builds, own_image
 from tests.support.waiting import until
 
@@ -133,7 +134,7 @@ async def ended(app, run, outcome, limit=120):
 async def test_engine_and_commands_that_fail_leave_the_console_alive(gate, settings, engine, tmp_path, monkeypatch):
     lessons = tmp_path / "lessons"
     lessons.mkdir()
-    (lessons / "01-faults.md").write_text(LESSON)
+    write_lesson(lessons / "01-faults.md", LESSON)
     app = PghalabApp(settings.name, lessons=lessons)
     async with app.run_test(size=(120, 40)):
         await until(lambda: app.session.state.backend is not None and app.session.state.lab_error is None, 60)

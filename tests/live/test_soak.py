@@ -26,6 +26,7 @@ from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.ssh.keys import KEY_NAME
 from pghalab.lab.types import LabError
+from tests.support.course.lesson_files import write_lesson
 from tests.support.live.container_shell import Shell, check_rows, find_leader
 from tests.support.live.course_lab import EXIT_STATUS, PGHALAB, ROOT, course_lab
 from tests.support.waiting import until
@@ -159,7 +160,7 @@ class Interfered:
     def __init__(self, lab, engine, folder):
         lessons = folder / "lessons"
         lessons.mkdir()
-        (lessons / "01-soak.md").write_text(LESSON)
+        write_lesson(lessons / "01-soak.md", LESSON)
         course = load_course(lessons)
         assert course.problems == ()
         self.lab = lab

@@ -28,6 +28,7 @@ from pghalab.lab.settings import default_settings, save_settings
 from pghalab.lab.ssh.keys import ensure_console_key
 from pghalab.lab.types import LabError
 from pghalab.text import GLYPHS, to_ascii
+from tests.support.course.lesson_files import write_lesson
 from tests.support.fake_lab.course import write_course
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.host.children import limited
@@ -175,7 +176,7 @@ def test_every_glyph_of_the_program_has_an_ascii_replacement():
 )
 def test_output_is_ascii_on_a_plain_terminal(plain, line, tmp_path):
     course = "---\nid: a\ntitle: b\n★ “é”: 1\n---\n"
-    (tmp_path / "01-a.md").write_text(course, encoding="utf-8")
+    write_lesson(tmp_path / "01-a.md", course)
     kept = {name: value for name, value in os.environ.items() if not name.startswith(("LC_", "LANG", "PYTHON"))}
     nowhere = {"DOCKER_HOST": "unix:///nowhere/é…", "PYTHONPATH": str(PACKAGE.parent)}
     done = subprocess.run(

@@ -7,6 +7,7 @@ from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.screens.course_end import CourseEndScreen
 from pghalab.session.events import VotesCounted
 from pghalab.widgets.lesson.conclusion import ConclusionView
+from tests.support.course.lesson_files import write_lesson
 from tests.support.fake_lab.experiment_lesson import (
     ANSWER,
     LAST_PAGE,
@@ -175,7 +176,7 @@ async def test_rules_of_many_lessons_have_pages_that_fit(create_experiment_conso
     rules = [f"Rule {number} " + "has many words. " * (number % 11) + f"End {number}." for number in range(2, 42)]
     for number, rule in enumerate(rules, 2):
         lesson = f"---\nid: l{number}\ntitle: Lesson {number}\nremember: {rule}\n---\n## Read\n\nText.\n"
-        (console.lessons / f"{number:02}-l.md").write_text(lesson)
+        write_lesson(console.lessons / f"{number:02}-l.md", lesson)
     async with presentation(console, SMALL) as tester:
         await tester.wait_for("text")
         while tester.presentation.position.phase != "recap":

@@ -12,6 +12,7 @@ from pghalab.screens.home import HomeScreen
 from pghalab.session.events import EstimatesReceived
 from pghalab.widgets.lesson.estimate import EstimateCard
 from pghalab.widgets.lesson.step import StepView
+from tests.support.course.lesson_files import write_lesson
 from tests.support.fake_lab.projector import BashTerminal
 from tests.support.ui.console import Console, at_step, offered, shown, until
 from tests.support.ui.presentation import presentation
@@ -58,7 +59,7 @@ RESULT = "You said 500 rows. It was 703 rows. Only pgha1 had them."
 async def test_estimate_is_typed_and_compared(folder, tmp_path):
     lessons = tmp_path / "lessons"
     lessons.mkdir()
-    (lessons / "01-one.md").write_text(LESSON)
+    write_lesson(lessons / "01-one.md", LESSON)
     console = Console(folder, lessons=lessons)
     async with console.app.run_test(size=(80, 24)) as pilot:
         screen = await at_step(console, pilot, "one-guess")
@@ -121,7 +122,7 @@ question:
 @pytest.mark.parametrize("has_guessed", [True, False])
 async def test_same_guess_is_asked_only_once(folder, tmp_path, has_guessed):
     (tmp_path / "lessons").mkdir()
-    (tmp_path / "lessons/01-one.md").write_text(f"{LESSON}{QUESTION}\n## Go on\n\nThe end.\n")
+    write_lesson(tmp_path / "lessons/01-one.md", f"{LESSON}{QUESTION}\n## Go on\n\nThe end.\n")
     console = Console(folder, lessons=tmp_path / "lessons")
     async with console.app.run_test(size=(80, 24)) as pilot:
         session = console.app.session
@@ -149,7 +150,7 @@ async def test_same_guess_is_asked_only_once(folder, tmp_path, has_guessed):
 
 async def test_projector_shows_the_estimates_of_the_audience(console, folder, tmp_path, monkeypatch):
     (tmp_path / "lessons").mkdir()
-    (tmp_path / "lessons/01-one.md").write_text(LESSON)
+    write_lesson(tmp_path / "lessons/01-one.md", LESSON)
     monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: "lost 703\n"))
     async with presentation(Console(folder, console.lab, lessons=tmp_path / "lessons")) as tester:
         await tester.wait_for_text("How many rows will be lost?")

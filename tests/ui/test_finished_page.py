@@ -9,6 +9,7 @@ from pghalab.screens.lesson.layout import MIN_CLUSTER_ROWS
 from pghalab.widgets.live_pane import PaneColumn
 from pghalab.widgets.story import StoryView
 from tests.support.cluster.stories import find_state, list_updates, play_failure
+from tests.support.course.lesson_files import write_lesson
 from tests.support.ui.console import Console, at_step, painted, until
 from tests.support.ui.shell_pane import area, entered, leave
 
@@ -75,7 +76,7 @@ def make_console(folder, tmp_path):
 
         lessons = tmp_path / "lessons"
         lessons.mkdir()
-        (lessons / "01-one.md").write_text(LESSON.replace("{text}", "A paragraph.\n\n" * paragraphs))
+        write_lesson(lessons / "01-one.md", LESSON.replace("{text}", "A paragraph.\n\n" * paragraphs))
         console = Console(folder, lessons=lessons)
         console.done = ["one-stop"]
         console.lab.nodes["pgha1"].script = start_etcd

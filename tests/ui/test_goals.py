@@ -11,6 +11,7 @@ from pghalab.lab.types import CommandResult
 from pghalab.widgets.lesson.checks import ChecksView
 from pghalab.widgets.lesson.output import OutputView
 from tests.support.course.goals import DEAD, LEADS, STEP, results
+from tests.support.course.lesson_files import write_lesson
 from tests.support.ui.console import Console, at_step, offered, painted, shown, until
 from tests.support.ui.shell_pane import entered
 
@@ -56,7 +57,7 @@ question:
 def console(folder, tmp_path):
     lessons = tmp_path / "lessons"
     lessons.mkdir()
-    (lessons / "01-one.md").write_text(LESSON.replace("{text}", "A paragraph.\n\n" * 20))
+    write_lesson(lessons / "01-one.md", LESSON.replace("{text}", "A paragraph.\n\n" * 20))
     return Console(folder, lessons=lessons)
 
 

@@ -9,6 +9,7 @@ import pytest
 from pghalab.lab.types import CommandResult
 from pghalab.screens.dialogs import Confirm
 from tests.support.cluster import views
+from tests.support.course.lesson_files import write_lesson
 from tests.support.fake_lab.backend import Ran
 from tests.support.ui.console import COURSE, Console, alerts, at_step, notified, offered, opened, shown, until
 
@@ -52,7 +53,7 @@ def console(folder, tmp_path):
     lessons = tmp_path / "lessons"
     shutil.copytree(COURSE, lessons)
     for number, name in enumerate(("third", "fourth"), 3):
-        (lessons / f"{number:02}-{name}.md").write_text(LESSON.format(id=name))
+        write_lesson(lessons / f"{number:02}-{name}.md", LESSON.format(id=name))
     console = Console(folder, lessons=lessons)
     console.start_etcd()
 

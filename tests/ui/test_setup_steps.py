@@ -6,6 +6,7 @@ import pytest
 
 from pghalab.lab.types import CommandResult, Output
 from pghalab.session.steps.setup_steps import ENTER_PAUSE_SECONDS
+from tests.support.course.lesson_files import write_lesson
 from tests.support.fake_lab.setup_step_lesson import LESSON, play_on
 from tests.support.fake_lab.shop_lesson import SHOP, write_shop
 from tests.support.ui.console import Console, alerts, at_step, held_back, notified, painted, shown, until
@@ -22,7 +23,7 @@ def shop(folder, tmp_path):
 @pytest.fixture
 def console(folder, tmp_path):
     (tmp_path / "lessons").mkdir()
-    (tmp_path / "lessons/01-staged.md").write_text(LESSON)
+    write_lesson(tmp_path / "lessons/01-staged.md", LESSON)
     made = Console(folder, lessons=tmp_path / "lessons")
     made.end_etcd(*made.lab.nodes)
     play_on(made.lab)

@@ -10,6 +10,7 @@ from pghalab.lab.types import CommandResult, LabError
 from pghalab.screens.dialogs import Choose, Confirm
 from pghalab.session.events import CommandTyped
 from pghalab.session.snapshots import DISABLE_VARIABLE
+from tests.support.course.lesson_files import write_lesson
 from tests.support.course.preparation import starts
 from tests.support.fake_lab.course import LESSON
 from tests.support.ui.console import Console, alerts, at_step, notified, shown, until
@@ -24,7 +25,7 @@ def console(folder, tmp_path):
     lessons.mkdir()
     steps = "".join(f"\n## Start etcd on {node}\n\n```yaml step\n{starts(node)}\n```\n" for node in ("pgha1", "pgha2"))
     text = LESSON.format(id="only", steps=steps).replace("credit:", "begins_with: nodes\ncredit:")
-    (lessons / "01-only.md").write_text(text)
+    write_lesson(lessons / "01-only.md", text)
     console = Console(folder, lessons=lessons)
 
     def start(node, command):

@@ -26,13 +26,13 @@ from pghalab.lab.host import files, log_file, paths
 from pghalab.lab.settings import load_settings
 from pghalab.lab.ssh.keys import KEY_NAME, PinnedHostKeys, ensure_console_key
 from pghalab.lab.types import LabError
+from tests.support.course.lesson_files import define_course, write_lesson
 
 HEAD = "---\nid: a\ntitle: A\ncredit: B\n---\n\n## One\n\n"
 
 
 def lesson(tmp_path, block):
-    path = tmp_path / "01-a.md"
-    path.write_text(f"{HEAD}```yaml step\n{block}\n```\n", encoding="utf-8")
+    write_lesson(tmp_path / "01-a.md", f"{HEAD}```yaml step\n{block}\n```\n")
     return "\n".join(map(str, load_course(tmp_path).problems))
 
 
@@ -65,7 +65,7 @@ def test_hostile_step_block_is_a_problem_with_a_line(tmp_path, block, words):
 
 def test_lesson_may_have_byte_order_mark_and_crlf(tmp_path):
     text = f"{HEAD}```yaml step\nid: a-one\nkind: read\n```\n".replace("\n", "\r\n")
-    (tmp_path / "01-a.md").write_bytes(b"\xef\xbb\xbf" + text.encode())
+    (define_course(tmp_path) / "01-a.md").write_bytes(b"\xef\xbb\xbf" + text.encode())
     course = load_course(tmp_path)
     assert course.problems == ()
     assert course.step("a-one").title == "One"
@@ -84,20 +84,20 @@ def test_lesson_may_have_byte_order_mark_and_crlf(tmp_path):
     ],
 )
 def test_unreadable_lesson_is_a_problem(tmp_path, make, words):
-    make(tmp_path / "01-a.md")
+    make(define_course(tmp_path) / "01-a.md")
     (problem,) = load_course(tmp_path).problems
     assert words in problem.message
 
 
 def test_folder_without_lessons_is_reported(tmp_path, capsys):
-    (tmp_path / "README.md").write_text("x")
+    (define_course(tmp_path) / "README.md").write_text("x")
     assert cli.main(["lint", str(tmp_path)]) == 1
     assert "no lessons found" in capsys.readouterr().out
 
 
 def test_number_of_lessons_is_limited(tmp_path):
     for number in range(MAX_LESSONS + 1):
-        (tmp_path / f"{number:04}-a.md").touch()
+        (define_course(tmp_path) / f"{number:04}-a.md").touch()
     assert "more than 200 lessons" in str(load_course(tmp_path).problems)
 
 
@@ -111,7 +111,7 @@ def test_random_lesson_text_raises_no_exception(tmp_path):
         for _ in range(chance.randrange(1, 8)):
             at, end = sorted(chance.randrange(len(text)) for _ in range(2))
             text = text[:at] + chance.choice(pieces) * chance.choice((1, 1, 3, 40)) + text[min(end, at + 60) :]
-        (tmp_path / "01-a.md").write_text(text, encoding="utf-8")
+        write_lesson(tmp_path / "01-a.md", text)
         course = load_course(tmp_path)
         assert course.lessons or course.problems
 

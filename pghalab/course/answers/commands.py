@@ -8,17 +8,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from functools import cache
-from pathlib import Path
 from typing import Final
 
 from pghalab.course.command_lines import split_commands
 from pghalab.course.models import Course, Step
 from pghalab.course.node_names import LESSON_PREFIX
 from pghalab.course.templating import PLACEHOLDER
-from pghalab.course.yaml_lines import parse_yaml
 
-FORMER_COMMANDS: Final = Path(__file__).with_name("former_commands.yaml")
 GAP: Final = "…"
 """The wildcard for any text, in a reference to a command and in a log message that an answer explains."""
 _NODE: Final = re.compile(rf"\b{LESSON_PREFIX}(\d+)\b")
@@ -31,7 +27,6 @@ class UnknownCommand(Exception):
 def find_command(course: Course, reference: str) -> tuple[Step, str]:
     """Return the step and the command for `STEP`, `STEP: first words` or `STEP: first words … last words`.
 
-    A course that extends the built-in one may also refer to a command that a built-in step had in an earlier release.
     Raises UnknownCommand.
     """
     name, _, words = (part.strip() for part in reference.partition(":"))
@@ -39,23 +34,7 @@ def find_command(course: Course, reference: str) -> tuple[Step, str]:
         step = course.step(course.get_full_id(name))
     except KeyError:
         raise UnknownCommand(f"the course has no step `{name}`") from None
-    former = read_former_commands() if course.definition.extends else {}
-    if name in step.aliases and name in former:
-        # The step was removed, so the command of its successor is about something else.
-        return step, _select_command(name, former[name], words)
-    try:
-        return step, _select_command(name, step.kind.target.command, words)
-    except UnknownCommand:
-        if step.id not in former:
-            raise
-        return step, _select_command(name, former[step.id], words)
-
-
-@cache
-def read_former_commands() -> Mapping[str, str]:
-    """Return the commands that built-in steps had in earlier releases, by the id that each step had then."""
-    commands: Mapping[str, str] = parse_yaml(FORMER_COMMANDS.read_text(encoding="utf-8"), 1).data
-    return commands
+    return step, _select_command(name, step.kind.target.command, words)
 
 
 def _select_command(name: str, text: str, words: str) -> str:

@@ -76,8 +76,7 @@ def load_answer(path: Path, course: Course, report: ReportError = raise_error) -
         also=tuple(front.data.get("also", ())),
         messages=tuple(front.data.get("messages", ())),
         tested_by=front.data.get("tested_by", {}),
-        # A folder of lessons and a copy of an earlier release have the built-in id too, but no placeholders.
-        is_builtin=course.definition.id == BUILTIN and bool(meanings),
+        is_builtin=course.definition.id == BUILTIN,
         is_procedure=_read_choice(front, "kind", KINDS, KINDS[0]) == "procedure",
         severity=_read_choice(front, "severity", SEVERITIES, DEFAULT_SEVERITY),
         placeholders={name: meanings[name] for name in to_pattern(meanings).findall(text)},

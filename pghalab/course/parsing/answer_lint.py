@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from pghalab.course.answers.commands import UnknownCommand, find_command, read_former_commands, replace_lab_values
+from pghalab.course.answers.commands import UnknownCommand, find_command, replace_lab_values
 from pghalab.course.command_lines import split_commands
 from pghalab.course.definition import get_course_id, to_local_id
 from pghalab.course.models import Answer, Course, Problem
@@ -66,10 +66,7 @@ def _check_builtin_answers(course: Course, answers: Sequence[Answer]) -> Iterato
 
 
 def _check_commands_are_tested(course: Course, answers: Sequence[Answer]) -> Iterator[Problem]:
-    commands = [step.kind.target.command for step in course.steps]
-    if course.definition.extends:
-        commands += read_former_commands().values()
-    commands = [command.replace("\\\n", " ") for command in commands]
+    commands = [step.kind.target.command.replace("\\\n", " ") for step in course.steps]
     names = course.definition.answer_names
     proven = [_WORD.findall(line) for line in replace_lab_values("\n".join(commands), names).splitlines()]
     programs = {program for command in commands for program in _PROGRAM.findall(command)}

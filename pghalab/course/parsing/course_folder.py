@@ -81,27 +81,13 @@ def _parse_folder(folder: Path, validate: Validator | None) -> Course:
 
 def _read_folder(folder: Path, validate: Validator | None, *, is_draft: bool) -> Course:
     problems: list[Problem] = []
-    # A directory without a `course.yaml` uses the built-in definition, and so has its parts.
-    own_path = find_definition(folder)
-    path = own_path or LESSONS_FOLDER / FILE_NAME
+    path = find_definition(folder) or folder / FILE_NAME
     try:
         definition = read_definition(path, _collect_errors(path, problems) if is_draft else raise_error)
     except (LessonError, OSError, UnusableFile) as error:
         return Course((), (*problems, _to_problem(path, error)))
     if definition.unread_keys & _KEYS_FOR_LESSONS:
         return Course((), tuple(problems))
-    if own_path is None:
-        definition = replace(
-            definition,
-            routes={},
-            questions={},
-            index={},
-            failures=(),
-            recipes={},
-            by_heart={},
-            sheet={},
-            placeholders={},
-        )
     lessons = _load_lessons(folder, definition, problems, validate, is_draft=is_draft)
     if definition.id == BUILTIN:
         return _load_answers(folder, Course(tuple(lessons), tuple(problems), definition), is_draft=is_draft)
@@ -204,7 +190,6 @@ def _add_to_base(base: Course, lessons: list[Lesson], problems: list[Problem], d
     kept = _arrange(base.lessons, definition, problems)
     number = max((lesson.number for lesson in base.lessons), default=0)
     base_ids = {lesson.id for lesson in kept} | {step.id for lesson in kept for step in lesson.steps}
-    base_ids |= {alias for lesson in kept for step in lesson.steps for alias in step.aliases}
     own_ids = {lesson.id for lesson in lessons} | {step.id for lesson in lessons for step in lesson.steps}
 
     def qualify(name: str) -> str:

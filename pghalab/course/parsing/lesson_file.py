@@ -107,8 +107,6 @@ _LESSON_KEYS = (
     "marks",
     "still_broken",
 )
-_LEGACY_KEYS: Mapping[str, Types] = {"by_hand": LIST, "until": TEXTS, "undone_by": TEXTS, "needless_if": LIST}
-"""Obsolete step keys, which are still accepted. Only `until` has an effect, see `_find_legacy_cleanup_step`."""
 _STEP_KEYS: Mapping[str, Types] = {
     "id": TEXT,
     "aliases": TEXTS,
@@ -140,7 +138,6 @@ _STEP_KEYS: Mapping[str, Types] = {
     "asides": TEXTS,
     "console_only": TEXTS,
     **{key: types for kind in KINDS.values() for key, types in kind.keys.items()},
-    **_LEGACY_KEYS,
 }
 
 
@@ -257,7 +254,7 @@ def _add_steps(lesson: Lesson, front: LocatedMapping, sections: list[Section]) -
     steps = tuple(_build_step(lesson.id, section, front.report) for section in sections)
     unread_step_keys = lesson.unread_step_keys.union(*(step.unread_keys for step in steps))
     lesson = replace(lesson, steps=steps, unread_step_keys=unread_step_keys)
-    end = _read_end(front, lesson, sections)
+    end = _read_end(front, lesson)
     moments = _read_debrief_patterns(front, lesson)
     marks = _read_debrief_remarks(front, "marks")
     still_broken = _read_debrief_remarks(front, "still_broken")
@@ -265,12 +262,12 @@ def _add_steps(lesson: Lesson, front: LocatedMapping, sections: list[Section]) -
     return replace(lesson, end=end, moments=moments, marks=marks, still_broken=still_broken, unread_keys=unread_keys)
 
 
-def _read_end(front: LocatedMapping, lesson: Lesson, sections: Sequence[Section]) -> str:
+def _read_end(front: LocatedMapping, lesson: Lesson) -> str:
     """Return the id of the cleanup step that reverts the lesson's changes; empty if the lesson has none."""
-    if "id" in lesson.unread_step_keys or "until" in lesson.unread_step_keys:
+    if "id" in lesson.unread_step_keys:
         front.unread_keys.add("end")
         return ""
-    end = front.data.get("end") or _find_legacy_cleanup_step(sections, lesson.steps)
+    end = front.data.get("end") or ""
     if end and end not in [step.id for step in lesson.steps]:
         front.reject("end", f"`end` must be the id of one of the lesson's steps; found `{end}`")
         return ""
@@ -316,22 +313,6 @@ def _read_debrief_remarks(front: LocatedMapping, key: str) -> tuple[DebriefRemar
 def read_step_block(section: Section) -> LocatedMapping:
     """Return the block that defines the step of a section; raises YamlError."""
     return parse_yaml(section.block or "", section.block_line).with_known_keys(_STEP_KEYS)
-
-
-def _find_legacy_cleanup_step(sections: Sequence[Section], steps: Sequence[Step]) -> str:
-    """Return the id of the cleanup step of a lesson in the old format, which has no key `end`; empty if there is none.
-
-    In that format, a step named under `until` the later step that undid its effect. The lesson's last step that acts on
-    the lab counts as the cleanup step if any step names it there.
-    """
-    blocks = [
-        read_step_block(section)
-        for section in sections
-        if section.block is not None and "until" in section.block.lower()
-    ]
-    ended_by = {name for block in blocks for name in _read_names(block, "until")}
-    last = next((step.id for step in reversed(steps) if step.kind.acts), "")
-    return last if last in ended_by else ""
 
 
 def _build_step(lesson_id: str, section: Section, report: ReportError) -> Step:

@@ -75,7 +75,6 @@ def lint(course: Course) -> list[Problem]:
     ids = {step.id for step in course.steps}
     order: dict[str, int] = {}
     for number, step in enumerate(course.steps):
-        order.update(dict.fromkeys(step.aliases, number))
         # In a draft, a later step may have the same id.
         order.setdefault(step.id, number)
     lessons = [lesson.id for lesson in course.lessons]

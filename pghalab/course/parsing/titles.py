@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from pghalab.course.definition import FILE_NAME, find_definition, read_definition
+from pghalab.course.definition import FILE_NAME, read_definition
 from pghalab.course.models import Course
 from pghalab.course.parsing.discovery import LESSONS_FOLDER, find_chosen_course
 from pghalab.course.parsing.lesson_file import MAX_LESSONS, list_lesson_files, load_title
@@ -18,19 +18,16 @@ from pghalab.lab.types import LabError
 def read_titles(folder: Path | None = None) -> Course:
     """Return the lessons with only their front matter, which takes a fraction of the time of `load_course`.
 
-    Invalid files are left out, because the loader reports them. For a third-party course with a `course.yaml`, the
-    result has no lessons, because that file may reorder and renumber the built-in ones.
+    Invalid files are left out, because the loader reports them. For a third-party course, the result has no
+    lessons, because its `course.yaml` may reorder and renumber the built-in ones.
     """
     try:
-        folder = folder or find_chosen_course() or LESSONS_FOLDER
-        if folder != LESSONS_FOLDER and find_definition(folder) is not None:
+        if (folder or find_chosen_course()) not in (None, LESSONS_FOLDER):
             return Course((), ())
-        paths = list_lesson_files(folder)[:MAX_LESSONS]
+        paths = list_lesson_files(LESSONS_FOLDER)[:MAX_LESSONS]
         definition = read_definition(LESSONS_FOLDER / FILE_NAME)
     except (LessonError, OSError, UnusableFile, LabError):
         return Course((), ())
-    if folder != LESSONS_FOLDER:
-        definition = replace(definition, routes={})
     first_part = next(iter(definition.parts), "")
     lessons = []
     for path in paths:

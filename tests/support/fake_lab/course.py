@@ -6,6 +6,7 @@ from pathlib import Path
 
 from pghalab.course.models import Course
 from pghalab.course.parsing.course_folder import parse_course
+from tests.support.course.lesson_files import write_lesson
 
 LESSON = """---
 id: {id}
@@ -23,7 +24,7 @@ def write_course(folder: Path, *steps: str, lesson: str = "one") -> Course:
         f"\n## Step {number}\n\nProse.\n\n```yaml step\n{step}\n```\n\nAfter.\n" for number, step in enumerate(steps, 1)
     )
     folder.mkdir(parents=True, exist_ok=True)
-    (folder / f"01-{lesson}.md").write_text(LESSON.format(id=lesson, steps=blocks), encoding="utf-8")
+    write_lesson(folder / f"01-{lesson}.md", LESSON.format(id=lesson, steps=blocks))
     course = parse_course(folder)
     assert not course.problems, course.problems
     return course

@@ -1,5 +1,7 @@
 """A lesson whose setup steps have no pages, for the nodes of `setup_step_lesson.play_on`."""
 
+from tests.support.course.lesson_files import write_lesson
+
 SHOP = """\
 ---
 id: shop
@@ -69,5 +71,5 @@ checks:
 def write_shop(folder, lesson=SHOP):
     """Write a course of this lesson, and return its folder."""
     folder.mkdir()
-    (folder / "01-shop.md").write_text(lesson)
+    write_lesson(folder / "01-shop.md", lesson)
     return folder

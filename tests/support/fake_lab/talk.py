@@ -5,6 +5,7 @@ from contextlib import asynccontextmanager
 from pghalab.lab.types import CommandResult
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
+from tests.support.course.lesson_files import write_lesson
 from tests.support.fake_lab.projector import BashTerminal
 from tests.support.session.lifecycle import PublishedEvents
 from tests.support.session.presentation import PresentationTester
@@ -89,7 +90,7 @@ def write_lessons(folder, lessons=LESSONS):
     """Write the course, and return its folder."""
     folder.mkdir(exist_ok=True)
     for number, text in enumerate(lessons, 1):
-        (folder / f"{number:02}-{text.split()[2]}.md").write_text(text)
+        write_lesson(folder / f"{number:02}-{text.split()[2]}.md", text)
     return folder
 
 

@@ -6,6 +6,7 @@ from contextlib import asynccontextmanager
 from pghalab.lab.types import CommandResult, Output
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
+from tests.support.course.lesson_files import write_lesson
 from tests.support.session.lifecycle import PublishedEvents
 from tests.support.session.shells import ShellTester
 from tests.support.waiting import until
@@ -148,7 +149,7 @@ async def learning(harness):
     lessons = harness.folder.parent / "lessons"
     lessons.mkdir()
     for number, name in enumerate(("one", "two"), 1):
-        (lessons / f"0{number}-{name}.md").write_text(LESSON.replace("ID", name))
+        write_lesson(lessons / f"0{number}-{name}.md", LESSON.replace("ID", name))
     session = Session(SessionState("pgha"), connect=harness.connect, lessons=lessons)
     await session.open()
     try:

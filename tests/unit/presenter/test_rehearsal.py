@@ -41,6 +41,7 @@ from pghalab.presenter.setup_checks import (
     count_terminals,
 )
 from pghalab.presenter.typing_simulator import TypingSpeed
+from tests.support.course.lesson_files import write_lesson
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.course import write_course
@@ -134,7 +135,7 @@ async def test_finished_step_that_its_guard_refuses_is_not_measured(tmp_path):
 @pytest.mark.parametrize("last", ["start", "clean"])
 async def test_lesson_with_an_end_is_measured_from_its_beginning(tmp_path, lab, last):
     play_on(lab)
-    (tmp_path / "01-staged.md").write_text(LESSON)
+    write_lesson(tmp_path / "01-staged.md", LESSON)
     on = runner_on(lab, FakeSources(), tmp_path / "state", parse_course(tmp_path))
     await run_steps(on, select_steps(on.course, to=last), SilentReporter(), [])
     (again,) = await rehearse(on, "staged")

@@ -11,6 +11,7 @@ from pghalab.presenter.saved_positions import NAME, SavedPosition, SavedPosition
 from pghalab.presenter.warnings import CONTINUED
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
+from tests.support.course.lesson_files import write_lesson
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import SessionHarness
 from tests.support.fake_lab.projector import BashTerminal
@@ -44,7 +45,7 @@ class Stage:
         self.starts.clear()
         folder = self.harness.folder.parent / "lessons"
         folder.mkdir(exist_ok=True)
-        (folder / "01-staged.md").write_text(lesson.replace("credit:", "begins_with: nodes\ncredit:"))
+        write_lesson(folder / "01-staged.md", lesson.replace("credit:", "begins_with: nodes\ncredit:"))
         session = Session(SessionState("pgha"), connect=self.harness.connect, lessons=folder)
         published = PublishedEvents(session)
         await session.open()

@@ -85,15 +85,6 @@ def test_declared_placeholder_is_explained(tmp_path):
     assert "- `DATA_DIR`: our data" in page and "UNUSED" not in page
 
 
-def test_answer_in_a_folder_of_lessons_may_change_a_cluster(tmp_path):
-    load(tmp_path, "```sh\nvacuumdb DATABASE\n```", f"{FRONT}tested_by: {{vacuumdb: test.sh}}\n")
-    (tmp_path / "course.yaml").unlink()
-    (tmp_path / "01-rules.md").write_text(LESSON.replace("db", "pgha").replace("title:", "credit: Acme\ntitle:"))
-    course = load_course(tmp_path)
-    assert [problem for problem in lint(course) if problem.path.name == "audit.md"] == []
-    assert format_page(course, course.answers[0]).startswith("```sh")
-
-
 def test_answer_without_a_lesson_says_so(tmp_path):
     course = load(tmp_path, "Read the manual.", "question: Why?\n")
     assert format_page(course, course.answers[0]) == "The course does not practise this.\n\nRead the manual."

@@ -154,8 +154,6 @@ def test_needed_builtin_lesson_that_the_course_lacks_names_the_fix(tmp_path):
     alone = parse_course(write_folder(tmp_path, DEFINITION.replace("extends: builtin\n", "")))
     (problem,) = lint(alone)
     assert problem.message == ("`needs`: lesson `replication` is a built-in one: add `extends: builtin` to course.yaml")
-    (tmp_path / "course.yaml").unlink()
-    assert problem.message in [each.message for each in lint(parse_course(tmp_path))], "no course.yaml"
     hiding = parse_course(write_folder(tmp_path, f"{DEFINITION}hide: [ten-lessons, replication]\n"))
     assert "`needs`: lesson `replication` is hidden by `hide`" in [problem.message for problem in lint(hiding)]
 
@@ -238,7 +236,7 @@ def test_folder_without_definition_is_no_course(tmp_path):
     write_folder(packaged)
     with pytest.raises(LabError, match=f"pghalab --course {packaged}"):
         find_course(str(tmp_path))
-    assert load_course(tmp_path).problems[0].message == f"no lessons found; the course is in {packaged}"
+    assert cli.main(["lint", str(tmp_path)]) == 1
 
 
 def test_authors_need_no_folder_inside_a_course(tmp_path, own_state, monkeypatch, capsys):

@@ -1,12 +1,10 @@
-import os
-
 import pytest
 
 from pghalab.course.parsing.course_folder import parse_course
-from pghalab.course.parsing.lesson_file import MAX_LESSONS
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.parsing.titles import read_titles
 from pghalab.course.steps import QuestionStep, ReadStep
+from tests.support.course.lesson_files import define_course, write_lesson
 from tests.support.course.shipped import shipped_course
 
 GOOD = """---
@@ -49,7 +47,7 @@ Nothing to run.
 
 def write(folder, text, name="01-one.md"):
     path = folder / name
-    path.write_text(text, encoding="utf-8")
+    write_lesson(path, text)
     return path
 
 
@@ -196,9 +194,10 @@ def test_other_spelling_of_a_lesson_is_read(tmp_path, old, new):
     ]
 
 
-def test_lesson_in_utf_16_is_read(tmp_path):
-    (tmp_path / "01-two.md").write_bytes(TWO_STEPS.replace("\n", "\r\n").encode("utf-16"))
-    assert [step.id for step in load_course(tmp_path).steps] == ["two-one", "two-two"]
+def test_lesson_in_utf_16_is_refused(tmp_path):
+    (define_course(tmp_path) / "01-two.md").write_bytes(TWO_STEPS.encode("utf-16"))
+    (problem,) = load_course(tmp_path).problems
+    assert problem.path.name == "01-two.md" and "not UTF-8" in problem.message
 
 
 @pytest.mark.parametrize(
@@ -234,7 +233,6 @@ def test_files_are_read_in_the_order_of_their_numbers(tmp_path):
     for number, name in enumerate(("1-a.md", "2-b.MD", "10-c.md")):
         write(tmp_path, GOOD.replace("one", f"lesson{number}"), name)
     assert [lesson.number for lesson in load_course(tmp_path).lessons] == [1, 2, 10]
-    assert [lesson.number for lesson in read_titles(tmp_path).lessons] == [1, 2, 10]
 
 
 def test_lesson_file_with_another_name_is_reported(tmp_path):
@@ -252,9 +250,8 @@ def test_lessons_are_grouped_by_part(tmp_path):
     assert [heading for heading, _ in load_course(tmp_path).parts] == [""]
     write(tmp_path, "---\nid: two\ntitle: Two\npart: run\nminutes: 7\ncredit: Somebody\n---\n## Two\n", "02-two.md")
     write(tmp_path, "---\nid: three\ntitle: Three\npart: build\ncredit: Somebody\n---\n## Three\n", "03-three.md")
-    for course in (load_course(tmp_path), read_titles(tmp_path)):
-        parts = [(heading, [lesson.id for lesson in lessons]) for heading, lessons in course.parts]
-        assert parts == [("Build it", ["one", "three"]), ("Run it", ["two"])]
+    parts = [(heading, [lesson.id for lesson in lessons]) for heading, lessons in load_course(tmp_path).parts]
+    assert parts == [("Build it", ["one", "three"]), ("Run it", ["two"])]
 
 
 @pytest.mark.parametrize("data", [b"", b"\xff\xfe\x00", b"---\n", b"---\n- 1\n---\n## x\n", b"\x00" * 50])
@@ -277,7 +274,7 @@ def test_duplicate_step_id_is_reported(tmp_path):
 def test_faulty_lesson_is_left_out(tmp_path):
     bad = write(tmp_path, GOOD.replace("containers: {}", "containrs: {}"))
     rest = GOOD.replace("id: one", "id: two").replace("needs: []", "needs: [one]")
-    write(tmp_path, rest.replace("command: |", "until: one-start\ncommand: |"), "02-two.md")
+    write(tmp_path, rest, "02-two.md")
     course = load_course(tmp_path)
     assert [lesson.id for lesson in course.lessons] == ["two"]
     (problem,) = course.problems
@@ -327,9 +324,6 @@ def test_missing_lesson_folder_is_reported(tmp_path):
     assert "cannot be read" in load_course(tmp_path / "none").problems[0].message
 
 
-HEAD = "---\nid: one\ntitle: The first\nminutes: 7\noptional: true\n---\n"
-
-
 def test_titles_match_the_course():
     listed = [(one.id, one.number, one.title, one.minutes, one.optional) for one in read_titles().lessons]
     read = [(one.id, one.number, one.title, one.minutes, one.optional) for one in shipped_course().lessons]
@@ -340,35 +334,3 @@ def test_first_screen_has_the_routes_of_the_course():
     routes = shipped_course().definition.routes
     assert routes
     assert read_titles().definition.routes == routes
-
-
-def test_titles_come_from_the_front_matter(tmp_path):
-    (tmp_path / "02-b.md").write_text("\ufeff" + HEAD.replace("\n", "\r\n"))
-    (tmp_path / "01-a.md").write_text("---\nid: zero\ntitle: Zero # not said\n---\n")
-    (tmp_path / "03-c.md").write_text("---\nid: three\ntitle: And a third\n---\nminutes: 99\n")
-    (tmp_path / "notes.md").write_text(HEAD)
-    told = [(one.id, one.number, one.title, one.minutes, one.optional) for one in read_titles(tmp_path).lessons]
-    assert told == [
-        ("zero", 1, "Zero", 5, False),
-        ("one", 2, "The first", 7, True),
-        ("three", 3, "And a third", 5, False),
-    ]
-
-
-@pytest.mark.parametrize(
-    "text", ["", "---", "---\n---\n", "---\nid: one\n---\n", HEAD.replace("7", "many"), HEAD.replace("The", "*The")]
-)
-def test_invalid_front_matter_is_left_out(tmp_path, text):
-    (tmp_path / "01-a.md").write_text(text)
-    assert read_titles(tmp_path).lessons == ()
-
-
-def test_hostile_lesson_folder_is_read(tmp_path):
-    assert read_titles(tmp_path / "none").lessons == ()
-    os.mkfifo(tmp_path / "01-a.md")
-    (tmp_path / "02-b.md").symlink_to("/dev/zero")
-    (tmp_path / "03-c.md").write_bytes(b"\xff\xfe" * 100)
-    (tmp_path / "04-d.md").mkdir()
-    for number in range(5, MAX_LESSONS + 9):
-        (tmp_path / f"{number:03}-e.md").write_text(HEAD)
-    assert len(read_titles(tmp_path).lessons) == MAX_LESSONS - 4

@@ -8,6 +8,7 @@ from pghalab.course.progress.lesson_progress import is_swapped
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import CommandResult, LabError
+from tests.support.course.lesson_files import define_course
 from tests.support.course.preparation import prepare, starts
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.course import LESSON
@@ -25,7 +26,7 @@ checks:
 def write_lesson(folder, number, name, front, *steps):
     blocks = "".join(f"\n## Step\n\nProse.\n\n```yaml step\n{step}\n```\n" for step in steps)
     text = LESSON.format(id=name, steps=blocks).replace("credit:", f"begins_with: nodes\n{front}\ncredit:")
-    (folder / f"0{number}-{name}.md").write_text(text)
+    (define_course(folder) / f"0{number}-{name}.md").write_text(text)
 
 
 def obey(node, command):

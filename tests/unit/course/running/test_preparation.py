@@ -1,6 +1,7 @@
 """Preparing the lab for a lesson."""
 
 import asyncio
+from dataclasses import replace
 from unittest.mock import AsyncMock
 
 import pytest
@@ -14,10 +15,11 @@ from pghalab.course.running.preparation import Preparation, find_building_steps,
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import CommandResult
+from tests.support.course.lesson_files import write_lesson
 from tests.support.course.preparation import READ, prepare, starts, starts_etcd
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import runner_on
-from tests.support.fake_lab.course import LESSON, write_course
+from tests.support.fake_lab.course import LESSON, starts_patroni, write_course
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.fake_lab.sources import FakeSources, cluster_of_three
 from tests.support.paths import ROOT
@@ -42,6 +44,15 @@ def lab():
 
 def open_runner(tmp_path, lab, *steps):
     return runner_on(lab, FakeSources(), tmp_path / "state", write_course(tmp_path / "lessons", *steps))
+
+
+async def test_nodes_of_another_release_run_no_step_until_they_are_started_again(tmp_path, lab):
+    runner = open_runner(tmp_path, lab, starts_patroni("pgha1"))
+    lab.states["pgha2"] = replace(lab.container("pgha2", "running"), outdated=True)
+    result = await run_step(runner, runner.course.step("start-pgha1"), SilentReporter(), RunOptions())
+    assert result.run.outcome == "refused" and "pgha2: created by another" in result.run.reason
+    await runner.start_services(lambda line: None)
+    assert lab.outdated_notice == ""
 
 
 def test_lessons_that_build_the_cluster():
@@ -119,7 +130,7 @@ def two_lessons(tmp_path):
     folder = tmp_path / "lessons"
     folder.mkdir()
     end = starts("pgha2")
-    (folder / "01-one.md").write_text(lesson("one", starts("pgha1"), end, head="end: pgha2\n"))
+    write_lesson(folder / "01-one.md", lesson("one", starts("pgha1"), end, head="end: pgha2\n"))
     (folder / "02-two.md").write_text(lesson("two", starts("pgha3")))
     return folder
 
@@ -271,7 +282,7 @@ def own_course(tmp_path):
     folder.mkdir()
     (folder / "course.yaml").write_text("id: acme\ntitle: Rules\ncredit: Acme\n")
     shows = SHOWS.replace("id: pgha1", "id: shows")
-    (folder / "01-one.md").write_text(lesson("one", starts("pgha1"), shows, starts("pgha2")))
+    write_lesson(folder / "01-one.md", lesson("one", starts("pgha1"), shows, starts("pgha2")))
     (folder / "02-two.md").write_text(lesson("two", starts("pgha3"), head="needs: [one]\n"))
     return folder
 
