@@ -11,7 +11,9 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from pghalab.lab.host.process import machine
+import psutil
+
+from pghalab.lab.host.process import machine, read_start_time
 from pghalab.lab.types import LabError
 
 MARKER_VARIABLE = "PGHALAB_DRILL"
@@ -23,7 +25,7 @@ POLL_SECONDS = 0.05
 
 @dataclass(frozen=True, slots=True)
 class _Process:
-    """The IDs, start time and state of a process, as read from `/proc`."""
+    """The IDs, start time and state of a process."""
 
     pid: int
     parent: int
@@ -38,7 +40,7 @@ class ProcessTree:
 
     pid: int
     started: int
-    """The start time of the process, in clock ticks since boot. It guards against a reused PID."""
+    """The start time of the process, as `read_start_time` returns it. It guards against a reused PID."""
     machine: str
     marker: str
     """The random value of `MARKER_VARIABLE`. It identifies children that have left the session, or outlived it."""
@@ -104,25 +106,21 @@ class ProcessTree:
 
     def _has_marker(self, pid: int) -> bool:
         try:
-            variables = Path(f"/proc/{pid}/environ").read_bytes().split(b"\0")
-        except OSError:
+            return psutil.Process(pid).environ().get(MARKER_VARIABLE) == self.marker
+        except psutil.Error:
             return False
-        return f"{MARKER_VARIABLE}={self.marker}".encode() in variables
 
 
 def _list_processes() -> Iterator[_Process]:
-    for folder in Path("/proc").iterdir():
-        if folder.name.isdigit():
-            with contextlib.suppress(OSError):
-                yield _read_process(int(folder.name))
+    for pid in psutil.pids():
+        with contextlib.suppress(psutil.Error, OSError):
+            yield _read_process(pid)
 
 
 def _read_process(pid: int) -> _Process:
-    # proc_pid_stat(5): the fields after the name in parentheses begin with the third.
-    fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
-    return _Process(
-        pid, parent=int(fields[1]), session=int(fields[3]), started=int(fields[19]), ended=fields[0] in (b"Z", b"X")
-    )
+    process = psutil.Process(pid)
+    ended = process.status() in (psutil.STATUS_ZOMBIE, psutil.STATUS_DEAD)
+    return _Process(pid, process.ppid(), os.getsid(pid), read_start_time(process), ended)
 
 
 def _send(processes: Collection[_Process], number: signal.Signals) -> None:

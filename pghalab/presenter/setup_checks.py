@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import os
-import re
 import stat
 from collections.abc import Iterable
 from pathlib import Path
+
+import psutil
 
 from pghalab.lab.doctor import check_machine
 from pghalab.lab.local_lab import LocalLab
@@ -40,8 +41,6 @@ PROGRAM_MEMORY_MIB = 200
 """MiB that the console, the notes and the audience's page take."""
 PROCESSOR_CORES = 1.0
 """Cores that the nodes and these programs use together at peak load."""
-_MEMINFO = Path("/proc/meminfo")
-_AVAILABLE = re.compile(r"^MemAvailable: +(\d+) kB$", re.MULTILINE)
 
 
 async def check_resources(settings: LabSettings) -> list[DoctorFinding]:
@@ -53,28 +52,13 @@ async def check_resources(settings: LabSettings) -> list[DoctorFinding]:
         stopped = settings.nodes
     finally:
         await lab.close()
-    return [check_free_memory(_available_memory(), stopped), check_processor(os.cpu_count() or 1, os.getloadavg()[0])]
+    available = psutil.virtual_memory().available // 1024**2
+    return [check_free_memory(available, stopped), check_processor(os.cpu_count() or 1, os.getloadavg()[0])]
 
 
-def _available_memory() -> int | None:
-    """Return the available MiB; None if that is unknown on this system."""
-    try:
-        match = _AVAILABLE.search(_MEMINFO.read_text())
-    except OSError:
-        return None
-    return int(match[1]) // 1024 if match is not None else None
-
-
-def check_free_memory(available: int | None, stopped: int) -> DoctorFinding:
-    """Check that the `available` MiB of memory suffice, also once the `stopped` nodes have started.
-
-    If `available` is None, it is unknown, and the check passes.
-    """
+def check_free_memory(available: int, stopped: int) -> DoctorFinding:
+    """Check that the `available` MiB of memory suffice, also once the `stopped` nodes have started."""
     needed = PROGRAM_MEMORY_MIB + stopped * NODE_MEMORY_MIB
-    if available is None:
-        return DoctorFinding(
-            "free memory", True, f"not checked on this system; a presentation needs {needed / 1024:.1f} GiB"
-        )
     text = f"{available / 1024:.1f} GiB; a presentation needs {needed / 1024:.1f} GiB"
     return DoctorFinding(
         "free memory", available >= needed, text, "" if available >= needed else "Close other programs."

@@ -5,8 +5,9 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from pathlib import Path
 from typing import Any
+
+import psutil
 
 from pghalab.lab.host import disk_space
 from pghalab.lab.settings import NodeLimits
@@ -102,10 +103,6 @@ def measure_capacity(engine_info: Mapping[str, Any]) -> Capacity:
     return estimate_capacity(engine_info, free_memory=read_free_memory() if disk is not None else None, free_disk=disk)
 
 
-def read_free_memory() -> int | None:
-    """Return the memory that programs can still use on this machine in bytes; None if it is unknown."""
-    try:
-        lines = Path("/proc/meminfo").read_text(encoding="ascii").splitlines()
-    except OSError:
-        return None
-    return next((int(line.split()[1]) * 1024 for line in lines if line.startswith("MemAvailable:")), None)
+def read_free_memory() -> int:
+    """Return the memory that programs can still use on this machine, in bytes."""
+    return psutil.virtual_memory().available

@@ -11,10 +11,14 @@ import time
 from dataclasses import asdict, dataclass, field
 from functools import cache
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from pghalab import codec
 
-PS_TIMEOUT_SECONDS = 5
+if TYPE_CHECKING:
+    from psutil import Process
+
+SYSCTL_TIMEOUT_SECONDS = 5
 _BOOT_ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
 
 
@@ -79,18 +83,10 @@ class ProcessIdentity:
         """Whether the process is running; assumed if it cannot be checked from here."""
         if self.is_elsewhere:
             return not self.is_from_earlier_boot
-        try:
-            os.kill(self.pid, 0)
-        except ProcessLookupError:
-            return False
-        except (PermissionError, OverflowError):
-            pass
         start_time = started(self.pid)
         if start_time == "gone":
             return False
-        if not self.started or not start_time:
-            return True
-        return start_time == self.started
+        return not self.started or not start_time or start_time == self.started
 
 
 def this_process(doing: str) -> ProcessIdentity:
@@ -113,14 +109,26 @@ def machine() -> str:
 def started(pid: int) -> str:
     """Return the start time of a process, which tells it apart from a later process with the same PID.
 
-    The result is `gone` for a zombie, and empty if the time is unknown.
+    The result is `gone` for a process that has ended, and empty if the time is unknown.
     """
+    import psutil
+
     try:
-        # proc_pid_stat(5): the name in parentheses may hold anything, field 3 is the state, field 22 the start.
-        fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
-        return "gone" if fields[0] in (b"Z", b"X") else fields[19].decode("ascii")
-    except (OSError, IndexError):
-        return _read_output(["ps", "-o", "lstart=", "-p", str(pid)])
+        process = psutil.Process(pid)
+        return "gone" if process.status() == psutil.STATUS_ZOMBIE else str(read_start_time(process))
+    except (psutil.NoSuchProcess, ValueError):
+        return "gone"
+    except psutil.AccessDenied:
+        return ""
+
+
+def read_start_time(process: Process) -> int:
+    """Return a process's start in hundredths of a second, on a clock that is never set; raises psutil's errors."""
+    import psutil
+
+    # Linux counts from its boot, whose time moves whenever the clock is set. macOS stores the date.
+    origin = psutil.boot_time() if psutil.LINUX else 0.0
+    return round((process.create_time() - origin) * 100)
 
 
 def _read_output(command: list[str]) -> str:
@@ -129,9 +137,8 @@ def _read_output(command: list[str]) -> str:
             command,
             capture_output=True,
             text=True,
-            timeout=PS_TIMEOUT_SECONDS,
+            timeout=SYSCTL_TIMEOUT_SECONDS,
             check=False,
-            env={**os.environ, "LC_ALL": "C"},
         )
     except (OSError, subprocess.SubprocessError):
         return ""

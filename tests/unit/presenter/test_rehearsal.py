@@ -197,7 +197,6 @@ def test_memory_of_running_nodes_is_already_taken():
     needed = PROGRAM_MEMORY_MIB + 5 * NODE_MEMORY_MIB
     assert check_free_memory(needed, 5).ok and not check_free_memory(needed - 1, 5).ok
     assert check_free_memory(PROGRAM_MEMORY_MIB, 0).ok
-    assert check_free_memory(None, 5).ok and "not checked" in check_free_memory(None, 5).found
 
 
 def test_busy_processor_is_reported():
