@@ -6,22 +6,17 @@ conflict if they share a key and their contexts can be active at the same time.
 
 from __future__ import annotations
 
-import re
-import tomllib
 import unicodedata
-from collections.abc import Iterator, Mapping
-from typing import NamedTuple
+from collections.abc import Iterator, Mapping, Sequence
 
 from pghalab.actions import ACTIONS, Action, contexts_overlap
-from pghalab.lab.host import paths, user_settings
-from pghalab.lab.host.user_settings import MAX_QUOTED_CHARACTERS, InvalidSetting, UserSettings, quote
-from pghalab.text import one_line
+from pghalab.lab.host import user_settings
+from pghalab.lab.host.user_settings import InvalidSetting, Section, quote
 
 MAX_KEYS = 5
 """The most keys that an action can have."""
 NO_KEY = "no key"
 """The placeholder for an action whose only key the user has assigned to another action."""
-_BARE = re.compile(r"([a-z][a-z-]*\.[a-z][a-z0-9-]*)(\s*=.*)")
 _MODIFIERS = ("ctrl", "alt", "shift", "super", "hyper", "meta")
 _KEY_LABELS = {
     "escape": "Escape", "enter": "Enter", "tab": "Tab", "space": "space", "backspace": "Backspace", "delete": "Del",
@@ -65,14 +60,6 @@ Keymap = Mapping[str, tuple[str, ...]]
 """Keys by the id of their action."""
 
 
-class KeymapLine(NamedTuple):
-    """A line of the settings file: an action and its keys."""
-
-    number: int
-    id: str
-    keys: tuple[str, ...]
-
-
 def is_non_latin_letter(character: str) -> bool:
     """Return whether a key types a letter that is not Latin, as with a Cyrillic or Greek layout."""
     return len(character) == 1 and character.isalpha() and not unicodedata.name(character, "LATIN").startswith("LATIN")
@@ -80,60 +67,60 @@ def is_non_latin_letter(character: str) -> bool:
 
 def load() -> tuple[dict[str, tuple[str, ...]], list[str]]:
     """Return the user's keymap, and the errors in the settings file as sentences."""
-    settings, unread = user_settings.load("The keys are those of pghalab.")
-    keymap = parse(settings)
-    return keymap, unread + [f"{paths.user_settings_file()}, {line}" for line in settings.problems()]
+    sections, file_problems = user_settings.load()
+    keymap, problems = parse(sections.get("keymap", {}))
+    return keymap, file_problems + problems
 
 
-def parse(settings: UserSettings) -> dict[str, tuple[str, ...]]:
-    """Return the keymap in these settings. Invalid lines are skipped, and their errors are added to `settings`."""
-    lines: dict[str, KeymapLine] = {}
-    for number, row in settings.rows.get("keymap", ()):
-        try:
-            line = _parse_line(number, row)
-            if line.id in lines:
-                raise InvalidSetting(f"line {lines[line.id].number} already sets {line.id}")
-            lines[line.id] = line
-        except InvalidSetting as error:
-            settings.wrong[number] = f"{quote(row)}: {error}"
-    while clash := _find_conflict(lines):
-        line, why = clash
-        del lines[line.id]
-        settings.wrong[line.number] = f"{line.id} keeps its keys: {why}"
-    return _release_added_keys({line.id: line.keys for line in lines.values()})
+def parse(section: Section) -> tuple[dict[str, tuple[str, ...]], list[str]]:
+    """Return the keymap in a section of the settings, and a message for each invalid entry, which is left out.
 
-
-def _release_added_keys(keymap: dict[str, tuple[str, ...]]) -> dict[str, tuple[str, ...]]:
-    """Return the keymap, extended so that no action keeps a new default key that the user has assigned elsewhere.
-
-    A later release can add a default key (`Action.added`) that the user has already assigned to another action. The
-    user's assignment then wins.
+    The user's key wins: another action that has the same key by default loses it.
     """
-    yielding = {}
-    for other, action in ACTIONS.items():
-        taken = {
-            key
-            for key in action.added
-            for id_, keys in keymap.items()
-            if key in keys and _need_different_keys(id_, other)
-        }
-        if taken and other not in keymap:
-            yielding[other] = tuple(key for key in keys_of(other, {}) if key not in taken) or (NO_KEY,)
-    return keymap | yielding
+    keymap: dict[str, tuple[str, ...]] = {}
+    problems = []
+    for name, value in _list_entries(section):
+        try:
+            keys = _parse_keys(name, value)
+            for other, other_keys in keymap.items():
+                if shared := _find_conflicts(name, keys, other, other_keys):
+                    raise InvalidSetting(f"{format_key(shared[0])} is the key of {other}")
+            keymap[name] = keys
+        except InvalidSetting as error:
+            problems.append(user_settings.describe(name, error))
+    return keymap | _remove_taken_keys(keymap), problems
 
 
-def _parse_line(number: int, row: str) -> KeymapLine:
-    # TOML would read an id without quotation marks as a nested table.
-    row = _BARE.sub(r'"\1"\2', row)
-    try:
-        parsed = tomllib.loads(row)
-    except (tomllib.TOMLDecodeError, RecursionError):
-        raise InvalidSetting('it is not of the form lesson.run = "ctrl+r, R"') from None
-    [(name, value)] = parsed.items()
+def _list_entries(section: Section) -> Iterator[tuple[str, object]]:
+    """Yield each action's id with its value. TOML reads `lesson.run` as the key `run` of a table `lesson`."""
+    for name, value in section.items():
+        if isinstance(value, dict):
+            yield from ((f"{name}.{action}", keys) for action, keys in value.items())
+        else:
+            yield name, value
+
+
+def _remove_taken_keys(keymap: Keymap) -> dict[str, tuple[str, ...]]:
+    """Return the remaining keys of each action that loses a default key to the user's keymap."""
+    remaining = {}
+    for other in ACTIONS.keys() - keymap.keys():
+        defaults = keys_of(other, {})
+        taken = [key for name, keys in keymap.items() for key in _find_conflicts(name, keys, other, defaults)]
+        if taken:
+            remaining[other] = tuple(key for key in defaults if key not in taken) or (NO_KEY,)
+    return remaining
+
+
+def _find_conflicts(name: str, keys: Sequence[str], other: str, other_keys: Sequence[str]) -> list[str]:
+    """Return the keys that two actions have, but cannot share. Conflicts between default keys are intended."""
+    shared = [key for key in keys if key in other_keys and _need_different_keys(name, other)]
+    return [key for key in shared if key not in keys_of(name, {}) or key not in keys_of(other, {})]
+
+
+def _parse_keys(name: str, value: object) -> tuple[str, ...]:
+    """Return the keys that the user gives an action; raises InvalidSetting."""
     if name not in ACTIONS:
-        raise InvalidSetting(
-            f"there is no action {one_line(str(name))[:MAX_QUOTED_CHARACTERS]!r}; `pghalab keys` lists them"
-        )
+        raise InvalidSetting("there is no such action; `pghalab keys` lists them")
     if not isinstance(value, str):
         raise InvalidSetting("write all keys in one pair of quotation marks, separated by commas")
     names = [key.strip() for key in value.split(",")]
@@ -142,7 +129,7 @@ def _parse_line(number: int, row: str) -> KeymapLine:
     keys = tuple(dict.fromkeys(map(normalize_key, names)))
     for key in keys:
         _require_bindable(name, ACTIONS[name], key)
-    return KeymapLine(number, name, keys)
+    return keys
 
 
 def _require_bindable(name: str, action: Action, key: str) -> None:
@@ -235,27 +222,6 @@ def format_key(key: str) -> str:
     separator = "-" if is_punctuation else "+"
     prefix = "+".join(modifier.capitalize() for modifier in modifiers)
     return f"{prefix}{separator}{word}"
-
-
-def _find_conflict(lines: Mapping[str, KeymapLine]) -> tuple[KeymapLine, str] | None:
-    """Return the last line that has a key conflict with another action, and the reason; None without conflicts."""
-    keymap = {line.id: line.keys for line in lines.values()}
-    for line in sorted(lines.values(), reverse=True):
-        for other, key in _find_same_keys(line, keymap):
-            return line, f"{format_key(key)} is the key of {other}"
-    return None
-
-
-def _find_same_keys(line: KeymapLine, keymap: Keymap) -> Iterator[tuple[str, str]]:
-    """Yield the id of each action that conflicts with this line, together with the shared key."""
-    for other, action in ACTIONS.items():
-        if _need_different_keys(line.id, other):
-            for key in line.keys:
-                # Conflicts between default keys are intended.
-                is_default = key in keys_of(line.id, {}) and key in keys_of(other, {})
-                is_released = other not in keymap and key in action.added
-                if key in keys_of(other, keymap) and not is_default and not is_released:
-                    yield other, key
 
 
 def _need_different_keys(action: str, other: str) -> bool:

@@ -19,8 +19,6 @@ class Action(NamedTuple):
     """Whether the footer shows the action."""
     priority: bool = False
     """Whether the binding is checked before the focused widget gets the key."""
-    added: tuple[str, ...] = ()
-    """Default keys added after the first release. If a user's keymap gives one to another action, the keymap wins."""
 
 
 class KeyContext(NamedTuple):

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import tomllib
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
-from pghalab.lab.host import paths, user_settings
-from pghalab.lab.host.user_settings import InvalidSetting, UserSettings, quote
+from pghalab.lab.host import user_settings
+from pghalab.lab.host.user_settings import InvalidSetting
 from pghalab.presenter.typing_simulator import MAX_SPEED_FACTOR, MIN_SPEED_FACTOR, TypingSpeed
 
 BackgroundTheme = Literal["dark", "light"]
@@ -24,37 +23,15 @@ class PresenterSettings:
 
 
 def load() -> tuple[PresenterSettings, list[str]]:
-    """Return the user's settings and a message for each invalid line.
-
-    Problems with the file as a whole are left out, because the loader of the key bindings reports them.
-    """
-    settings, _ = user_settings.load("")
-    settings.wrong.clear()
-    return parse_settings(settings), [f"{paths.user_settings_file()}, {line}" for line in settings.problems()]
-
-
-def parse_settings(settings: UserSettings) -> PresenterSettings:
-    """Return the settings for presentations; invalid lines are recorded in `settings`."""
-    result = PresenterSettings()
-    lines: dict[str, int] = {}
-    for number, row in settings.rows.get("demo", ()):
+    """Return the user's settings and a message for each invalid one."""
+    settings = PresenterSettings()
+    problems = []
+    for name, value in user_settings.read_section("demo").items():
         try:
-            name, value = _parse_line(row)
-            if name in lines:
-                raise InvalidSetting(f"line {lines[name]} sets {name} already")
-            result = _apply_setting(result, name, value)
-            lines[name] = number
+            settings = _apply_setting(settings, name, value)
         except InvalidSetting as error:
-            settings.wrong[number] = f"{quote(row)}: {error}"
-    return result
-
-
-def _parse_line(row: str) -> tuple[str, object]:
-    try:
-        [(name, value)] = tomllib.loads(row).items()
-    except (ValueError, RecursionError):
-        raise InvalidSetting(_FORM) from None
-    return name, value
+            problems.append(user_settings.describe(f"demo.{name}", error))
+    return settings, problems
 
 
 def _apply_setting(settings: PresenterSettings, name: str, value: object) -> PresenterSettings:

@@ -11,11 +11,9 @@ import pytest
 import pghalab
 from pghalab.actions import ACTIONS, KEY_CONTEXTS, contexts_overlap
 from pghalab.cli import main
-from pghalab.keymap import NO_KEY, format_key, keys_of, load, normalize_key, parse
-from pghalab.lab.host import user_settings
+from pghalab.keymap import NO_KEY, format_key, keys_of, load, normalize_key
 from pghalab.lab.host.paths import user_settings_file
-from pghalab.lab.host.user_settings import MAX_LINES, InvalidSetting
-from tests.support.paths import DATA
+from pghalab.lab.host.user_settings import InvalidSetting
 
 VITAL = (
     "app.help", "home.continue", "home.lab", "home.doctor", "home.shell", "home.live", "home.stop",
@@ -37,8 +35,9 @@ def keymap(*lines: str) -> str:
 
 
 def read(text: str) -> tuple[dict[str, tuple[str, ...]], list[str]]:
-    settings = user_settings.read(text)
-    return parse(settings), settings.problems()
+    user_settings_file().parent.mkdir(parents=True, exist_ok=True)
+    user_settings_file().write_text(text, encoding="utf-8")
+    return load()
 
 
 def test_important_actions_have_two_keys() -> None:
@@ -63,19 +62,12 @@ def test_key_that_goes_on_in_the_shell_yields_to_the_keymap() -> None:
     assert read(keymap('shell.leave = "ctrl+o"')) == ({"shell.leave": ("ctrl+o",), "typing.go-on": (NO_KEY,)}, [])
 
 
-def test_new_key_yields_to_the_keymap(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(ACTIONS, "lesson.notes", ACTIONS["lesson.notes"]._replace(keys="N,ctrl+n", added=("ctrl+n",)))
-    monkeypatch.setitem(ACTIONS, "lesson.skip", ACTIONS["lesson.skip"]._replace(keys="ctrl+k", added=("ctrl+k",)))
+def test_default_key_yields_to_the_keymap(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(ACTIONS, "lesson.notes", ACTIONS["lesson.notes"]._replace(keys="N,ctrl+n"))
+    monkeypatch.setitem(ACTIONS, "lesson.skip", ACTIONS["lesson.skip"]._replace(keys="ctrl+k"))
     found, wrong = read(keymap('lesson.run = "ctrl+n, ctrl+k"'))
     assert not wrong
     assert found == {"lesson.run": ("ctrl+n", "ctrl+k"), "lesson.notes": ("N",), "lesson.skip": (NO_KEY,)}
-
-
-def test_keys_added_after_the_first_release_are_marked() -> None:
-    first = dict(line.split() for line in (DATA / "first-release-keys.txt").read_text().splitlines())
-    for name, action in ACTIONS.items():
-        new = set(action.keys.split(",")) - set(first.get(name, "").split(","))
-        assert set(action.added) == new, f"{name}: `added` names the keys that it did not have in the first release"
 
 
 def test_texts_name_only_known_actions() -> None:
@@ -136,35 +128,26 @@ def test_invalid_line_is_reported_and_the_others_apply() -> None:
             'lesson.run = "f10, R"',
             'lesson.fly = "f13"',
             '"lesson.hint" = "rr"',
-            "lesson.next = f14",
             'lesson.stop = ["x"]',
             'lesson.previous = "K"  # back',
         )
     )
-    assert found == {"lesson.run": ("f10", "R"), "lesson.previous": ("K",)}
-    assert [line.partition(":")[0] for line in wrong[:3]] == ["line 4", "line 5", "line 6"]
-    assert "no action 'lesson.fly'" in wrong[0] and "pghalab keys" in wrong[0]
-    assert "`rr` is not a key" in wrong[1]
-    assert "of the form" in wrong[2]
-    assert "one pair of quotation marks" in wrong[3]
-    assert len(wrong) == 4
+    assert (found["lesson.run"], found["lesson.previous"]) == (("f10", "R"), ("K",))
+    assert [line.partition(", ")[2] for line in wrong] == [
+        "`lesson.fly`: there is no such action; `pghalab keys` lists them.",
+        "`lesson.stop`: write all keys in one pair of quotation marks, separated by commas.",
+        "`lesson.hint`: `rr` is not a key.",
+    ]
 
 
 @pytest.mark.parametrize(
     ("lines", "holds", "message"),
     [
-        (['lesson.run = "n"'], [], "lesson.run keeps its keys: n is the key of lesson.next"),
-        (['lesson.run = "?"'], [], "? is the key of app.help"),
-        (['lesson.run = "j"'], [], "j is the key of scroll.down"),
-        (['scroll.down = "n"'], [], "n is the key of"),
         (['lesson.run = "n"', 'lesson.next = "r"'], ["lesson.next", "lesson.run"], ""),
-        (['lesson.run = "f10"', 'lesson.next = "f10"'], ["lesson.run"], "lesson.next keeps its keys"),
-        # Without the invalid line, the action has its default key.
-        (['lesson.run = "n"', 'lesson.next = "h"'], [], "n is the key of lesson.next"),
+        (['lesson.run = "f10"', 'lesson.next = "f10"'], ["lesson.run"], "F10 is the key of lesson.run"),
         (['home.continue = "f10"', 'lesson.run = "f10"'], ["home.continue", "lesson.run"], ""),
         (['confirm.yes = "r"'], ["confirm.yes"], ""),
         (['app.quit = "Q, ctrl+q"'], [], "Q would no longer type"),
-        (['app.lab = "l"'], [], "l is the key of"),
     ],
 )
 def test_conflicting_keys_are_refused(lines: list[str], holds: list[str], message: str) -> None:
@@ -202,20 +185,20 @@ def test_screens_without_overlap_share_keys() -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("run = 1", "such as [keymap]"),
-        ("[keys]\nlesson.run = 'x'", "unknown section"),
-        (keymap('lesson.run = "f10"', 'lesson.run = "f10"'), "line 2 already sets lesson.run"),
+        ("run = 1", "`run`: the sections are [keymap]"),
+        ("[keys]\nlesson.run = 'x'", "`keys`: the sections are"),
+        (keymap('lesson.run = "f10"', 'lesson.run = "f10"'), "Cannot overwrite a value (at "),
         (keymap('lesson.run = "f9, f10, f11, f12, f13, f14"'), "5 keys at most"),
-        (keymap("a = " + "[" * 50_000), "not of the form"),
-        ("[keymap]\n" + "\n" * MAX_LINES + 'lesson.run = "f9"', "only the first"),
-        (keymap("\x1b[2Jevil\u202e = 1"), "not of the form"),
+        (keymap('lesson.run =\u00a0"R"'), "at line 2, column 13"),
+        (keymap("a = " + "[" * 50_000), "None of its settings applies"),
+        (keymap('"\\u001b[2Jevil\u202e" = 1'), "`evil`: there is no such action"),
     ],
 )
-def test_valid_lines_of_an_invalid_file_apply(text: str, message: str) -> None:
+def test_invalid_file_is_reported_with_its_name(text: str, message: str) -> None:
     found, wrong = read(text)
     assert message in " ".join(wrong)
-    assert set(found) <= {"lesson.run"}
-    assert all(line.isprintable() and len(line) < 300 for line in wrong)
+    assert found == {} and str(user_settings_file()) in wrong[0]
+    assert all(line.isprintable() and len(line) < 400 for line in wrong)
 
 
 def test_settings_file_is_optional(tmp_path: Path) -> None:
@@ -224,7 +207,7 @@ def test_settings_file_is_optional(tmp_path: Path) -> None:
     user_settings_file().write_text(keymap('lesson.run = "f10"', 'x.y = "f9"'))
     found, wrong = load()
     assert found == {"lesson.run": ("f10",)}
-    assert wrong[0].startswith(f"{user_settings_file()}, line 3: ")
+    assert wrong[0].startswith(f"{user_settings_file()}, `x.y`: ")
 
 
 @pytest.mark.parametrize("content", [b"\xe9", b"\0" * 100, b"x" * 200_000])
@@ -245,10 +228,4 @@ def test_keys_command_lists_keys_and_invalid_lines(capsys: pytest.CaptureFixture
     assert main(["keys"]) == 1
     printed = capsys.readouterr()
     assert "* lesson.run " in printed.out and "  F10 " in printed.out
-    assert "line 3: lesson.next keeps its keys: F10 is the key of lesson.run." in printed.err
-
-
-def test_no_break_space_is_named_outside_of_texts_and_comments():
-    settings = user_settings.read('[keymap]\nlesson.run =\u00a0"R"\n[demo]\ntitle = "a\u00a0b" # c\u00a0d\n')
-    (problem,) = settings.problems()
-    assert problem.startswith("line 2: ") and "no-break space" in problem
+    assert "`lesson.next`: F10 is the key of lesson.run." in printed.err

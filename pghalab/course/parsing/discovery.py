@@ -6,7 +6,6 @@ The user chooses it with `--course`, with the environment variable `PGHALAB_COUR
 from __future__ import annotations
 
 import os
-import tomllib
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -160,21 +159,15 @@ def find_course(name: str) -> Path | None:
 
 
 def read_setting() -> tuple[str, list[str]]:
-    """Return the default course in the user's settings, and a message for each invalid line of its section."""
-    settings, _ = user_settings.load("")
-    settings.wrong.clear()
+    """Return the default course in the user's settings, and a message for each invalid setting of its section."""
     default = ""
-    for number, row in settings.rows.get("course", ()):
-        try:
-            [(name, value)] = tomllib.loads(row).items()
-        except (ValueError, RecursionError):
-            name = ""
-            value = ""
+    problems = []
+    for name, value in user_settings.read_section("course").items():
         if name == "default" and isinstance(value, str):
             default = value
         else:
-            settings.wrong[number] = f'{user_settings.quote(row)}: expected default = "NAME" or a folder'
-    return default, [f"{paths.user_settings_file()}, {line}" for line in settings.problems()]
+            problems.append(user_settings.describe(f"course.{name}", 'expected default = "NAME" or a folder'))
+    return default, problems
 
 
 def list_other_courses() -> dict[str, str]:

@@ -43,7 +43,7 @@ class PresentingApp(BaseApp):
     """The user's theme, to be restored after a presentation."""
 
     def load_settings(self) -> list[str]:
-        """Load the user's settings, and return a message for each invalid line."""
+        """Load the user's settings, and return a message for each invalid one."""
         self.presenter_settings, wrong = settings.load()
         return super().load_settings() + wrong
 

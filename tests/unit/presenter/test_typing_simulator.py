@@ -6,7 +6,6 @@ from random import Random
 
 import pytest
 
-from pghalab.lab.host import user_settings
 from pghalab.lab.host.paths import user_settings_file
 from pghalab.presenter import settings
 from pghalab.presenter.typing_simulator import (
@@ -53,12 +52,17 @@ def test_speed_is_limited():
     assert TypingSpeed(1.0, 0.2, True).faster(1).instant
 
 
-def expected(*lines):
-    found = user_settings.read("\n".join(["[demo]", *lines]))
-    return settings.parse_settings(found), found.problems()
+@pytest.fixture
+def expected(own_state):
+    def load(*lines):
+        user_settings_file().parent.mkdir(parents=True, exist_ok=True)
+        user_settings_file().write_text("\n".join(["[demo]", *lines]))
+        return settings.load()
+
+    return load
 
 
-def test_settings_are_read():
+def test_settings_are_read(expected):
     found, wrong = expected("# for the big hall", "speed = 2  # times", "jitter = 0.25", 'background = "light"')
     assert wrong == [] and found == settings.PresenterSettings(TypingSpeed(2.0, 0.25), "light")
 
@@ -73,22 +77,13 @@ def test_settings_are_read():
         ('jitter = "much"', "a number from 0 to 1"),
         ('background = "pink"', '"dark" or "light"'),
         ("tempo = 1", "expected speed"),
-        ("speed", "expected speed"),
-        ("speed.x = 1", "a number"),
-        ("a = 1\x00", "expected speed"),
-        ("x = " + "[" * 50_000, "expected speed"),
+        ("background.x = 1", '"dark" or "light"'),
     ],
 )
-def test_invalid_setting_is_reported_and_ignored(line, message):
+def test_invalid_setting_is_reported_and_ignored(expected, line, message):
     found, wrong = expected("jitter = 0.1" if "jitter" not in line else "speed = 1", line)
-    assert len(wrong) == 1 and wrong[0].startswith("line 3: ") and message in wrong[0]
-    assert wrong[0].isprintable() and len(wrong[0]) < 200
+    assert len(wrong) == 1 and ", `demo." in wrong[0] and message in wrong[0]
     assert found in (settings.PresenterSettings(TypingSpeed(1.0, 0.1)), settings.PresenterSettings())
-
-
-def test_first_of_two_equal_settings_is_used():
-    found, wrong = expected("speed = 2", "speed = 3")
-    assert found.typing_speed.speed == 2.0 and "line 2 sets speed already" in wrong[0]
 
 
 def test_settings_file_is_optional(tmp_path, monkeypatch):
@@ -96,7 +91,9 @@ def test_settings_file_is_optional(tmp_path, monkeypatch):
     assert settings.load() == (settings.PresenterSettings(), [])
     user_settings_file().write_text('[keymap]\nlesson.fly = "x"\n[demo]\nspeed = 1.5\njitter = 7\n')
     found, wrong = settings.load()
-    assert found.typing_speed.speed == 1.5 and [line.partition(", ")[2][:7] for line in wrong] == ["line 5:"]
+    assert found.typing_speed.speed == 1.5 and [line.split("`")[1] for line in wrong] == ["demo.jitter"]
+    user_settings_file().write_text("demo.speed = 2")
+    assert settings.load()[0].typing_speed.speed == 2
     user_settings_file().write_bytes(b"\xff\xfe")
     assert settings.load() == (settings.PresenterSettings(), []), (
         "what is wrong with the whole file is told with the keys"
