@@ -42,6 +42,7 @@ from pghalab.codec import to_json
 from pghalab.commands.class_lessons import prepare_lessons, print_plan
 from pghalab.commands.console import console, forget_exported_size
 from pghalab.commands.course_loading import open_course
+from pghalab.commands.lab_context import confirm
 from pghalab.commands.parser import CommandParser
 from pghalab.course.definition import BUILTIN
 from pghalab.course.parsing.discovery import find_chosen_course, use_course
@@ -52,7 +53,6 @@ from pghalab.lab.types import LabError
 from pghalab.out import (
     ProgressBar,
     can_draw,
-    confirm,
     has_terminal,
     is_plain_terminal,
     is_terminal,

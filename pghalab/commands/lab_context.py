@@ -21,7 +21,7 @@ from pghalab.lab.lab_lock import COURSE, LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, load_settings, validate_settings
 from pghalab.lab.types import LabError, ProgressLine, Report, ReportLine, StallReason
-from pghalab.out import OutputPrinter, confirm, is_terminal, say, say_error
+from pghalab.out import OutputPrinter, is_terminal, say, say_error
 
 Claim = Callable[[LocalLab], Awaitable[None]]
 _SETTINGS = ("nodes", "prefix", "network", "subnet", "image", "password", "auth_method", "open_network")
@@ -202,8 +202,18 @@ def with_options(settings: LabSettings, arguments: argparse.Namespace) -> LabSet
 
 
 def may_delete(arguments: argparse.Namespace, question: str) -> bool:
-    """Whether data may be deleted: with `--yes`, without a terminal, or if the user agrees."""
-    if arguments.yes or not sys.stdin.isatty() or not is_terminal() or confirm(question):
+    """Whether data may be deleted: with `--yes`, or if the user agrees; raises LabError if it cannot ask."""
+    if arguments.yes or confirm(question):
         return True
     say("Nothing was removed.")
     return False
+
+
+def confirm(question: str) -> bool:
+    """Ask a question and return whether the answer is yes; raises LabError without a terminal."""
+    if not sys.stdin.isatty() or not is_terminal():
+        raise LabError(
+            "Cannot ask for confirmation without a terminal.", fix="Add `--yes` to confirm.", kind="no-terminal"
+        )
+    say(f"{question} [y/N] ", end="")
+    return sys.stdin.readline().strip().lower() in ("y", "yes")

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import argparse
 import asyncio
-import sys
 from collections.abc import Sequence
 
 from pghalab.commands import restore
 from pghalab.commands.course_loading import open_course
-from pghalab.commands.lab_context import open_lab_for_course, print_output, run_until_signal
+from pghalab.commands.lab_context import confirm, open_lab_for_course, print_output, run_until_signal
 from pghalab.commands.parser import CommandParser
 from pghalab.commands.snapshots import read_snapshots
 from pghalab.course.models import Course, Lesson
@@ -21,7 +20,7 @@ from pghalab.lab.host.paths import lab_folder, state_dir
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.settings import load_settings
 from pghalab.lab.types import LabError
-from pghalab.out import confirm, say, say_error
+from pghalab.out import say, say_error
 from pghalab.session.lab_tasks import restart_lesson
 from pghalab.session.snapshots import plan_restart
 from pghalab.session.start_over import advise_way_out
@@ -82,7 +81,7 @@ def _restart_lesson(arguments: argparse.Namespace, course: Course, lesson: Lesso
         plan = plan_restart(course, lesson, progress.done(), asyncio.run(read_snapshots(arguments.lab)))
         say(plan.describe(names.adapt_text))
         question = "Reset its progress?" if plan.end is None and plan.snapshot is None else "Restart the lesson?"
-        if not arguments.yes and not _ask(question):
+        if not arguments.yes and not confirm(question):
             return 1
     if plan.end is not None:
         return run_until_signal(_end_and_reset(arguments.lab, course, lesson))
@@ -104,12 +103,3 @@ async def _end_and_reset(lab_name: str, course: Course, lesson: Lesson) -> int:
             say(await advise_way_out(lab, runner, lesson))
             return 1
     return 0
-
-
-def _ask(question: str) -> bool:
-    """Ask a question and return whether the answer is yes; raises LabError without a terminal."""
-    if not sys.stdin.isatty():
-        raise LabError(
-            "Cannot ask for confirmation without a terminal.", fix="Add `--yes` to confirm.", kind="no-terminal"
-        )
-    return confirm(question)

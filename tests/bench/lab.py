@@ -44,4 +44,4 @@ def bench_lab(folder):
     try:
         yield lab
     finally:
-        lab.pghalab("down", "-f", "--force")
+        lab.pghalab("down", "-f", "--yes", "--force")

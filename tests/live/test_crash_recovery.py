@@ -265,7 +265,7 @@ def _restore_removed(cluster, name, was):
     log = cluster.run(node, "head -n 1 /var/log/etcd/etcd-standalone.log")
     before = lab.containers()
     lab.pghalab("down")
-    lab.pghalab("rmvolumes")
+    lab.pghalab("rmvolumes", "--yes")
     assert lab.containers() == {}
     _restore(cluster, name, was)
     assert not set(lab.containers().values()) & set(before.values())

@@ -149,7 +149,7 @@ def test_interrupted_drill_leaves_nothing_running(drills, tmp_path):
     assert drills.run("--only", "switchover").returncode == 0
 
     # The user removes the lab, and later has another one of that name.
-    for words in (("down", "-f"), ("up",)):
+    for words in (("down", "-f", "--yes"), ("up",)):
         subprocess.run([*PGHALAB, "--lab", drills.name, *words], check=True, timeout=600)
     refused = subprocess.run(drills.command(), capture_output=True, text=True, timeout=600)
     assert refused.returncode == 1 and "not from a drill" in refused.stderr and len(drills.list_running()) == 5

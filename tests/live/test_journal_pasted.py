@@ -118,7 +118,7 @@ async def test_pasted_journal_builds_the_same_cluster(make_settings, engine, pla
     assert [command for *_, command in blocks] == [act["command"] for act in acts]
     assert {act["step"] for act in acts} >= BUILDS_ETCD
 
-    driven.pghalab("down", "-f")
+    driven.pghalab("down", "-f", "--yes")
     driven.pghalab("up")
     session = Session(SessionState(settings.name))
     tester = ShellTester(session, settings, engine)

@@ -149,4 +149,6 @@ async def test_program_plays_through_standard_input(engine, image):
         assert json.loads(played.stdout)["summary"].startswith("0 orders lost")
         assert {container.state for container in await engine.lab_containers(NIGHT_LAB)} == {"exited"}
     finally:
-        subprocess.run([*PGHALAB, "--lab", NIGHT_LAB, "down", "-f", "--force"], stdin=subprocess.DEVNULL, check=True)
+        subprocess.run(
+            [*PGHALAB, "--lab", NIGHT_LAB, "down", "-f", "--yes", "--force"], stdin=subprocess.DEVNULL, check=True
+        )

@@ -56,7 +56,7 @@ class Labs:
         try:
             yield settings.name
         finally:
-            await run_pghalab(settings.name, "down", "-f")
+            await run_pghalab(settings.name, "down", "-f", "--yes")
 
     def _choose_settings(self, world):
         taken = [thing.name for thing in (*world.containers, *world.networks, *world.volumes)]

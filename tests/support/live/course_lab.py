@@ -177,7 +177,7 @@ def course_lab(settings, engine):
         try:
             yield lab
         finally:
-            lab.pghalab("down", "-f", "--force")
+            lab.pghalab("down", "-f", "--yes", "--force")
 
 
 def image_builds(engine):

@@ -38,7 +38,7 @@ class SnapshotSource:
 
     def remove(self):
         with self._own_state():
-            CourseLab(load_settings(self._read_name()), self._engine).pghalab("down", "-f", "--force")
+            CourseLab(load_settings(self._read_name()), self._engine).pghalab("down", "-f", "--yes", "--force")
         shutil.rmtree(self._folder)
 
     def _read_name(self):

@@ -47,7 +47,8 @@ def test_confirmed_and_harmless_commands_do_not_ask(ran, monkeypatch, capsys, co
 
 
 @pytest.mark.parametrize("command", [["down", "-f"], ["rmvolumes"]])
-def test_scripts_without_a_terminal_are_not_asked(ran, monkeypatch, capsys, command):
-    monkeypatch.setattr(sys, "stdin", io.StringIO())
-    assert cli.main(command) == 0
-    assert ran and capsys.readouterr().out == ""
+def test_nothing_is_deleted_without_a_terminal_or_yes(ran, monkeypatch, capsys, command):
+    monkeypatch.setattr(sys, "stdin", io.StringIO("y\n"))
+    assert cli.main(command) == 1
+    assert not ran and "--yes" in capsys.readouterr().err
+    assert cli.main([*command, "--yes"]) == 0 and ran

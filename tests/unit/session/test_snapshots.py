@@ -11,7 +11,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from pghalab.commands import reset, restore
+from pghalab.commands import lab_context, reset, restore
 from pghalab.course.journal import Journal
 from pghalab.course.parsing.discovery import use_course
 from pghalab.course.progress.progress import Progress
@@ -263,6 +263,7 @@ class Asked:
         stdin = io.StringIO(answer or "")
         monkeypatch.setattr(stdin, "isatty", lambda: answer is not None)
         monkeypatch.setattr(sys, "stdin", stdin)
+        monkeypatch.setattr(lab_context, "is_terminal", lambda: True)
 
     def reset(self, lesson, *, yes=False):
         options = {"lesson": None, "all": False, "yes": yes, "lab": "pgha"}
