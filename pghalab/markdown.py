@@ -7,6 +7,7 @@ from functools import cache
 from html import escape
 
 from markdown_it import MarkdownIt
+from markdown_it.rules_block import StateBlock, html_block
 from markdown_it.rules_core import StateCore
 from markdown_it.tree import SyntaxTreeNode
 
@@ -18,6 +19,8 @@ The first child of `a` is its URL, that of `ol` its start number, and that of `p
 """
 DIAGRAM = "diagram"
 """The info string of a fenced code block that contains a text diagram."""
+MAX_NESTING_LEVELS = 20
+_LINE_BREAK = re.compile(r"<br\s*/?>", re.IGNORECASE)
 _SYMBOL = re.compile(r"[^\x00-\x7f\u2500-\u257f]")
 """A character that a monospace font may lack, such as ★. Another font would give it another width."""
 _TAGS = {
@@ -30,28 +33,54 @@ _TAGS = {
 @cache
 def create_parser() -> MarkdownIt:
     """Return the Markdown parser that the console, the web page of a presentation and the handouts share."""
-    parser = MarkdownIt("gfm-like")
+    parser = _create_base_parser()
     if parser.linkify is not None:
         # Otherwise, README.md would be a link to a server in Moldova.
         parser.linkify.set({"fuzzy_link": False, "fuzzy_email": False})
-    parser.core.ruler.push("line_breaks", _convert_line_breaks)
+    parser.core.ruler.push("html", _convert_html)
+    parser.core.ruler.push("emphasis", _limit_emphasis)
     return parser
 
 
 @cache
 def create_block_parser() -> MarkdownIt:
     """Return a parser that finds the same blocks as `create_parser`, but is faster because it skips inline parsing."""
-    return MarkdownIt("gfm-like").disable(["inline", "linkify"])
+    return _create_base_parser().disable(["inline", "linkify"])
 
 
-def _convert_line_breaks(state: StateCore) -> None:
-    """Turn `<br>` into a line break of Markdown. Other HTML is left out."""
-    for token in state.tokens:
-        for child in token.children or ():
-            if child.type == "html_inline" and child.content.lower().startswith("<br"):
-                child.type = "hardbreak"
-                child.tag = "br"
-                child.content = ""
+def _create_base_parser() -> MarkdownIt:
+    parser = MarkdownIt("gfm-like")
+    parser.block.ruler.at("html_block", _read_comment, {"alt": ["paragraph", "reference", "blockquote"]})
+    return parser
+
+
+def _read_comment(state: StateBlock, line: int, end: int, silent: bool) -> bool:
+    """Accept only a comment as a block of HTML, so that a line that begins with `<node>` is a paragraph."""
+    return state.src.startswith("<!--", state.bMarks[line] + state.tShift[line]) and html_block(
+        state, line, end, silent
+    )
+
+
+def _convert_html(state: StateCore) -> None:
+    """Turn `<br>` into a line break, and keep other words in angle brackets as text. Comments are left out."""
+    for child in (child for token in state.tokens for child in token.children or ()):
+        if child.type != "html_inline" or child.content.startswith("<!--"):
+            continue
+        if _LINE_BREAK.fullmatch(child.content):
+            child.type = "hardbreak"
+            child.tag = "br"
+            child.content = ""
+        else:
+            child.type = "text"
+
+
+def _limit_emphasis(state: StateCore) -> None:
+    """Keep emphasis beyond `MAX_NESTING_LEVELS` as text, because the readers of the tree are recursive."""
+    for child in (child for token in state.tokens for child in token.children or ()):
+        if child.level >= MAX_NESTING_LEVELS and child.tag in ("em", "strong", "s"):
+            child.type = "text"
+            child.content = child.markup
+            child.nesting = 0
 
 
 def is_diagram(info: str) -> bool:
@@ -65,15 +94,8 @@ def parse_markdown(text: str) -> list[Tree]:
 
 
 def parse_line(text: str) -> list[Tree]:
-    """Parse inline Markdown, such as a question, and return its text, code and emphasis elements.
-
-    A word in angle brackets stays text, as in the console's titles and questions.
-    """
-    tokens = create_parser().parseInline(text)
-    for child in (child for token in tokens for child in token.children or ()):
-        if child.type == "html_inline":
-            child.type = "text"
-    return _children(SyntaxTreeNode(tokens))
+    """Parse inline Markdown, such as a question, and return its text, code and emphasis elements."""
+    return _children(SyntaxTreeNode(create_parser().parseInline(text)))
 
 
 def _children(node: SyntaxTreeNode) -> list[Tree]:
@@ -101,7 +123,7 @@ def _convert(node: SyntaxTreeNode) -> list[Tree]:
         case kind if kind in _TAGS:
             return [[_TAGS[kind], *_children(node)]]
         case _:
-            # Unknown elements keep their text, but HTML is left out, as in the console.
+            # Unknown elements keep their text, but comments are left out, as in the console.
             return _children(node) if node.children else []
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
+from html import escape
 
 import pytest
 
@@ -158,7 +159,18 @@ def test_only_whole_addresses_become_links():
 def test_list_continues_after_a_block_of_code():
     text = "1. one\n\n```\ncode\n```\n\n2. two<br>lines <b>bold</b>\n3. three"
     html = "".join(map(to_html, parse_markdown(text)))
-    assert html.count("<ol>") == 1 and '<ol start="2">' in html and "two<br>lines bold" in html
+    assert html.count("<ol>") == 1 and '<ol start="2">' in html and "two<br>lines &lt;b&gt;bold" in html
+
+
+@pytest.mark.parametrize("text", ["replace <node> with *yours*", "<node>\nis *yours*", "<table> is *yours*"])
+def test_word_in_angle_brackets_stays_text(text):
+    html = "".join(map(to_html, parse_markdown(f"{text} <!-- a -->\n\n<!-- b\n\nc -->")))
+    assert html == "<p>" + escape(text).replace("\n", " ").replace("*yours*", "<em>yours</em>") + " </p>"
+
+
+def test_deeply_nested_emphasis_keeps_its_words():
+    html = "".join(map(to_html, parse_markdown("*a **b " * 3000 + "c" + "** d*" * 3000)))
+    assert html.count("a ") == html.count(" d") == 3000
 
 
 def test_votes_and_estimates_of_the_class_are_added(journal):
