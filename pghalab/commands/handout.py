@@ -20,6 +20,7 @@ def add_arguments(parser: CommandParser) -> None:
         "The answers are folded on a screen, and are at the end on paper. With `--notes`, it writes the instructor's "
         "copy: a timetable, and each step with its notes, answer and expected wait.",
         example="pghalab handout 7-15 --output handout.html",
+        exit_statuses={0: "the handout is complete", 1: "the course has errors, so lessons can be missing"},
     )
     add_selection_arguments(parser)
     parser.add_argument("--notes", action="store_true", help="write the instructor's copy")
@@ -34,7 +35,8 @@ def run(arguments: argparse.Namespace) -> int:
         fix = "For example: pghalab handout 7-15 --notes --start 13:30"
         raise LabError("--start needs `--notes`.", fix=fix, kind="bad-value")
     start = parse_start_time(arguments.start)
-    playlist = select_lessons(open_course(), arguments.lessons, has_optional=not arguments.no_optional)
+    course = open_course()
+    playlist = select_lessons(course, arguments.lessons, has_optional=not arguments.no_optional)
     path = parse_output_path(arguments.output, force=arguments.force)
     html = to_instructors_copy(playlist, start) if arguments.notes else to_participants_copy(playlist)
     if path is not None:
@@ -43,6 +45,6 @@ def run(arguments: argparse.Namespace) -> int:
     elif supports_utf8():
         say(html, end="")
     else:
-        # The file declares UTF-8, and lookalikes would spoil its diagrams.
+        # The file declares UTF-8, and question marks would spoil its diagrams.
         say(html.encode("ascii", "xmlcharrefreplace").decode(), end="")
-    return 0
+    return 1 if course.problems else 0

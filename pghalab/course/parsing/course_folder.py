@@ -17,7 +17,6 @@ from pghalab.course.definition import (
     Route,
     Sheet,
     find_definition,
-    find_packaged_course,
     read_definition,
 )
 from pghalab.course.models import Course, Lesson, Problem, Step
@@ -88,7 +87,18 @@ def _read_folder(folder: Path, validate: Validator | None, *, is_draft: bool) ->
         return Course((), (*problems, _to_problem(path, error)))
     if definition.unread_keys & _KEYS_FOR_LESSONS:
         return Course((), tuple(problems))
-    lessons = _load_lessons(folder, definition, problems, validate, is_draft=is_draft)
+    try:
+        paths = list_lesson_files(folder)
+    except OSError as error:
+        return Course((), (*problems, _to_problem(folder, error)))
+    if len(paths) > MAX_LESSONS or len(list_answer_files(folder)) > MAX_ANSWERS:
+        message = f"more than {MAX_LESSONS} lessons or {MAX_ANSWERS} answers; split the course"
+        return Course((), (*problems, Problem(folder, 1, message)))
+    problems += (Problem(path, 1, "is not read: name lesson files NN-name.md") for path in _find_misnamed(folder))
+    # A course that extends the built-in one may only change its title or its routes.
+    if not paths and not problems and not definition.extends:
+        problems.append(Problem(folder, 1, "no lessons found; name lesson files NN-name.md"))
+    lessons = _load_lessons(paths, definition, problems, validate, is_draft=is_draft)
     if definition.id == BUILTIN:
         return _load_answers(folder, Course(tuple(lessons), tuple(problems), definition), is_draft=is_draft)
     base = _parse_folder(LESSONS_FOLDER, validate) if definition.extends else Course((), ())
@@ -98,27 +108,18 @@ def _read_folder(folder: Path, validate: Validator | None, *, is_draft: bool) ->
 
 
 def _load_lessons(
-    folder: Path, definition: CourseDefinition, problems: list[Problem], validate: Validator | None, *, is_draft: bool
+    paths: Iterable[Path],
+    definition: CourseDefinition,
+    problems: list[Problem],
+    validate: Validator | None,
+    *,
+    is_draft: bool,
 ) -> list[Lesson]:
-    """Return the valid lessons of a directory, and add the errors to `problems`.
+    """Return the valid lessons in these files, and add the errors to `problems`.
 
     With `is_draft`, lessons with recoverable errors are returned too.
     """
     lessons: list[Lesson] = []
-    try:
-        paths = list_lesson_files(folder)
-    except OSError as error:
-        problems.append(Problem(folder, 1, f"cannot be read: {error.strerror or error}"))
-        return []
-    problems += (Problem(path, 1, "is not read: name lesson files NN-name.md") for path in _find_misnamed(folder))
-    # A course that extends the built-in one may only change its title or its routes.
-    if not paths and not problems and not definition.extends:
-        packaged = find_packaged_course(folder)
-        fix = "name lesson files NN-name.md" if packaged is None else f"the course is in {packaged}"
-        problems.append(Problem(folder, 1, f"no lessons found; {fix}"))
-    if len(paths) > MAX_LESSONS:
-        problems.append(Problem(folder, 1, f"more than {MAX_LESSONS} lessons; the rest are ignored"))
-        paths = paths[:MAX_LESSONS]
     seen_lessons: dict[str, Path] = {}
     seen_steps: dict[str, str] = {}
     for path in paths:
@@ -140,10 +141,7 @@ def _load_answers(folder: Path, course: Course, *, is_draft: bool) -> Course:
     """Return the course with the valid answers of its directory, and with the errors of invalid ones in `problems`."""
     answers = list(course.answers)
     problems = list(course.problems)
-    paths = list_answer_files(folder)
-    if len(paths) > MAX_ANSWERS:
-        problems.append(Problem(paths[0].parent, 1, f"more than {MAX_ANSWERS} answers; the rest are ignored"))
-    for path in paths[:MAX_ANSWERS]:
+    for path in list_answer_files(folder):
         report = _collect_errors(path, problems) if is_draft else raise_error
         try:
             if answer := load_answer(path, course, report):
