@@ -6,7 +6,6 @@ All commands print through this module. The exceptions are the console, which Te
 
 from __future__ import annotations
 
-import codecs
 import io
 import json
 import os
@@ -21,7 +20,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, Self, TextIO
 
-from pghalab.text import Cleaner, clean, one_line, to_ascii, truncate
+from pghalab.text import Cleaner, clean, one_line, truncate
 
 if TYPE_CHECKING:
     from rich.progress import Progress, TaskID
@@ -35,27 +34,10 @@ class OutputError(Exception):
 
 
 def configure_encoding() -> None:
-    """Prevent encoding errors: output falls back to ASCII lookalikes, and invalid input bytes are replaced."""
-    codecs.register_error("pghalab", _unencodable)
-    # Python treats the C locale as UTF-8. Only LC_ALL shows that the user really wants ASCII.
-    encoding = "ascii" if os.environ.get("LC_ALL") in ("C", "POSIX") and not _has_chosen_encoding() else None
-    for stream in (sys.stdout, sys.stderr):
-        reconfigure = getattr(stream, "reconfigure", None)
-        if reconfigure is not None:
-            reconfigure(encoding=encoding, errors="pghalab")
-    if isinstance(sys.stdin, io.TextIOWrapper) and sys.stdin.errors == "strict":
-        # Dropping an invalid byte would change a password, or turn a mistyped answer into a yes.
-        sys.stdin.reconfigure(errors="replace")
-
-
-def _has_chosen_encoding() -> bool:
-    return bool(os.environ.get("PYTHONIOENCODING") or os.environ.get("PYTHONUTF8"))
-
-
-def _unencodable(error: UnicodeError) -> tuple[str, int]:
-    if not isinstance(error, UnicodeEncodeError):
-        raise error
-    return to_ascii(error.object[error.start : error.end]), error.end
+    """Replace characters that the terminal's encoding lacks, and invalid input bytes, instead of failing."""
+    for stream in (sys.stdin, sys.stdout, sys.stderr):
+        if isinstance(stream, io.TextIOWrapper):
+            stream.reconfigure(errors="replace")
 
 
 PLAIN_TERMINALS = ("dumb", "unknown")
@@ -202,12 +184,6 @@ def can_draw() -> bool:
 def has_terminal() -> bool:
     """Whether the console can run: Textual reads standard input and draws on standard error."""
     return all(stream is not None and stream.isatty() for stream in (sys.stdin, sys.stderr))
-
-
-def confirm(question: str) -> bool:
-    """Ask a question on the terminal and return whether the answer is yes."""
-    say(f"{question} [y/N] ", end="")
-    return sys.stdin.readline().strip().lower() in ("y", "yes")
 
 
 def can_read_key() -> bool:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import unicodedata
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
@@ -28,20 +27,6 @@ _MAX_INCOMPLETE_CHARACTERS = 4096
 _OPENING_WORDS = frozenset({"a", "an", "the", "no", "only", "there", "this"})
 _MAX_LINE_CHARACTERS = 2000
 """Longest line that is shown, in characters."""
-
-GLYPHS = {
-    "✓": "+", "✗": "x", "●": "o", "○": ".", "◐": "~", "★": "*", "◆": "#", "■": "#", "▪": "#", "‖": "=", "▶": ">",
-    "▸": ">", "›": ">", "‹": "<", "»": ">>", "▾": "v", "↑": "^", "↓": "v", "→": "->", "←": "<-", "↵": "Enter", "·": "-",
-    "•": "-", "…": "...", "–": "-", "—": "-", "‘": "'", "’": "'", "“": '"', "”": '"', "„": '"', "×": "x",
-    "≥": ">=", "≤": "<=", "☆": "*", "≠": "!=", "µ": "u", "─": "-", "━": "-", "│": "|", "┃": "|", "█": "#", "░": ".",
-    "⚠": "!", "⋯": "...", "▼": "v", "↪": ">",
-    "≈": "~", "↳": "->", "┼": "+", "◇": "o", "◂": "<", "⌨": "k", "║": "|", "▏": "|", "▎": "|", "▍": "|", "▌": "|",
-    "▀": "^", "▄": "_", "▋": "|", "▊": "|", "▉": "|", "▐": "|", "▕": "|", "◌": "~", "❯": ">", "➜": ">",
-    "▲": "^", "△": "^", "▽": "v", "⇠": "<-", "╌": "-", "╎": ":", "╭": "+", "╮": "+", "╰": "+", "╯": "+", "┬": "+",
-    "┴": "+", "╵": "|", "╷": "|", "├": "+", "┤": "+", "▁": "_", "▂": "_", "▃": "_", "▅": "=", "▆": "#", "▇": "#",
-    "┏": "+", "┓": "+", "┗": "+", "┛": "+", "╍": "-", "╏": ":", "▒": ":", "▓": "=", "═": "=", "◀": "<",
-}  # fmt: skip
-"""ASCII replacements for the console's characters."""
 
 
 def clean(text: str) -> str:
@@ -107,15 +92,19 @@ class Cleaner:
         return clean(rest)
 
 
-def to_ascii(text: str) -> str:
-    """Convert a text to ASCII: replace glyphs, remove accents, and use a question mark for anything else."""
-    return text if text.isascii() else "".join(map(_char_to_ascii, text))
+def remove_sequences(text: str) -> str:
+    """Remove a terminal's escape sequences and carriage returns, and keep all other characters."""
+    return SEQUENCE.sub("", text).replace("\r", "")
 
 
-def _char_to_ascii(char: str) -> str:
-    if char.isascii():
-        return char
-    return GLYPHS.get(char) or unicodedata.normalize("NFKD", char).encode("ascii", "ignore").decode() or "?"
+def format_size(count: int) -> str:
+    """Format bytes as etcdctl does: `20 kB`, `1.3 MB`."""
+    value = float(count)
+    for unit in ("B", "kB", "MB", "GB"):
+        if value < 1000 or unit == "GB":
+            return f"{value:.0f} {unit}" if value >= 10 or unit == "B" else f"{value:.1f} {unit}"
+        value /= 1000
+    raise AssertionError
 
 
 def start_sentence(text: str) -> str:

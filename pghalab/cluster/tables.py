@@ -28,16 +28,6 @@ def format_duration(seconds: float) -> str:
     return f"{hours}:{minutes:02}:{rest:02}" if hours else f"{minutes}:{rest:02}"
 
 
-def format_size(count: int) -> str:
-    """Format bytes as etcdctl does: `20 kB`, `1.3 MB`."""
-    value = float(count)
-    for unit in ("B", "kB", "MB", "GB"):
-        if value < 1000 or unit == "GB":
-            return f"{value:.0f} {unit}" if value >= 10 or unit == "B" else f"{value:.1f} {unit}"
-        value /= 1000
-    raise AssertionError
-
-
 def format_lsn(position: int | None) -> str:
     """Format an LSN as PostgreSQL does: `0/4000060`."""
     return "" if position is None else f"{position >> 32:X}/{position & 0xFFFFFFFF:X}"

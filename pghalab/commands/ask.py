@@ -6,6 +6,7 @@ An answer's page is its formatted text.
 from __future__ import annotations
 
 import argparse
+import codecs
 import shutil
 import sys
 import textwrap
@@ -22,7 +23,6 @@ from pghalab.course.models import Answer, Course, Lesson
 from pghalab.course.parsing.course_folder import parse_course
 from pghalab.course.search import MAX_TEXT_CHARACTERS, CourseSearch, Results, quote_line
 from pghalab.course.step_lookup import find_practice_lesson
-from pghalab.lab.host.files import decode_text
 from pghalab.lab.types import LabError
 from pghalab.out import can_draw, can_read_key, is_terminal, read_key, say, say_error, say_json, say_paged
 from pghalab.text import clean, one_line
@@ -99,7 +99,12 @@ def _read_question(words: Sequence[str]) -> str:
     except OSError as error:
         fix = 'Give the question as an argument: pghalab ask "QUESTION"'
         raise LabError(f"Cannot read standard input: {error.strerror or error}.", fix=fix) from error
-    return decode_text(data, errors="replace")
+    try:
+        # The limit can split the last character.
+        return codecs.getincrementaldecoder("utf-8-sig")().decode(data)
+    except UnicodeDecodeError as error:
+        fix = "Convert it from its encoding, for example: iconv -f latin1 -t utf-8 FILE | pghalab ask"
+        raise LabError("Cannot read standard input: it is not UTF-8 text.", fix=fix, kind="bad-value") from error
 
 
 def _list_questions(course: Course, *, as_json: bool) -> None:

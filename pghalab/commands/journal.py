@@ -6,7 +6,6 @@ import argparse
 from collections.abc import Callable, Iterator
 
 from pghalab.classroom.handouts import to_class_handout
-from pghalab.cluster.tables import format_size
 from pghalab.commands.output_file import parse_output_path, write_output
 from pghalab.commands.parser import CommandParser
 from pghalab.course.journal import Journal
@@ -25,6 +24,7 @@ from pghalab.lab.settings import load_settings
 from pghalab.lab.types import LabError
 from pghalab.out import say, say_error
 from pghalab.suggested_commands import complete_commands
+from pghalab.text import format_size
 
 _WRITERS: dict[str, Callable[[JournalExport], Iterator[str | bytes]]] = {
     "md": to_markdown,

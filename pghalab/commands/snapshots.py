@@ -7,13 +7,14 @@ import asyncio
 import time
 from collections.abc import Callable, Sequence
 
-from pghalab.cluster.tables import format_age, format_size
+from pghalab.cluster.tables import format_age
 from pghalab.codec import to_json
 from pghalab.commands.lab_context import open_lab
 from pghalab.commands.parser import CommandParser
 from pghalab.lab.snapshots.store import SnapshotInfo
 from pghalab.out import say, say_error, say_json, say_table
 from pghalab.suggested_commands import complete_commands
+from pghalab.text import format_size
 
 
 def add_arguments(parser: CommandParser) -> None:

@@ -7,6 +7,7 @@ others, and contains no secrets.
 
 from __future__ import annotations
 
+import gzip
 import json
 import re
 import zlib
@@ -23,7 +24,7 @@ from pghalab.course.journal.journal import Versions
 from pghalab.course.models import Course, Step, hash_course
 from pghalab.course.run import Run
 from pghalab.course.templating import PLACEHOLDER, LabNames
-from pghalab.lab.host.files import UnusableFile, open_regular
+from pghalab.lab.host.files import UnusableFile, open_regular, require_size
 from pghalab.lab.types import LabError
 
 FORMAT = "pghalab-recording"
@@ -32,8 +33,7 @@ SHIPPED = Path(__file__).parents[1] / "recordings" / "course.gz"
 """The recording of the whole course that comes with pghalab."""
 MAX_FILE_BYTES = 50_000_000
 """The most bytes of a recording, compressed or not."""
-_GZIP = b"\x1f\x8b"
-"""The first bytes of a gzip file."""
+MAX_LINES = 500_000
 _RUN_LINE_START = b'{"event": "Played"'
 _MAX_TEXT_CHARACTERS = 200_000
 """The limit for the length of each string and list in a recording."""
@@ -91,21 +91,18 @@ class CourseRecording:
 def write_recording(head: RecordingHeader, lines: Iterable[bytes]) -> bytes:
     """Return the content of a recording's file. The same lines always give the same bytes."""
     parts = [json.dumps({"format": FORMAT, "version": VERSION, **to_tagged_json(head)}).encode(), *lines]
-    packer = zlib.compressobj(9, zlib.DEFLATED, 31)
-    return packer.compress(b"\n".join(part.rstrip(b"\n") for part in parts) + b"\n") + packer.flush()
+    return gzip.compress(b"\n".join(part.rstrip(b"\n") for part in parts) + b"\n", mtime=0)
 
 
 def read_recording(path: Path) -> CourseRecording:
     """Read a recording; raises LabError if it is damaged or has an unknown version."""
     try:
-        with open_regular(path) as file:
-            packed = file.read(MAX_FILE_BYTES + 1)
-        if not packed.startswith(_GZIP):
-            raise UnusableFile("it is not a pghalab recording")
-        unpacker = zlib.decompressobj(31)
-        data = unpacker.decompress(packed, MAX_FILE_BYTES)
-        if len(packed) > MAX_FILE_BYTES or unpacker.unconsumed_tail or not unpacker.eof:
-            raise UnusableFile("it is incomplete or too large")
+        with open_regular(path) as packed, gzip.open(packed) as file:
+            require_size(path.stat().st_size, MAX_FILE_BYTES)
+            data = file.read(MAX_FILE_BYTES + 1)
+        require_size(len(data), MAX_FILE_BYTES)
+        if data.count(b"\n") > MAX_LINES:
+            raise UnusableFile(f"it has more than {MAX_LINES:,} lines")
         lines = data.split(b"\n")
         first = _read_first_line(lines[0])
         if first.get("format") != FORMAT:
@@ -116,8 +113,10 @@ def read_recording(path: Path) -> CourseRecording:
         steps = {step.step: step for step in _read_runs(lines[1:])}
     except FileNotFoundError:
         raise LabError(f"The recording {path} does not exist.", kind="bad-value") from None
-    except (OSError, ValueError, zlib.error, RecursionError) as error:
-        reason = str(error) if isinstance(error, UnusableFile) else getattr(error, "strerror", "") or "it is damaged"
+    except (OSError, ValueError, EOFError, zlib.error, RecursionError) as error:
+        reason = getattr(error, "strerror", None) or "it is damaged, or not a pghalab recording"
+        if isinstance(error, UnusableFile):
+            reason = str(error)
         raise LabError(
             f"Cannot read the recording {path}: {reason}.",
             fix="Create a new one: pghalab journal export --format recording FILE",

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Container, Mapping
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Any
@@ -45,7 +44,7 @@ def normalize_spaces(text: str) -> str:
     return text
 
 
-_QUOTES = "put the whole text in quotes, and check the indentation"
+_QUOTES = "put the whole text in quotes, and check the indentation; write `|2` if a text begins with spaces"
 _EXPLAINED = {
     "mapping values are not allowed in this context": "put a text with a colon in quotes, and check the indentation",
     "found character that cannot start any token": "put a text that starts with ` @ or % in quotes",
@@ -62,10 +61,7 @@ _EXPLAINED = {
     "exceeded maximum nesting depth": f"nested deeper than {MAX_NESTING_LEVELS} levels",
 }
 """Clearer texts for messages of the parser about common mistakes."""
-_INDENTATION = re.compile(r"^\t+", re.MULTILINE)
-_WITH_TAB = re.compile(r" *\t[ \t]*")
-_BLOCK_TEXT = re.compile(r"((?: |- )*)[\w-]+: +[|>](?=[+-]?\s*(?:#.*)?$)")
-"""Matches a key that starts a block scalar (`|` or `>`) without an indentation indicator."""
+_TAB_INDENTATION = re.compile(r" *\t")
 
 
 class YamlError(Exception):
@@ -172,76 +168,17 @@ def parse_yaml(text: str, first_line: int) -> LocatedMapping:
     The file may be hostile. PyYAML's own constructor crashes on deep nesting, and a small text with aliases can fill
     the memory. So the values are built here from the parser's events, with limits.
     """
-    # YAML does not allow tabs in the indentation, but editors write them.
-    written = text
-    text = _INDENTATION.sub(lambda tabs: "  " * len(tabs[0]), text)
     try:
-        return _parse(text, first_line)
+        return _Reader(_loader()(text), first_line).read()
     except yaml.YAMLError as error:
-        if (declared := _declare_indentation(text)) != text:
-            with suppress(yaml.YAMLError, ValueError, TypeError):
-                return _parse(declared, first_line)
         problem = getattr(error, "problem", None) or str(error).splitlines()[0]
-        problem = _EXPLAINED.get(problem, problem)
-        index = _find_error_line(error, text)
-        if tabs := _find_misread_tabs(written):
-            # The parser may notice a wrong indentation only in another line.
-            index = min(tabs, key=lambda tab: abs(tab - index))
-            problem = "this line is indented with a tab; use spaces"
-        raise YamlError(f"not valid YAML: {problem}", first_line + index) from error
+        mark = getattr(error, "problem_mark", None)
+        if mark is not None and _TAB_INDENTATION.match(text, mark.index - mark.column):
+            raise YamlError("this line is indented with a tab; use spaces", first_line + mark.line) from error
+        line = first_line + _find_error_line(error, text)
+        raise YamlError(f"not valid YAML: {_EXPLAINED.get(problem, problem)}", line) from error
     except (ValueError, TypeError) as error:
         raise YamlError(f"not valid YAML: {error}", first_line) from error
-
-
-def _find_misread_tabs(text: str) -> list[int]:
-    """Return the indexes of the tab-indented lines, if the text would be valid YAML with another tab width."""
-    lines = text.split("\n")
-    tabs = {index: match[0] for index, line in enumerate(lines) if (match := _WITH_TAB.match(line))}
-    if not tabs:
-        return []
-    for width in (0, 2, 4, 8):
-        spaced = (
-            tabs[index].expandtabs(width) + line.lstrip(" \t") if index in tabs else line
-            for index, line in enumerate(lines)
-        )
-        with suppress(yaml.YAMLError, YamlError, ValueError, TypeError):
-            _parse("\n".join(spaced), 1)
-            return list(tabs)
-    return []
-
-
-def _parse(text: str, first_line: int) -> LocatedMapping:
-    loader = _loader()(text)
-    try:
-        return _Reader(loader, first_line).read()
-    finally:
-        loader.dispose()
-
-
-def _declare_indentation(text: str) -> str:
-    """Add an indentation indicator (`|2`) to each block scalar whose first line is indented more than a later one.
-
-    A table of psql begins with such a line. YAML takes its spaces for the indentation, and fails at the next line.
-    """
-    lines = text.split("\n")
-    end = 0
-    for number, line in enumerate(lines):
-        if number < end or (match := _BLOCK_TEXT.match(line)) is None:
-            continue
-        key = len(match[1])
-        indents = []
-        end = number + 1
-        while end < len(lines) and (not lines[end].strip() or _count_spaces(lines[end]) > key):
-            if lines[end].strip():
-                indents.append(_count_spaces(lines[end]))
-            end += 1
-        if indents and indents[0] > min(indents):
-            lines[number] = f"{line[: match.end()]}{min(indents) - key}{line[match.end() :]}"
-    return "\n".join(lines)
-
-
-def _count_spaces(line: str) -> int:
-    return len(line) - len(line.lstrip(" "))
 
 
 def _find_error_line(error: Any, text: str) -> int:

@@ -14,12 +14,12 @@ from textual.screen import ModalScreen
 from textual.widgets import Button, Input, OptionList, Static
 from textual.widgets.option_list import Option
 
-from pghalab.cluster.tables import format_size
 from pghalab.lab.snapshots.store import SnapshotInfo, require_name
 from pghalab.lab.types import LabError
 from pghalab.out import table
 from pghalab.screens.base_app import BaseApp, KeyPress
 from pghalab.screens.dialogs import BOX_CSS, Confirm, FormDialog
+from pghalab.text import format_size
 from pghalab.theme import BAD, QUIET
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import bindings

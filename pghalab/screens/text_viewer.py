@@ -14,10 +14,10 @@ from textual.binding import BindingType
 from textual.content import Content
 from textual.widgets import Static
 
-from pghalab.cluster.tables import format_size
 from pghalab.screens.base import ConsoleScreen, on_session_event
 from pghalab.session.events import OutputContinued, RunFinished, RunProgressed
 from pghalab.session.output_buffer import OutputBuffer
+from pghalab.text import format_size
 from pghalab.theme import QUIET
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.lesson.output import OutputView

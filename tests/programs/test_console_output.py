@@ -27,7 +27,6 @@ from pghalab.lab.host.paths import state_dir
 from pghalab.lab.settings import default_settings, save_settings
 from pghalab.lab.ssh.keys import ensure_console_key
 from pghalab.lab.types import LabError
-from pghalab.text import GLYPHS, to_ascii
 from tests.support.course.lesson_files import write_lesson
 from tests.support.fake_lab.course import write_course
 from tests.support.fake_lab.lab import FakeLab
@@ -72,7 +71,7 @@ def test_status_removes_control_characters():
     text = status.format_tables(
         ClusterState(nodes=nodes, etcd=Reading(None, HOSTILE + "\nx", 0), patroni=Reading(view, None, 0))
     )
-    assert re.fullmatch(r"[\x20-\x7e\n]*", to_ascii(text)), ascii(text)
+    assert text.replace("\n", "").isprintable(), ascii(text)
     assert "\nx" not in text, "a name begins a line of its own"
     assert "pgha1? x" in text and "[2J" not in text
 
@@ -154,16 +153,6 @@ def test_json_is_ascii():
     assert json.loads(stream.getvalue())["name"] == HOSTILE + "\x7f"
 
 
-def test_every_glyph_of_the_program_has_an_ascii_replacement():
-    used = {
-        char
-        for path in [*PACKAGE.rglob("*.py"), *PACKAGE.glob("lessons/*.md")]
-        for char in path.read_text(encoding="utf-8")
-        if not char.isascii() and not char.isalpha()
-    }
-    assert used - set(GLYPHS) == set()
-
-
 @pytest.mark.parametrize(
     ("line", "plain"),
     [
@@ -174,7 +163,7 @@ def test_every_glyph_of_the_program_has_an_ascii_replacement():
         (["reset", "--lesson", "✗é"], {"LC_ALL": "C"}),
     ],
 )
-def test_output_is_ascii_on_a_plain_terminal(plain, line, tmp_path):
+def test_output_has_the_encoding_of_the_terminal(plain, line, tmp_path):
     course = "---\nid: a\ntitle: b\n★ “é”: 1\n---\n"
     write_lesson(tmp_path / "01-a.md", course)
     kept = {name: value for name, value in os.environ.items() if not name.startswith(("LC_", "LANG", "PYTHON"))}
@@ -190,11 +179,8 @@ def test_output_is_ascii_on_a_plain_terminal(plain, line, tmp_path):
     assert done.returncode in ((5,) if line == ["status"] else (0, 1)), printed
     assert b"Traceback" not in printed and b"Error:" not in printed
     if line[0] == "lint":
-        assert b'unknown key `* "' in printed
-    if plain.get("PYTHONIOENCODING") == "latin-1":
-        printed.decode("latin-1")
-    else:
-        printed.decode("ascii")
+        assert b"unknown key `? ???`" in printed
+    printed.decode(plain.get("PYTHONIOENCODING", "utf-8"))
 
 
 @pytest.mark.linux_only("/dev/full")
@@ -227,9 +213,8 @@ def test_console_without_a_terminal_is_an_error():
     )
 
 
-@pytest.mark.parametrize("plain", [{"PYTHONIOENCODING": "latin-1"}, {"LC_ALL": "C"}])
-def test_terminal_without_utf_8_is_refused(plain):
-    with Terminal([sys.executable, "-m", "pghalab"], env=plain) as terminal:
+def test_terminal_without_utf_8_is_refused():
+    with Terminal([sys.executable, "-m", "pghalab"], env={"PYTHONIOENCODING": "latin-1"}) as terminal:
         terminal.wait_for("needs a terminal with UTF-8", 60)
     assert b"LC_ALL=C.UTF-8 pghalab" in terminal.seen
     assert b"\x1b[?1049h" not in terminal.seen

@@ -5,8 +5,6 @@ import errno
 import logging
 import os
 import random
-import subprocess
-import sys
 import time
 from pathlib import Path
 
@@ -22,7 +20,7 @@ from pghalab.course.parsing.lesson_file import MAX_LESSONS
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.patterns import PatternError
 from pghalab.course.progress.progress import Progress
-from pghalab.lab.host import files, log_file, paths
+from pghalab.lab.host import log_file, paths
 from pghalab.lab.settings import load_settings
 from pghalab.lab.ssh.keys import KEY_NAME, PinnedHostKeys, ensure_console_key
 from pghalab.lab.types import LabError
@@ -247,39 +245,6 @@ def test_size_of_step_logs_is_limited(tmp_path, monkeypatch):
     assert kept[-1] == log.path
     assert len(kept) == 3, "two complete logs and the current one"
     assert all(path.stat().st_mode & 0o777 == 0o600 for path in kept)
-
-
-def test_next_write_removes_abandoned_temporary_files(tmp_path):
-    path = tmp_path / "progress.json"
-    old = time.time() - 3600
-
-    def made(name, when=old):
-        file = tmp_path / name
-        file.write_text("half")
-        os.utime(file, (when, when))
-        return file
-
-    left = [made(".progress.json.abcd_123"), made(".progress.json.zzzzzzzz")]
-    kept = [made(".progress.json.young123", time.time()), made(".settings.json.abcd_123"), made(".progress.json.bak"),
-            made("progress.json.abcd_123"), made(".progress.json.ABCD-123"),
-            made(".progress.json.abcd_123.txt")]  # fmt: skip
-    (linked := tmp_path / ".progress.json.linked12").symlink_to(kept[1])
-    used = made(".progress.json.in_use12")
-    hold = "import fcntl, sys; f = open(sys.argv[1]); fcntl.flock(f, fcntl.LOCK_EX); print(flush=True); input()"
-    holder = subprocess.Popen(
-        [sys.executable, "-c", hold, used],
-        stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-    )  # fmt: skip
-    assert holder.stdout is not None and holder.stdin is not None
-    holder.stdout.readline()
-    try:
-        files._swept.discard(path)
-        files.write_atomic(path, "{}")
-    finally:
-        holder.communicate(b"\n")
-    assert [file.name for file in left if file.exists()] == []
-    assert [file.name for file in (*kept, used, linked) if not file.exists()] == []
-    assert path.read_text() == "{}"
 
 
 def test_log_file_is_private_and_limited(tmp_path, monkeypatch, capsys):

@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from pghalab.text import GLYPHS, Cleaner, clean, one_line, shorten, to_ascii
+from pghalab.text import Cleaner, clean, one_line, shorten
 
 _ALLOWED = re.compile(r"[^\x00-\x09\x0b-\x1f\x7f-\x9f\ud800-\udfff\u202a-\u202e\u2066-\u2069\U000e0000-\U000e0fff]*")
 
@@ -82,8 +82,3 @@ def test_random_text_is_cleaned():
         assert _ALLOWED.fullmatch(shown), text
         assert clean(shown) == shown
         shown.encode("utf-8")
-
-
-def test_every_glyph_has_an_ascii_replacement():
-    assert to_ascii("✓ Zürich – “a” … 日") == '+ Zurich - "a" ... ?'
-    assert all(value.isascii() and value.isprintable() for value in GLYPHS.values())

@@ -8,7 +8,8 @@ from typing import Final, Literal
 
 from pghalab.cluster.models import ClusterState, NodeHealth, PatroniMember
 from pghalab.cluster.primaries import find_writable_servers
-from pghalab.cluster.tables import Cell, Tone, format_size
+from pghalab.cluster.tables import Cell, Tone
+from pghalab.text import format_size
 
 MAX_FIRST_ROW_MACHINES: Final = 3
 """The most machines in the first row. Further servers are in the second."""

@@ -11,15 +11,8 @@ from pghalab.cluster.models import (
     EtcdView,
 )
 from pghalab.cluster.render.notes import add_reading_error, explain_no_etcd
-from pghalab.cluster.tables import (
-    Cell,
-    Column,
-    Line,
-    TableView,
-    format_size,
-    measure_line,
-    state_cell,
-)
+from pghalab.cluster.tables import Cell, Column, Line, TableView, measure_line, state_cell
+from pghalab.text import format_size
 
 ETCD_COLUMNS: Final = (
     Column("ENDPOINT"),

@@ -11,17 +11,8 @@ from pghalab.cluster.models import (
     PatroniMember,
 )
 from pghalab.cluster.render.notes import add_reading_error, explain_no_cluster
-from pghalab.cluster.tables import (
-    Cell,
-    Column,
-    TableView,
-    fit_line,
-    format_age,
-    format_lsn,
-    format_size,
-    join_cells,
-    state_cell,
-)
+from pghalab.cluster.tables import Cell, Column, TableView, fit_line, format_age, format_lsn, join_cells, state_cell
+from pghalab.text import format_size
 
 LEADER_ROLES: Final = ("Leader", "Standby Leader")
 PATRONI_COLUMNS: Final = (

@@ -5,7 +5,6 @@ The expected output is the key `expect` in the step's YAML block.
 
 from __future__ import annotations
 
-from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE
 from pathlib import Path
 
 from pghalab.course.parsing.lesson_file import read_lines, read_step_block
@@ -15,20 +14,15 @@ from pghalab.lab.types import LabError
 
 _KEYS_AFTER_EXPECT = ("match", "guard", "checks", "no_check", "hints")
 """The keys before which a new `expect` is inserted."""
-_ENCODINGS = {BOM_UTF8: "utf-8", BOM_UTF16_LE: "utf-16-le", BOM_UTF16_BE: "utf-16-be"}
-"""The encoding for each byte order mark (BOM). A file keeps its BOM when it is rewritten."""
 
 
 def write_expected_output(path: Path, step_id: str, output: str) -> None:
     """Write the expected output of a step, given its id in the file.
 
-    Comments, the other keys, the encoding and the line ends stay. Raises LabError, OSError, UnusableFile.
+    Comments, the other keys, a byte order mark and the line ends stay. Raises LabError, OSError, UnusableFile.
     """
     block, end = _find_block(path, step_id)
-    data = path.read_bytes()
-    mark = next((mark for mark in _ENCODINGS if data.startswith(mark)), b"")
-    encoding = _ENCODINGS.get(mark, "utf-8")
-    lines = data[len(mark) :].decode(encoding).splitlines(keepends=True)
+    lines = path.read_bytes().decode().splitlines(keepends=True)
     first, last = _find_expect_lines(block, end)
     while last > first and not lines[last - 2].strip():
         last -= 1
@@ -37,7 +31,7 @@ def write_expected_output(path: Path, step_id: str, output: str) -> None:
     newline = "\r\n" if lines[0].endswith("\r\n") else "\n"
     written = ["expect: |2", *(f"  {line}".rstrip() for line in output.split("\n"))]
     lines[first - 1 : last - 1] = [f"{indentation}{line}".rstrip() + newline for line in written]
-    path.write_bytes(mark + "".join(lines).encode(encoding))
+    path.write_bytes("".join(lines).encode())
 
 
 def _find_block(path: Path, step_id: str) -> tuple[LocatedMapping, int]:

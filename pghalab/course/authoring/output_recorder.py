@@ -8,7 +8,6 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from pghalab.course.authoring.lesson_editor import write_expected_output
-from pghalab.course.checks.output import CONTROL
 from pghalab.course.definition import to_local_id
 from pghalab.course.journal import Journal
 from pghalab.course.journal.reader import read_commands
@@ -21,6 +20,7 @@ from pghalab.course.recording import command_pattern
 from pghalab.course.run import Run
 from pghalab.course.templating import LabNames, use_lesson_names
 from pghalab.redact import MARK
+from pghalab.text import remove_sequences
 
 _SYSTEM_ID = re.compile(r"\b\d{19}\b")
 _MAX_OUTPUT_BYTES = 262_144
@@ -101,7 +101,7 @@ def _parse_member_id(line: str) -> int:
 
 def clean_output(text: str) -> str:
     """Remove control characters, trailing spaces and repeated empty lines."""
-    lines = [line.rstrip() for line in CONTROL.sub("", text).splitlines()]
+    lines = [line.rstrip() for line in remove_sequences(text).splitlines()]
     kept = [line for line, before in zip(lines, ["", *lines], strict=False) if line or before]
     return "\n".join(kept).rstrip("\n")
 

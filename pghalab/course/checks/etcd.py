@@ -11,7 +11,6 @@ from urllib.parse import urlsplit
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
 from pghalab.cluster.etcd_ids import TOKEN, compute_member_id
 from pghalab.cluster.models import EtcdEndpoint, find_largest_cluster
-from pghalab.cluster.tables import format_size
 from pghalab.course.checks.base import (
     COUNT,
     FLAG,
@@ -24,11 +23,10 @@ from pghalab.course.checks.base import (
     describe_error,
     or_error,
 )
-from pghalab.course.checks.output import CONTROL
 from pghalab.course.checks.probe import is_conclusive
 from pghalab.course.events import CheckResult
 from pghalab.lab.types import LabError, Node
-from pghalab.text import format_count, truncate
+from pghalab.text import format_count, format_size, remove_sequences, truncate
 
 ONE_LEADER = "etcd has one leader"
 
@@ -331,7 +329,7 @@ _READ_VALUES = "etcdctl get '' --prefix --print-value-only --consistency=s --com
 
 async def etcd_read(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
     """Check that the user has read a key: a line of the step's output equals any value that is stored in etcd."""
-    printed = {line.strip() for line in CONTROL.sub("", ctx.output or "").splitlines()}
+    printed = {line.strip() for line in remove_sequences(ctx.output or "").splitlines()}
 
     async def check_node(node: Node) -> tuple[bool, str]:
         status, values = await ctx.probe.command(node, _READ_VALUES, user="postgres")

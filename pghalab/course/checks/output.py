@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from pghalab.course.checks.base import TEXTS, CheckContext, CheckType, Param
 from pghalab.course.events import NOT_SHOWN, CheckResult
 from pghalab.course.patterns import PatternError, check_pattern, matches_text
+from pghalab.text import remove_sequences
 
 OUTPUT_CHECK = "the command's output"
 """The name under which this check's results are shown."""
-CONTROL = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]|\r")
-"""Matches ANSI escape sequences and carriage returns."""
 
 
 async def search_text(pattern: str, text: str) -> bool:
@@ -25,7 +23,7 @@ async def search_text(pattern: str, text: str) -> bool:
 
 def is_printed(params: Mapping[str, Any], printed: str) -> bool:
     """Return whether the output `printed` has all texts of `params["contains"]`, and matches `params["matches"]`."""
-    text = CONTROL.sub("", printed)
+    text = remove_sequences(printed)
     try:
         has_texts = all(str(item) in text for item in params.get("contains", []))
         return has_texts and matches_text(str(params.get("matches", "")), text)
@@ -45,7 +43,7 @@ async def output(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Check
     if ctx.output is None:
         # The output of a typed command that failed is not stored.
         return [CheckResult(OUTPUT_CHECK, False, "the command has not printed the expected output yet", expected)]
-    text = CONTROL.sub("", ctx.output)
+    text = remove_sequences(ctx.output)
     missing = [f"`{item}`" for item in contains if item not in text]
     try:
         if matches and not await search_text(matches, text):

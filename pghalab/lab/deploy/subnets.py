@@ -6,7 +6,6 @@ Subnets are passed as their first three octets, such as `192.168.50`.
 from __future__ import annotations
 
 import ipaddress
-import json
 import logging
 import subprocess
 import sys
@@ -17,7 +16,7 @@ from pathlib import Path
 from typing import Literal
 
 from pghalab.lab.docker.resources import FoundContainer, FoundNetwork
-from pghalab.lab.host.environment import for_tools, has_tool
+from pghalab.lab.host.environment import for_tools
 from pghalab.lab.settings import LabSettings
 
 log = logging.getLogger(__name__)
@@ -117,24 +116,11 @@ def read_host_routes() -> tuple[tuple[IPv4Network, str], ...]:
     """Return the host's IPv4 routes as pairs of destination and device; empty if they cannot be read."""
     if sys.platform == "darwin":
         return parse_netstat(_run(["netstat", "-rn", "-f", "inet"]))
-    if has_tool("ip") and (printed := _run(["ip", "-j", "-4", "route"])):
-        return parse_ip_json(printed)
     try:
         return parse_proc_route(Path("/proc/net/route").read_text(encoding="ascii"))
     except OSError:
         log.warning("cannot read the host's routes", exc_info=True)
         return ()
-
-
-def parse_ip_json(text: str) -> tuple[tuple[IPv4Network, str], ...]:
-    """Parse the output of `ip -j -4 route`."""
-    try:
-        entries = json.loads(text or "[]")
-    except ValueError:
-        log.warning("`ip` did not print JSON: %r", text[:200])
-        return ()
-    pairs = ((_network(entry.get("dst", "")), entry.get("dev", "?")) for entry in entries)
-    return tuple((block, device) for block, device in pairs if block is not None)
 
 
 def parse_proc_route(text: str) -> tuple[tuple[IPv4Network, str], ...]:

@@ -7,12 +7,10 @@ import errno
 import fcntl
 import json
 import os
-import re
 import shlex
 import stat
 import tempfile
 import time
-from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Iterable
 from io import BufferedReader
 from pathlib import Path
@@ -24,12 +22,8 @@ from pghalab.lab.types import LabError
 
 MAX_STATE_BYTES = 32_000_000
 """Largest state file that is read, in bytes."""
-ABANDONED_AFTER_SECONDS = 60.0
-"""Age in seconds after which an unlocked temporary file counts as abandoned."""
 _FULL = (errno.ENOSPC, errno.EDQUOT)
 _UNWRITABLE = (errno.EFBIG, errno.EROFS)
-
-_swept: set[Path] = set()
 
 
 class UnusableFile(ValueError):
@@ -37,10 +31,7 @@ class UnusableFile(ValueError):
 
 
 def read_text(path: Path, limit: int = MAX_STATE_BYTES, *, errors: str = "strict") -> str:
-    """Read a text file of at most `limit` bytes: UTF-8, or UTF-16 with a byte order mark.
-
-    Raises OSError and UnusableFile.
-    """
+    """Read a UTF-8 file of at most `limit` bytes; raises OSError and UnusableFile."""
     with open_regular(path) as file:
         return read_stream(file, limit, errors=errors)
 
@@ -48,17 +39,17 @@ def read_text(path: Path, limit: int = MAX_STATE_BYTES, *, errors: str = "strict
 def read_stream(file: BinaryIO, limit: int, *, errors: str = "strict") -> str:
     """Read an open file, such as standard input, as `read_text` does; raises OSError and UnusableFile."""
     data = file.read(limit + 1)
-    if len(data) > limit:
-        raise UnusableFile(f"it is larger than {limit / 1e6:g} MB")
+    require_size(len(data), limit)
     try:
-        return decode_text(data, errors=errors)
+        return data.decode("utf-8-sig", errors)
     except UnicodeDecodeError as error:
         raise UnusableFile("it is not UTF-8 text") from error
 
 
-def decode_text(data: bytes, *, errors: str) -> str:
-    """Decode UTF-8, or UTF-16 with a byte order mark; raises UnicodeDecodeError."""
-    return data.decode("utf-16" if data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)) else "utf-8-sig", errors)
+def require_size(size: int, limit: int) -> None:
+    """Raise UnusableFile if a file's size in bytes is above its limit."""
+    if size > limit:
+        raise UnusableFile(f"it is larger than {limit / 1e6:g} MB")
 
 
 def open_regular(path: Path) -> BufferedReader:
@@ -84,20 +75,7 @@ def read_json(path: Path, limit: int = MAX_STATE_BYTES) -> Any:
     except RecursionError as error:
         raise UnusableFile("it is nested too deeply") from error
     except ValueError as error:
-        raise UnusableFile(_explain_invalid_json(text, error)) from error
-
-
-def _explain_invalid_json(text: str, error: ValueError) -> str:
-    if not text.strip():
-        return "it is empty"
-    if "\0" in text:
-        return "it has binary data"
-    # The parser reports an unfinished string at its beginning.
-    if isinstance(error, json.JSONDecodeError) and (
-        error.pos >= len(text.rstrip()) or error.msg.startswith("Unterminated string")
-    ):
-        return "its end is missing"
-    return f"it is not valid JSON: {error}"
+        raise UnusableFile(f"it is not valid JSON: {error}") from error
 
 
 def require_regular(status: os.stat_result) -> None:
@@ -151,15 +129,9 @@ def disk_full_error(error: OSError) -> LabError | None:
 def write_atomic(path: Path, content: str | Iterable[str | bytes], mode: int = 0o600) -> None:
     """Write a file atomically: after a crash, it has either the old or the new content; raises OSError."""
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-    if path not in _swept:
-        _swept.add(path)
-        _remove_temporary_files(path)
     handle, name = tempfile.mkstemp(prefix=f".{path.name}.", dir=path.parent)
     try:
         with os.fdopen(handle, "wb") as file:
-            # The lock marks the file as in use. The system releases it if this process is killed.
-            with contextlib.suppress(OSError):
-                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
             os.fchmod(file.fileno(), mode)
             pieces = (content,) if isinstance(content, str) else content
             file.writelines(piece.encode() if isinstance(piece, str) else piece for piece in pieces)
@@ -170,29 +142,6 @@ def write_atomic(path: Path, content: str | Iterable[str | bytes], mode: int = 0
         with contextlib.suppress(FileNotFoundError):
             Path(name).unlink()
         raise
-
-
-def _remove_temporary_files(path: Path) -> None:
-    """Remove the temporary files of interrupted writes, except files of other users or running processes."""
-    pattern = re.compile(rf"\.{re.escape(path.name)}\.[a-z0-9_]{{8}}")
-    with contextlib.suppress(OSError):
-        for other in path.parent.iterdir():
-            if pattern.fullmatch(other.name):
-                with contextlib.suppress(OSError):
-                    _remove_abandoned(other)
-
-
-def _remove_abandoned(path: Path) -> None:
-    status = path.lstat()
-    is_own_file = stat.S_ISREG(status.st_mode) and status.st_uid == os.geteuid() and status.st_nlink == 1
-    if not is_own_file or time.time() - status.st_mtime < ABANDONED_AFTER_SECONDS:
-        return
-    handle = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_NOFOLLOW | os.O_CLOEXEC)
-    try:
-        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        path.unlink()
-    finally:
-        os.close(handle)
 
 
 def rename_damaged(path: Path) -> Path:

@@ -46,14 +46,12 @@ class Advice:
         return f"{self.fix} ({self.command})" if self.command else self.fix
 
 
-def read_os_release(path: Path = Path("/etc/os-release")) -> dict[str, str]:
+def read_os_release() -> dict[str, str]:
     """Return the fields of os-release(5); empty if the file is missing."""
     try:
-        lines = path.read_text(encoding="utf-8").splitlines()
+        return platform.freedesktop_os_release()
     except OSError:
         return {}
-    pairs = (line.partition("=") for line in lines if "=" in line and not line.startswith("#"))
-    return {key: value.strip().strip("\"'") for key, _, value in pairs}
 
 
 def detect_system(

@@ -16,7 +16,7 @@ from pghalab.lab.host.environment import proxies
 from pghalab.lab.image.build_network import plan_network
 from pghalab.lab.image.download_errors import find_cause
 from pghalab.lab.types import LabError, Report
-from pghalab.text import truncate
+from pghalab.text import SEQUENCE, truncate
 
 NO_LOGIN = '{"auths": {"registry.invalid": {}}}'
 """A Docker client configuration without credentials. It has a dummy registry, or the SDK would load the user's."""
@@ -34,7 +34,6 @@ _NOISE = re.compile(
     # Podman
     r"|--> [0-9a-f]{11,12}$|[0-9a-f]{64}$|COMMIT( |$)"
 )
-_ESCAPE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 
 
 def pack(files: Mapping[str, bytes]) -> io.BytesIO:
@@ -154,4 +153,4 @@ class BuildLog:
 
 def remove_overwritten_text(text: str) -> str:
     """Remove escape sequences, and text that was overwritten after a carriage return."""
-    return _ESCAPE.sub("", text).rstrip("\r").rsplit("\r", 1)[-1]
+    return SEQUENCE.sub("", text).rstrip("\r").rsplit("\r", 1)[-1]

@@ -18,8 +18,9 @@ from pghalab.lab.deploy import recorded_settings
 from pghalab.lab.docker.client import Engine, finish_uncancelled
 from pghalab.lab.settings import AuthMethod, LabSettings, validate_settings
 from pghalab.lab.snapshots import create, rewrite, scripts, store
-from pghalab.lab.snapshots.store import FORMAT, SnapshotInfo, data_volume, format_size
+from pghalab.lab.snapshots.store import FORMAT, SnapshotInfo, data_volume
 from pghalab.lab.types import LabError, Report
+from pghalab.text import format_size
 
 log = logging.getLogger(__name__)
 

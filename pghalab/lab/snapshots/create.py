@@ -30,12 +30,12 @@ from pghalab.lab.snapshots.store import (
     SnapshotInfo,
     automatic_name,
     data_volume,
-    format_size,
     metadata_volume,
     require_name,
     snapshot_labels,
 )
 from pghalab.lab.types import LabError, ProgressReporter, Report
+from pghalab.text import format_size
 
 log = logging.getLogger(__name__)
 

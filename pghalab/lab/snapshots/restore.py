@@ -21,9 +21,10 @@ from pghalab.lab.polling import poll
 from pghalab.lab.settings import USER_PURPOSE, LabSettings
 from pghalab.lab.snapshots import scripts, store
 from pghalab.lab.snapshots.create import MIN_FREE_BYTES, disk_space_error
-from pghalab.lab.snapshots.store import FORMAT, RESTORE_LABEL, SnapshotInfo, format_size, restore_volume
+from pghalab.lab.snapshots.store import FORMAT, RESTORE_LABEL, SnapshotInfo, restore_volume
 from pghalab.lab.speed import Deadline, SpeedMeter
 from pghalab.lab.types import LabError, ProgressReporter, Report, report_nothing
+from pghalab.text import format_size
 
 ETCD_SECONDS = 20.0
 """Seconds to wait for a majority of etcd's members."""

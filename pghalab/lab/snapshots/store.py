@@ -183,11 +183,6 @@ def unused_name(name: str, taken: Container[str]) -> str:
     return unused
 
 
-def format_size(size: int) -> str:
-    """Format a size: `312 MB`."""
-    return f"{size / 1e6:.0f} MB" if size < 9_950_000_000 else f"{size / 1e9:.1f} GB"
-
-
 def list_finished(volumes: Iterable[FoundVolume], lab: str) -> dict[str, SnapshotInfo]:
     """Return the finished snapshots of a lab by name, oldest first."""
     labels_by_volume = {volume.name: dict(volume.labels) for volume in volumes if volume.lab == lab}

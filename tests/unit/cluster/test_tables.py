@@ -2,16 +2,8 @@
 
 import pytest
 
-from pghalab.cluster.tables import (
-    Cell,
-    fit_line,
-    format_age,
-    format_cell,
-    format_duration,
-    format_lsn,
-    format_size,
-    join_cells,
-)
+from pghalab.cluster.tables import Cell, fit_line, format_age, format_cell, format_duration, format_lsn, join_cells
+from pghalab.text import format_size
 
 
 @pytest.mark.parametrize(

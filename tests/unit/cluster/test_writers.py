@@ -28,7 +28,6 @@ from pghalab.course.journal.cluster_history import (
 from pghalab.image.node_programs.ledger import Row
 from pghalab.image.node_programs.writer import describe_gaps
 from pghalab.lab.types import CommandResult, LabError, Output
-from pghalab.text import to_ascii
 from tests.support.cluster.healthy import HEALTHY_ETCD, HEALTHY_NODES, HEALTHY_PATRONI
 from tests.support.cluster.monitored_lab import MonitoredLab
 from tests.support.fake_lab.lab import FakeLab
@@ -84,7 +83,7 @@ def test_single_writer_has_a_strip_and_its_facts():
     )
     assert shown(OUTAGE)[1] == "✗ no row accepted for 24 s · 100 rows/s"
     assert shown(STOPPED)[1].startswith("○ writer stopped · ")
-    assert set(to_ascii(strip)) <= set("#_x") and len(to_ascii(strip)) == 60
+    assert len(strip) == 60
     assert shown(AFTER, 40)[0] == strip[-40:]
 
 

@@ -59,8 +59,15 @@ def pipe(monkeypatch):
     return lambda data: monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(data)))
 
 
+@pytest.mark.parametrize("encoding", ["utf-16", "latin-1"])
+def test_log_in_another_encoding_is_refused(capsys, pipe, encoding):
+    pipe("FATAL: Verbindung für shop abgelehnt\n".encode(encoding))
+    assert cli.main(["ask"]) == 1
+    assert "standard input: it is not UTF-8" in capsys.readouterr().err
+
+
 @pytest.mark.parametrize("arguments", [[], ["-"]])
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-16", "latin-1"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_whole_log_is_read_from_standard_input(capsys, pipe, arguments, encoding):
     pipe(
         (NORMAL * 500 + "LOG: archive command failed with exit code 1\r\nCRITICAL: system ID mismatch ü\x1b[2J").encode(

@@ -19,12 +19,10 @@ from pghalab.cluster.models import (
     PatroniView,
     Reading,
 )
-from pghalab.cluster.tables import MARKS
 from pghalab.commands import doctor as doctor_command
 from pghalab.commands import lab_context, status
 from pghalab.lab import doctor
 from pghalab.lab.types import LabError
-from pghalab.text import to_ascii
 from tests.support.cluster.healthy import HEALTHY_ETCD, HEALTHY_NODES, HEALTHY_PATRONI
 from tests.support.cluster.recorded_states import parse_readings
 from tests.support.fake_lab.lab import FakeLab
@@ -61,13 +59,6 @@ def test_tables_and_alerts():
         "pgha2 pgha2 ● Replica ✗ no answer 1 1/6000060 0 0/6000000 96 B pending restart, does not answer"
     )
     assert "critical: etcd has no quorum: 2 of 5 members alive, 3 needed" in text.splitlines()
-
-
-def test_ascii_output_keeps_its_columns():
-    text = status.format_tables(ClusterState(nodes=NODES, etcd=ETCD, patroni=PATRONI))
-    assert [len(line) for line in to_ascii(text).splitlines()] == [len(line) for line in text.splitlines()]
-    assert [mark for mark in MARKS.values() if to_ascii(mark) == "?"] == ["?"]
-    assert "x NO QUORUM, 1 more needed" in to_ascii(text)
 
 
 def test_empty_lab():

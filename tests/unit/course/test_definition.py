@@ -236,7 +236,9 @@ async def test_course_decides_which_nodes_have_data(folder, lab, sources, tmp_pa
         ("title: a\n\tid: b\n", 2, "indented with a tab"),
         ("a:\n    b: 1\n\tc: 2\n", 3, "indented with a tab"),
         ("a:\n  b: 1\n \tc: 2\n", 3, "indented with a tab"),
-        ("a:\n\tb: x: y\n", 2, "colon in quotes"),
+        ("ü: é\nb:\n\t- c\n", 3, "indented with a tab"),
+        ("a: |\n  b\n\tc\n", 3, "indented with a tab"),
+        ("a: |\n  b\n  \tc\nd: x: y\n", 4, "colon in quotes"),
     ],
 )
 def test_tab_is_named_if_it_is_the_mistake(text, line, words):

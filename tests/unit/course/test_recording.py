@@ -184,10 +184,11 @@ def packed(text):
     ("data", "words"),
     [
         (b"", "it is not a pghalab recording"),
-        (b'{"version": 3, "width": 100}', "it is not a pghalab recording"),
-        (b"# Runbook", "it is not a pghalab recording"),
+        (b'{"version": 3, "width": 100}', "not a pghalab recording"),
+        (b"# Runbook", "not a pghalab recording"),
         (b"\x1f\x8b\x08nonsense", "it is damaged"),
-        (write_recording(HEAD, [])[:-20], "incomplete"),
+        (write_recording(HEAD, [])[:-20], "it is damaged"),
+        (packed("\n" * 600_000), "more than 500,000 lines"),
         (packed("no json"), "not a pghalab recording"),
         (packed("[]"), "not a pghalab recording"),
         (packed('{"format": "else"}'), "not a pghalab recording"),
@@ -208,7 +209,7 @@ def test_size_of_a_recording_is_limited(tmp_path, monkeypatch):
     monkeypatch.setattr(recording, "MAX_FILE_BYTES", 1000)
     file = tmp_path / "x.gz"
     file.write_bytes(packed("\n" + "x" * 1000))
-    with pytest.raises(LabError, match="too large"):
+    with pytest.raises(LabError, match=r"larger than 0\.001 MB"):
         read_recording(file)
 
 

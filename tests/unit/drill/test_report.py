@@ -22,7 +22,6 @@ from pghalab.drill.models import (
 )
 from pghalab.drill.report import format_report, to_json, write_junit
 from pghalab.drill.verdict import list_faults, passes, passes_all
-from pghalab.text import to_ascii
 
 CAUSE = DelayCause(
     "waits-for-dead-server",
@@ -72,10 +71,10 @@ def test_drill_without_measurements_does_not_pass() -> None:
 
 
 def test_table_marks_the_failed_row() -> None:
-    assert to_ascii(format_report(RESULT)).split("\n\n")[1].split("\n") == [
+    assert format_report(RESULT).split("\n\n")[1].split("\n") == [
         "failure     cluster back   your program back   lost",
         "crash               26 s                27 s      0",
-        "power cut           24 s      not after 90 s      0   x",
+        "power cut           24 s      not after 90 s      0   ✗",
     ]
     assert "your program" not in format_report(replace(RESULT, program="", outcomes=(GOOD,))).lower()
 

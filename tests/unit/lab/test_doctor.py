@@ -188,13 +188,6 @@ async def test_unusable_state_folder_is_no_fault_of_the_engine(monkeypatch, tmp_
     assert (finding.check, finding.ok) == ("access", False) and str(tmp_path / "file") in finding.found
 
 
-def test_os_release_is_read(tmp_path):
-    file = tmp_path / "os-release"
-    file.write_text("# comment\nID=rocky\nID_LIKE=\"rhel centos fedora\"\n\nNAME='Rocky'\n")
-    assert install.read_os_release(file) == {"ID": "rocky", "ID_LIKE": "rhel centos fedora", "NAME": "Rocky"}
-    assert install.read_os_release(tmp_path / "none") == {}
-
-
 @pytest.mark.parametrize(("api", "ok"), [("1.40", False), ("1.41", True), ("1.50", True), ("2.0", True), ("?", False)])
 def test_old_engine_is_reported(api, ok):
     fact = doctor.check_engine_version({"Version": "x", "ApiVersion": api, "Os": "linux"})

@@ -146,13 +146,12 @@ def test_step_with_an_unknown_answer_is_reported(tmp_path):
     assert problem.path.name == "01-rules.md" and "no answer `audit`" in problem.message
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_file_from_windows_is_read(tmp_path, encoding):
+def test_file_from_windows_is_read(tmp_path):
     expected = load(tmp_path).answers[0].text
     path = tmp_path / "answers/audit.md"
     text = path.read_text(encoding="utf-8").replace("question:", "Question:")
     path.unlink()
-    path.with_name("Audit.MD").write_text(text, encoding=encoding, newline="\r\n")
+    path.with_name("Audit.MD").write_text(text, encoding="utf-8-sig", newline="\r\n")
     assert load_course(tmp_path).find_answer("audit").text == expected
 
 

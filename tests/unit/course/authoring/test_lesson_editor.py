@@ -41,7 +41,7 @@ no_check: It prints.
 
 
 @pytest.mark.parametrize(
-    ("encoding", "newline"), [("utf-8", "\n"), ("utf-8", "\r\n"), ("utf-8-sig", "\n"), ("utf-16", "\r\n")]
+    ("encoding", "newline"), [("utf-8", "\n"), ("utf-8", "\r\n"), ("utf-8-sig", "\n"), ("utf-8-sig", "\r\n")]
 )
 def test_only_the_output_changes(tmp_path, encoding, newline):
     path = tmp_path / "01-kernel.md"

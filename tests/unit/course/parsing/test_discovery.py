@@ -184,11 +184,11 @@ def test_widget_needs_its_declaration(tmp_path):
 
 
 def test_files_as_people_write_them_are_read(tmp_path):
-    """A byte order mark, CRLF, tabs, `.markdown`, `course.yml` and capital letters in keys."""
+    """A byte order mark, CRLF, a tab after a colon, `.markdown`, `course.yml` and capital letters in keys."""
     write_folder(tmp_path)
     (tmp_path / "course.yaml").rename(tmp_path / "Course.yml")
     text = LESSON.format(id="rules", needs="replication").replace("id: rules\ntitle:", "ID:\trules\nTitle:")
-    text = text.replace("no_check: It only prints.", "No_Check: It only prints.\nhints:\n\t- Look.")
+    text = text.replace("no_check: It only prints.", "No_Check: It only prints.\nhints:\n  - Look.")
     (tmp_path / "01-rules.md").unlink()
     (tmp_path / "01-Rules.MARKDOWN").write_bytes(("\ufeff" + text.replace("\n", "\r\n")).encode())
     course = load_course(tmp_path)
@@ -204,7 +204,7 @@ def test_course_is_chosen_by_option_variable_and_setting(tmp_path, own_state, mo
     (tmp_path / "state" / "settings.toml").write_text(f'[course]\ndefault = "{folder}"\n')
     assert find_chosen_course() == folder and read_titles().lessons == ()
     (tmp_path / "state" / "settings.toml").write_text('[course]\ndefault = "gone"\ncourse = 1\n')
-    assert "`course = 1`: expected default" in read_setting()[1][0]
+    assert "`course.course`: expected default" in read_setting()[1][0]
     with pytest.raises(LabError, match=r"settings\.toml names it"):
         find_chosen_course()
     monkeypatch.setenv(VARIABLE, "builtin")

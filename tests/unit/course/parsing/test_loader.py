@@ -136,11 +136,14 @@ def test_mistake_in_yaml_names_its_line_and_fix(row, words, tmp_path):
 
 
 @pytest.mark.parametrize("rest", ["", "hints: [one]\n"])
-def test_table_of_psql_needs_no_indentation_indicator(rest, tmp_path):
+def test_table_of_psql_needs_an_indentation_indicator(rest, tmp_path):
     """Its first line begins with a space, which YAML takes for the indentation."""
     table = " name \n------\n one\n(1 row)"
     expected = "".join(f"  {line}\n" for line in table.splitlines())
     write(tmp_path, GOOD.replace("checks:", f"expect: |\n{expected}{rest}checks:"))
+    (problem,) = load_course(tmp_path).problems
+    assert "write `|2`" in problem.message
+    write(tmp_path, GOOD.replace("checks:", f"expect: |2\n{expected}{rest}checks:"))
     course = load_course(tmp_path)
     assert course.problems == ()
     assert course.steps[0].expect == table and course.steps[0].kind.target.command == "echo 1\necho 2"

@@ -27,10 +27,8 @@ def test_progress_is_saved_and_loaded(tmp_path):
 @pytest.mark.parametrize(
     ("content", "reason"),
     [
-        (b"", "it is empty"),
-        (b'{"version": 1, "steps": {"a": {"do', "its end is missing"),
-        (b'{"version": 1, "steps": {', "its end is missing"),
-        (b"\0" * 100, "it has binary data"),
+        (b"", "it is not valid JSON"),
+        (b'{"version": 1, "steps": {"a": {"do', "it is not valid JSON: Unterminated string"),
         (b"\xff\xfe\x00", "it is not UTF-8 text"),
         (b"{'version': 1}", "it is not valid JSON"),
         (b"[]", "it is not a progress file"),

@@ -14,7 +14,6 @@ from pghalab.lab.deploy.subnets import (
     find_conflict,
     find_free_subnet,
     find_wider_route,
-    parse_ip_json,
     parse_netstat,
     parse_proc_route,
     read_host_routes,
@@ -118,17 +117,6 @@ def test_subnet_within_a_wider_route_is_the_second_choice(monkeypatch):
 def test_next_free_subnet_wraps_around():
     last = replace(SETTINGS, subnet="192.168.255")
     assert find_free_subnet(last, find_address_holders("pgha", [], [network("192.168.255.0/24")], [])) == "192.168.0"
-
-
-def test_routes_from_ip_json():
-    text = """[{"dst":"default","gateway":"192.0.2.1","dev":"eth0"},
-        {"dst":"172.17.0.0/16","dev":"docker0"}, {"dst":"10.0.0.7","dev":"wg0"}]"""
-    assert parse_ip_json(text) == (
-        (IPv4Network("0.0.0.0/0"), "eth0"),
-        (IPv4Network("172.17.0.0/16"), "docker0"),
-        (IPv4Network("10.0.0.7/32"), "wg0"),
-    )
-    assert parse_ip_json("") == () == parse_ip_json("Error: no such option")
 
 
 def test_routes_from_proc():

@@ -163,10 +163,10 @@ def test_program_ignores_the_environment(engine, tmp_path):
 
 
 def test_host_tools_run_in_the_c_locale(monkeypatch, tmp_path):
-    tool = tmp_path / "ip"
-    tool.write_text('#!/bin/sh\n[ "$LC_ALL" = C ] && printf \'[{"dst": "10.0.0.0/8", "dev": "ü\\377"}]\'\n')
+    tool = tmp_path / "netstat"
+    tool.write_text("#!/bin/sh\n[ \"$LC_ALL\" = C ] && printf '10/8 link U ü\\377'\n")
     tool.chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     monkeypatch.setenv("LC_ALL", "tr_TR.UTF-8")
-    ((block, _device),) = subnets.parse_ip_json(subnets._run(["ip", "-j", "-4", "route"]))
+    ((block, _device),) = subnets.parse_netstat(subnets._run(["netstat"]))
     assert str(block) == "10.0.0.0/8"
