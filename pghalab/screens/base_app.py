@@ -27,6 +27,7 @@ from pghalab.policy import UNRESTRICTED, ConsolePolicy
 from pghalab.screens.ambiguous_keys import resolve_key
 from pghalab.screens.base import ConsoleScreen, to_message
 from pghalab.screens.console_driver import ConsoleDriver
+from pghalab.screens.input_parser import MAX_PASTE_BYTES
 from pghalab.screens.next_app import NextApp
 from pghalab.screens.pasted_lines import PastedLines
 from pghalab.screens.root_app import RootApp
@@ -35,7 +36,7 @@ from pghalab.session.events import SessionEvent
 from pghalab.session.layout import Layout
 from pghalab.session.state import SessionState
 from pghalab.suggested_commands import NIGHT_LAB, PLAY_LAB
-from pghalab.text import clean
+from pghalab.text import clean, format_size
 from pghalab.widgets.banner import Banner, RecordingBanner
 
 if TYPE_CHECKING:
@@ -133,7 +134,7 @@ class BaseApp(RootApp):
         self.set_keymap({name: ",".join(keys) for name, keys in self.user_keymap.items()})
 
     def load_settings(self) -> list[str]:
-        """Load the user's settings, and return a message for each invalid line."""
+        """Load the user's settings, and return a message for each invalid one."""
         self.user_keymap, wrong = load()
         return wrong + read_setting()[1]
 
@@ -234,6 +235,11 @@ class BaseApp(RootApp):
         if target.post_message(KeyHandled()):
             loop = asyncio.get_running_loop()
             self._key_timeout = loop.call_later(KEY_TIMEOUT_SECONDS, self.post_message, KeyHandled())
+
+    def on_paste_dropped(self) -> None:
+        """Report a paste that was too long."""
+        limit = format_size(MAX_PASTE_BYTES)
+        self.notify(f"Nothing was pasted, because the text is larger than {limit}. Paste a part.", severity="error")
 
     def on_key(self, event: Key) -> None:
         """Suggest a Latin keyboard layout if the user types a non-Latin letter that no widget or action handles."""

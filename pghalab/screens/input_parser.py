@@ -3,6 +3,7 @@
 Textual's drivers end at the first byte that is not UTF-8. They have no option for that, and their parser is private.
 That parser also loses an Escape before most keys, so this module reads those pairs itself.
 It reads the sequence of an unknown key as typed characters, so this module drops it.
+It reads a paste one character at a time and without a limit, so this module reads pastes, too.
 """
 
 from __future__ import annotations
@@ -14,13 +15,17 @@ from time import monotonic
 
 from textual._xterm_parser import BRACKETED_PASTE_END, BRACKETED_PASTE_START, XTermParser
 from textual.constants import ESCAPE_DELAY
-from textual.events import Key
+from textual.events import Key, Paste
 from textual.message import Message
 
 from pghalab.screens.kitty_keys import normalize_sequence, remove_alternates
 
 log = logging.getLogger(__name__)
 
+MAX_PASTE_BYTES = 4_000_000
+"""A longer paste is dropped as a whole, because a part of a command could do harm."""
+_PASTE_START = BRACKETED_PASTE_START.encode()
+_PASTE_END = BRACKETED_PASTE_END.encode()
 _OLD_MOUSE_REPORT = re.compile(rb"\x1b\[M(?:[^\x1b]{3}|[^\x1b]{0,2}(?=\x1b))")
 """An X10 mouse report, whose button, column and row are one byte each.
 
@@ -78,44 +83,78 @@ EscapedKey.handler_name = Key.handler_name
 RenamedKey.handler_name = Key.handler_name
 
 
+class PasteDropped(Message):
+    """The user has pasted more than `MAX_PASTE_BYTES`."""
+
+
 class InputParser:
     """An incremental parser of terminal input, whose chunks can be split at any byte."""
 
     def __init__(self) -> None:
         self._parser = XTermParser()
         self._unfinished = b""
-        self._in_paste = False
+        self._paste: bytearray | None = None
+        """The bytes of the paste that is being read, up to the first chunk beyond the limit."""
         self._deadline = 0.0
         """When an incomplete escape sequence times out (`monotonic`). An incomplete UTF-8 character has no timeout."""
 
     def feed(self, data: bytes) -> Iterator[Message]:
         """Yield the events that these bytes complete."""
-        # A terminal writes both bytes of an Alt key at once, so an Escape from an earlier read is a key of its own.
-        follows_escape = self._unfinished == b"\x1b"
-        data = _OLD_MOUSE_REPORT.sub(_BLANK_MOUSE_REPORT, self._unfinished + data)
+        while data:
+            # A terminal writes both bytes of an Alt key at once, so an Escape from an earlier read is a key of its own.
+            follows_escape = self._unfinished == b"\x1b"
+            data = self._unfinished + data
+            self._unfinished = b""
+            if self._paste is None:
+                keys, start, data = data.partition(_PASTE_START)
+                yield from self._read_keys(keys, follows_escape=follows_escape)
+                if start:
+                    yield from self._end_sequence()
+                    self._paste = bytearray()
+            else:
+                text, end, data = data.partition(_PASTE_END)
+                yield from self._read_paste(self._paste, text, has_ended=bool(end))
+        self._deadline = monotonic() + ESCAPE_DELAY
+
+    def tick(self) -> Iterator[Message]:
+        """Yield the events that a timeout completes, such as a lone Escape key. Call this regularly."""
+        yield from self._parser.tick()
+        if self._paste is None and monotonic() >= self._deadline and _UNFINISHED_SEQUENCE.match(self._unfinished):
+            yield from self._end_sequence()
+
+    def _read_keys(self, data: bytes, *, follows_escape: bool) -> Iterator[Message]:
+        data = _OLD_MOUSE_REPORT.sub(_BLANK_MOUSE_REPORT, data)
         unfinished = _UNFINISHED_SEQUENCE.search(data) or _UNFINISHED_CHARACTER.search(data)
         self._unfinished = unfinished[0] if unfinished else b""
         text = data.removesuffix(self._unfinished).decode(errors="surrogateescape")
         for token in _TOKEN.findall(_INVALID_BYTE.sub("", text)):
             yield from self._parse_token(token, may_be_alt=not follows_escape)
             follows_escape = False
-        self._deadline = monotonic() + ESCAPE_DELAY
 
-    def tick(self) -> Iterator[Message]:
-        """Yield the events that a timeout completes, such as a lone Escape key. Call this regularly."""
-        yield from self._parser.tick()
-        if self._in_paste or monotonic() < self._deadline or not _UNFINISHED_SEQUENCE.match(self._unfinished):
-            return
+    def _end_sequence(self) -> Iterator[Message]:
+        """Yield the key of an unfinished escape sequence that gets no more bytes."""
         sequence = self._unfinished
         self._unfinished = b""
-        if not sequence.startswith(b"\x1b[M"):
+        if _UNFINISHED_SEQUENCE.match(sequence) and not sequence.startswith(b"\x1b[M"):
             yield from self._parse_token(sequence.decode(), may_be_alt=True)
 
+    def _read_paste(self, paste: bytearray, text: bytes, *, has_ended: bool) -> Iterator[Message]:
+        if not has_ended:
+            # These bytes may be the beginning of the end mark.
+            self._unfinished = text[-len(_PASTE_END) :]
+            text = text.removesuffix(self._unfinished)
+        if len(paste) <= MAX_PASTE_BYTES:
+            paste += text
+        if not has_ended:
+            return
+        self._paste = None
+        if len(paste) > MAX_PASTE_BYTES:
+            yield PasteDropped()
+        else:
+            yield Paste(paste.decode(errors="ignore").replace("\0", ""))
+
     def _parse_token(self, token: str, *, may_be_alt: bool) -> Iterator[Message]:
-        if self._in_paste or token == BRACKETED_PASTE_START:
-            self._in_paste = token != BRACKETED_PASTE_END
-            yield from self._parse(token)
-        elif token == _ESCAPE:
+        if token == _ESCAPE:
             # The Escape timeout has already passed, and Textual's parser would wait for it again.
             yield Key("escape", _ESCAPE)
         elif not _ESCAPED_KEY.fullmatch(token):
@@ -129,7 +168,7 @@ class InputParser:
 
     def _parse(self, token: str) -> Iterator[Message]:
         try:
-            text = token if self._in_paste else normalize_sequence(token)
+            text = normalize_sequence(token)
             events = self._read_events(text)
             combination = remove_alternates(token) if text != token else ""
             as_pressed = self._read_events(combination)
@@ -144,11 +183,7 @@ class InputParser:
 
     def _read_events(self, text: str) -> list[Message]:
         """Return the events of Textual's parser; none for a key that it does not know."""
-        if not text:
-            return []
-        if self._in_paste:
-            return list(self._parser.feed(text))
-        if _UNNAMED_KEY.fullmatch(text):
+        if not text or _UNNAMED_KEY.fullmatch(text):
             return []
         events = list(self._parser.feed(text))
         if not events and _KEY_SEQUENCE.fullmatch(text):
@@ -167,4 +202,3 @@ class InputParser:
         parser.terminal_size = self._parser.terminal_size
         parser.terminal_pixel_size = self._parser.terminal_pixel_size
         self._parser = parser
-        self._in_paste = False

@@ -27,7 +27,7 @@ from pghalab.lab.host.paths import state_dir
 from pghalab.lab.settings import default_settings, save_settings
 from pghalab.lab.ssh.keys import ensure_console_key
 from pghalab.lab.types import LabError
-from tests.support.course.lesson_files import write_lesson
+from tests.support.course.lesson_files import define_course, write_lesson
 from tests.support.fake_lab.course import write_course
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.host.children import limited
@@ -91,7 +91,9 @@ def test_errors_and_usage_remove_control_characters(monkeypatch, capsys):
 
 def test_lint_removes_control_characters(tmp_path, capsys):
     name = f"01-{HOSTILE.replace('/', '')}.md".encode("utf-8", "surrogateescape").decode("utf-8", "surrogateescape")
-    (tmp_path / name).write_text('---\nid: a\ntitle: "\\e]0;t\\a"\n"k\\e[2J\\x85": 1\n---\n', encoding="utf-8")
+    (define_course(tmp_path) / name).write_text(
+        '---\nid: a\ntitle: "\\e]0;t\\a"\n"k\\e[2J\\x85": 1\n---\n', encoding="utf-8"
+    )
     assert cli.main(["lint", str(tmp_path)]) == 1
     printed = capsys.readouterr().out
     assert "unknown key `k`" in printed

@@ -109,3 +109,17 @@ def test_paste_loses_only_its_invalid_bytes(parse):
 def test_mouse_keeps_its_scale_after_an_invalid_sequence(parse):
     _, click = parse(b"\x1b[48;24;80;480;800t", NOISE["key beyond unicode"], b"\x1b[<0;101;101M")
     assert (click.x, click.y) == (10, 5)
+
+
+@pytest.mark.parametrize("excess", [0, 1, 5000])
+def test_paste_past_the_limit_is_dropped_as_a_whole(monkeypatch, excess):
+    monkeypatch.setattr(input_parser, "MAX_PASTE_BYTES", 100)
+    data = b"\x1b[200~" + b"x" * (100 + excess) + b"\x1b[201~a"
+    parser = InputParser()
+    events = []
+    for start in range(0, len(data), 7):
+        events += parser.feed(data[start : start + 7])
+        assert len(parser._paste or b"") <= 107
+    paste, key = events
+    assert key.key == "a"
+    assert isinstance(paste, input_parser.PasteDropped) if excess else paste.text == "x" * 100
