@@ -1,6 +1,6 @@
-"""The command lines of the released manuals, and a user who types them.
+"""The command lines of the released manual, and a user who types them.
 
-`python -m tests.released_commands COMMIT` prints the lines of a new release that the list lacks.
+`python -m tests.released_commands` prints the lines of the release that the list lacks.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from pathlib import Path
 
 from tests.support.paths import ROOT
 
-RELEASES = ("6865ad4", "0898047", "1a2d8377", "ca722ed4", "cb596354", "fead2b0d", "ae54dfbb", "20cee25e", "0f6faa90")
+RELEASE = "0eeb58a6"
 LIST = ROOT / "tests/recordings/released-commands.txt"
 RUN_BY = "run by "
 COVERED_BY = "covered by "
@@ -94,6 +94,11 @@ class User:
         """Run a line of the list, check its exit status, and return its output."""
         return self.run(*self._fill(line, values), status=status, stdin=stdin, cwd=cwd)
 
+    def delete(self, line: str, *values: str) -> None:
+        """Run a line that deletes data. Without a terminal, it does so only with `--yes`."""
+        self.type(line, *values, status=1)
+        self.run(*self._fill(line, values), "--yes")
+
     def run(self, *words: str, status: int | tuple[int, ...] = 0, stdin: str = "", cwd: str = "") -> str:
         """Run any command, check its exit status, and return its output."""
         began = time.monotonic()
@@ -123,7 +128,7 @@ class User:
                 limit.cancel()
 
     def _fill(self, line: str, values: Sequence[str]) -> list[str]:
-        assert line in dict(read_list()), f"no released manual has `{line}`"
+        assert line in dict(read_list()), f"the released manual lacks `{line}`"
         self.typed.add(line)
         return to_arguments(line, *values)
 
@@ -160,4 +165,4 @@ class User:
 
 
 if __name__ == "__main__":
-    print("\n".join(sorted(collect(sys.argv[1]) - dict(read_list()).keys())))
+    print("\n".join(sorted(collect(RELEASE) - dict(read_list()).keys())))

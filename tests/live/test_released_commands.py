@@ -1,4 +1,4 @@
-"""The command lines of the released manuals have their documented effect on real labs."""
+"""The command lines of the released manual have their documented effect on real labs."""
 
 import contextlib
 import gzip
@@ -114,7 +114,6 @@ async def make_user(make_settings, engine, request, tmp_path):
         settings = await shorten_names(replace(settings, image=tags[-1]), engine)
         save_settings(settings)
         names = {"pgha": settings.prefix, "pghanet": settings.network, "192.168.50": settings.subnet}
-        names["pgon"] = settings.name
         user = LabUser(request.node.name, tmp_path, settings.name, names)
         user.engine = engine
         return user
@@ -144,7 +143,7 @@ async def test_learner_builds_the_cluster_and_gets_it_back(make_user, engine, tm
     assert "etcd-member-list" in user.done(), "a reset needs a confirmation"
     user.type("pghalab reset [options] [LESSON]", "--yes", "etcd-start")
     assert "etcd-member-list" not in user.done() and "leader-list" in user.done()
-    user.type("pghalab down -f")
+    user.delete("pghalab down -f")
     assert (user.containers(), user.volumes()) == ({}, [])
     user.check_all_typed()
 
@@ -174,10 +173,9 @@ def build_cluster(user):
     user.type("pghalab goto 14")
     assert "hba-accepted" not in user.done(), "a step that only prints is left out"
     for line, values, step in (
-        ("pghalab goto first-failure", [], "first-"),
-        ("pghalab goto LESSON", ["failover"], "failover-"),
+        ("pghalab goto 15", [], "failover-"),
+        ("pghalab goto LESSON", ["switchover"], "switchover-"),
         ("pghalab goto NUMBER", ["15"], "failover-"),
-        ("pghalab goto LESSON|STEP", ["switchover"], "switchover-"),
         ("pghalab goto [options] LESSON|STEP", ["--auto", "replication-create"], "replication-create"),
     ):
         assert f"continue with {step}" in user.type(line, *values)
@@ -187,14 +185,13 @@ def build_cluster(user):
     assert "replication-senders" in user.done()
     assert user.type("pghalab status", status=HEALTHY).count("streaming") >= 2
     assert json.loads(user.type("pghalab status [options]", "--json"))["status"] == HEALTHY
-    for line in ("pghalab doctor --lab", "pghalab doctor --lab pgon"):
-        assert "no common mistakes found" in wait_for_verdict(user, line)
+    assert "no common mistakes found" in wait_for_verdict(user, "pghalab doctor --lab")
     with user.watch("pghalab status --watch") as wait_for:
         wait_for("streaming")
 
 
 def export_journal(user, folder):
-    assert str(lab_folder(user.lab)) in user.type("pghalab journal")
+    assert str(lab_folder(user.lab)) in user.type("pghalab journal [options] [export] [FILE]")
     user.type("pghalab journal export runbook.md")
     for runbook in ((folder / "runbook.md").read_text(), user.type("pghalab journal export")):
         assert "etcd --config-file" in runbook and "create database foobar" in runbook
@@ -205,13 +202,9 @@ def export_journal(user, folder):
     assert "etcd --config-file" in part and "edit-config" not in part
     assert "# What each failure cost" in user.type("pghalab journal export --format failures")
     user.type("pghalab journal export --format html handout.html")
-    user.type("pghalab journal export --format html FILE", "other.html")
-    assert all("<html" in (folder / name).read_text() for name in ("handout.html", "other.html"))
+    assert "<html" in (folder / "handout.html").read_text()
     user.type("pghalab journal export --format recording my-lab.gz")
-    user.type("pghalab journal export --format recording FILE", "other.gz")
-    assert all(
-        b"replication-create" in gzip.decompress((folder / name).read_bytes()) for name in ("my-lab.gz", "other.gz")
-    )
+    assert b"replication-create" in gzip.decompress((folder / "my-lab.gz").read_bytes())
     assert json.loads(user.type("pghalab journal [options] [export] [FILE]", "--format json", "export"))
 
 
@@ -256,21 +249,17 @@ async def test_author_extends_the_course(make_user, tmp_path):
     user.type("pghalab --course COURSE COMMAND", "./acme", "goto on-call --auto")
     assert user.sql("show idle_in_transaction_session_timeout", 3) == "5min"
     assert "missing" not in user.type("pghalab --course ./acme goto LESSON", "on-call")
-    for line, values, cwd in (
-        ("pghalab --course ./acme course try LESSON", ["on-call"], ""),
-        ("pghalab --course ./acme lint --record", [], ""),
-        ("pghalab lint ./acme --record", [], ""),
-        ("pghalab lint --record", [], "acme"),
+    for line, values in (
+        ("pghalab --course ./acme course try LESSON", ["on-call"]),
+        ("pghalab lint ./acme --record", []),
     ):
         lesson.write_text(right.replace("replicas: 2 streaming", "replicas: none"))
-        user.type(line, *values, cwd=cwd)
+        user.type(line, *values)
         assert "replicas: 2 streaming" in lesson.read_text(), line
     user.run("--course", "./acme", "reset", "--progress-only", "on-call")
     user.run("--course", "./acme", "run", "--lesson", "on-call")
     assert "acme-rules/report" in user.done()
-    user.type("pghalab --lab pgtr down")
-    assert user.containers() == {} and user.volumes()
-    user.type("pghalab --lab pgtr down -f")
+    user.delete("pghalab --lab pgtr down -f")
     assert user.volumes() == []
     user.check_all_typed()
 
@@ -282,35 +271,30 @@ async def test_author_proves_a_course_of_its_own(make_user, tmp_path, monkeypatc
     lesson = tmp_path / "acme/01-note.md"
     lesson.write_text(OWN_LESSON)
 
-    for line, values, cwd in (
-        ("pghalab course test", [], "acme"),
-        ("pghalab course test ./acme", [], ""),
-        ("pghalab course test ./acme --junit report.xml", [], ""),
-        ("pghalab course [options] [new|test] [FOLDER]", ["--lesson note --", "test", "acme"], ""),
-    ):
-        assert "# 1 of 1 proven" in user.type(line, *values, cwd=cwd)
+    for line in ("pghalab course test ./acme", "pghalab course test ./acme --junit report.xml"):
+        assert "# 1 of 1 proven" in user.type(line)
         assert (user.containers(), user.volumes()) == ({}, [])
     (suite,) = ElementTree.parse(tmp_path / "report.xml").getroot()
     assert (suite.get("tests"), suite.get("failures")) == ("1", "0")
     lesson.write_text(OWN_LESSON.replace("expect: hello", "expect: x"))
-    assert "not ok 1" in user.type("pghalab course test FOLDER", "acme", status=1)
+    assert "not ok 1" in user.type("pghalab course test ./acme", status=1)
 
     user.type("pghalab --lab acme --course ./acme build")
-    user.type("pghalab --lab acme --course ./acme up")
+    user.run("--course", "./acme", "up")
     assert len(user.containers()) == 1
-    user.type("pghalab course try LESSON", "note", cwd="acme")
+    user.run("course", "try", "note", cwd="acme")
     assert "expect: x" not in lesson.read_text()
 
     # With the built-in course, these lines take hours.
     monkeypatch.setenv("PGHALAB_COURSE", str(tmp_path / "acme"))
-    for line, values, summary in (
-        ("pghalab run", [], "1 done"),
-        ("pghalab run --prove", [], "1 of 1 proven"),
-        ("pghalab run --prove --lesson LESSON", ["note"], "1 of 1 proven"),
+    for line, summary in (
+        ("pghalab run", "1 done"),
+        ("pghalab run --no-optional", "1 done"),
+        ("pghalab run --prove", "1 of 1 proven"),
     ):
         user.shell("rm /pgha/note")
         user.run("reset", "--all")
-        assert summary in user.type(line, *values) and user.shell("cat /pgha/note") == "hello"
+        assert summary in user.type(line) and user.shell("cat /pgha/note") == "hello"
     user.check_all_typed()
 
 
@@ -327,7 +311,6 @@ async def test_operator_keeps_and_removes_data(make_user, engine, tmp_path):
     name = user.node().name
     user.shell("echo first > /pgha/note")
     assert name in user.type("pghalab --lab class-a3 status", status=EMPTY)
-    assert name in user.type("pghalab --lab pgon status", status=EMPTY)
     assert all(name in user.type(line) for line in ("pghalab ls --all", "pghalab ls [options]"))
     user.type("pghalab export [options]", "--compose compose.yaml --script lab.sh")
     assert all(name in (tmp_path / file).read_text() for file in ("compose.yaml", "lab.sh"))
@@ -361,20 +344,19 @@ def keep_data(user):
 
 
 def use_snapshots(user):
-    user.type("pghalab snapshot [NAME]", "first")
+    user.type("pghalab snapshot [options] [NAME]", "", "first")
     user.shell("echo second > /pgha/note")
     user.type("pghalab snapshot")
     for line, values, note in (
-        ("pghalab restore [NAME]", ["first"], "first"),
+        ("pghalab restore [options] [NAME]", ["", "first"], "first"),
         ("pghalab restore", [], "second"),
-        ("pghalab restore [options] [NAME]", ["--force", "first"], "first"),
     ):
         user.type(line, *values)
         assert user.shell("cat /pgha/note") == note
     user.type("pghalab snapshot [options] [NAME]", "--force", "third")
     assert re.search(r"(?s)first.*third", user.type("pghalab snapshots"))
     assert re.search(r"(?s)first.*third", user.type("pghalab snapshot list"))
-    user.type("pghalab snapshot --remove NAME", "first")
+    user.type("pghalab snapshot [options] [NAME]", "--remove", "first")
     names = [snapshot["name"] for snapshot in json.loads(user.type("pghalab snapshots [options]", "--json"))]
     assert len(names) == 2 and "first" not in names
 
@@ -385,7 +367,7 @@ def remove_data(user):
     user.type("pghalab up")
     user.shell("echo third > /pgha/note")
     user.type("pghalab --lab NAME rm", "mine")
-    user.type("pghalab --lab NAME rmvolumes", "mine")
+    user.delete("pghalab --lab NAME rmvolumes", "mine")
     user.type("pghalab up -m")
     assert "No such file" in user.shell("cat /pgha/note")
     assert "PGHALAB_AUTH=md5" in user.node().attrs["Config"]["Env"]
@@ -393,7 +375,5 @@ def remove_data(user):
     assert (user.containers(), user.volumes()) == ({}, [])
     user.type("pghalab up -p -", stdin="my-own-password\n")
     assert user.settings.password == "my-own-password"
-    user.type("pghalab --lab NAME down -f", "mine")
+    user.delete("pghalab --lab NAME down -f", "mine")
     assert (user.containers(), user.volumes()) == ({}, [])
-    user.type("pghalab --lab pgon down -f")
-    user.type("pghalab --lab pgdr down -f")

@@ -1,4 +1,4 @@
-"""The command lines of the released manuals still parse, and each has a test or a reason why not."""
+"""The command lines of the released manual still parse, and each has a test or a reason why not."""
 
 import re
 from collections import Counter

@@ -1,4 +1,4 @@
-"""The command lines of the released manuals that need no lab have their documented effect."""
+"""The command lines of the released manual that need no lab have their documented effect."""
 
 import io
 import json
@@ -10,7 +10,6 @@ import pytest
 from pghalab import cli
 from tests.released_commands import User
 from tests.support.course.shipped import shipped_course
-from tests.support.paths import ROOT
 
 
 class InProcessUser(User):
@@ -33,13 +32,11 @@ def user(request, tmp_path, own_state):
 
 def test_author_begins_a_course(user, tmp_path):
     user.type("pghalab course new ./acme")
-    user.type("pghalab course new FOLDER", "second")
     user.type("pghalab course [options] [new|try|test] [FOLDER|LESSON]", "", "new", "third")
-    for name in ("acme", "second", "third"):
+    for name in ("acme", "third"):
         assert f"id: {name}\n" in (tmp_path / name / "course.yaml").read_text()
     assert re.search(r"\* +builtin", user.type("pghalab course"))
     assert user.type("pghalab lint ./acme").startswith("1 lesson, 2 steps, no problems")
-    assert "no problems" in user.type("pghalab lint pghalab/lessons", cwd=str(ROOT))
 
     (lesson,) = (tmp_path / "acme").glob("*.md")
     right = lesson.read_text()
@@ -51,21 +48,13 @@ def test_author_begins_a_course(user, tmp_path):
         wait_for(problem)
         lesson.write_text(right)
         wait_for("no problems")
-
-    # The example in the manual of release 0.3.
-    night = (ROOT / "tests/recordings/released-night.txt").read_bytes()
-    (tmp_path / "acme/02-renamed-server.md").write_bytes(night)
-    assert "renamed-server" in user.type("pghalab --course ./acme night")
     user.check_all_typed()
 
 
 def test_user_reads_and_exports_without_a_lab(user, tmp_path):
-    assert user.type("pghalab …", "--version").startswith("pghalab ")
     assert user.type("pghalab --version").startswith("pghalab ")
     printed = user.type("pghalab --help")
     assert all(f" {command} " in printed for command in ("up", "status", "doctor", "demo", "ask"))
-    printed = user.type("pghalab up --help")
-    assert all(f" {option} " in printed for option in ("-n", "-c", "-w", "-s", "-i", "-p", "-m", "--auto", "--open"))
     assert "settings.toml" in user.type("pghalab keys")
     nights = ("gitlab", "password", "wrong-data", "old-leader", "power-cut", "full-disk")
     for printed in (user.type("pghalab night"), user.type("pghalab night [options] [NAME]", "--json")):
@@ -74,15 +63,20 @@ def test_user_reads_and_exports_without_a_lab(user, tmp_path):
     question = "Why does pg_wal fill the disk"
     assert question in user.type('pghalab ask "pg_wal fills the disk"').splitlines()[0]
     assert question in user.type("pghalab ask NAME", "wal-full").splitlines()[0]
-    for line in ("pghalab ask [options] QUESTION...", "pghalab ask [options] [QUESTION...]"):
-        printed = user.type(line, "--json", "pg_wal fills the disk")
-        assert json.loads(printed)["answers"][0]["question"].startswith(question)
+    printed = user.type("pghalab ask [options] [QUESTION...]", "--json", "pg_wal fills the disk")
+    assert json.loads(printed)["answers"][0]["question"].startswith(question)
 
-    for options, lesson in (("", 36), (" --lesson 8", 8), (" --start 9:00 --lesson 8", 8)):
-        assert re.match(rf"TIME +MIN +LESSON\n9:00 +\d+ +{lesson} ", user.type(f"pghalab class plan{options}"))
-    printed = user.type("pghalab class plan --start 9:00 --route teach")
-    planned = re.findall(r"(?m)^\d+:\d+ +\d+ +(\d+) ", printed)
-    assert planned == [str(lesson.number) for lesson in shipped_course().find_route("teach")]
+    assert re.match(r"TIME +MIN +LESSON\n9:00 +\d+ +8 ", user.type("pghalab class plan --lesson 8"))
+    planned = re.findall(r"(?m)^\d+:\d+ +\d+ +(\d+) ", user.type("pghalab class plan 7-15 18 --start 9:00"))
+    assert planned == [*map(str, range(7, 16)), "18"]
+    assert "<html" in user.type("pghalab handout [options] [LESSON...]", "", "2")
+    for options in (
+        "--notes --start 13:30 --output instructor.html",
+        "--output handout.html",
+        "--output participants.html",
+    ):
+        user.type(f"pghalab handout 7-15 {options}")
+        assert "etcd --config-file" in (tmp_path / options.split()[-1]).read_text()
 
     user.type("pghalab export --real cluster --hosts db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13")
     assert (tmp_path / "cluster/README.md").exists()

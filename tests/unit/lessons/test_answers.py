@@ -18,7 +18,7 @@ from tests.support.live.answers.instructions import (
     read_instructions,
     read_shared_checks,
 )
-from tests.support.paths import DATA, ROOT
+from tests.support.paths import ROOT
 
 COURSE = shipped_course()
 PROCEDURES = [answer for answer in COURSE.answers if answer.is_procedure]
@@ -46,11 +46,6 @@ def test_lessons_name_only_answers_that_exist():
     texts = [text for step in COURSE.steps for text in (step.prose, step.after)]
     names = {name for text in texts for name in re.findall(r"`pghalab\s+ask\s+([\w-]+)`", text)}
     assert names and [name for name in names if not COURSE.find_answer(name)] == []
-
-
-def test_released_pages_keep_their_names():
-    released = (DATA / "released_answers.txt").read_text(encoding="utf-8").split()
-    assert len(released) > 90 and [name for name in released if not COURSE.find_answer(name)] == []
 
 
 def test_each_placeholder_is_used():
