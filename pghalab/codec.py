@@ -117,9 +117,13 @@ def _dataclass(kind: type, data: Any, max_length: int | None) -> Any:
     if not isinstance(data, Mapping):
         raise ValueError(f"{data!r:.80} is not a mapping")
     hints = _hints(kind)
-    values = {
-        name: from_json(hints[name], data[key], max_length) for name, key in get_json_keys(kind).items() if key in data
-    }
+    values = {}
+    for name, key in get_json_keys(kind).items():
+        try:
+            if key in data:
+                values[name] = from_json(hints[name], data[key], max_length)
+        except ValueError as error:
+            raise ValueError(f"`{key}` has an invalid value") from error
     try:
         return kind(**values)
     except TypeError as error:

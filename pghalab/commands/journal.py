@@ -17,7 +17,7 @@ from pghalab.course.journal.runbook import to_markdown
 from pghalab.course.journal.sheet import to_sheet
 from pghalab.course.journal.storage import MAX_AGE_SECONDS, MAX_TOTAL_LOG_BYTES
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.progress.progress import Progress
+from pghalab.course.progress.migration import load_progress
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.settings import load_settings
@@ -91,10 +91,11 @@ def _show_info(lab: str) -> int:
 
 def _export(arguments: argparse.Namespace) -> int:
     settings = load_settings(arguments.lab, read_only=True)
+    course = load_course()
     selected = select_entries(
         settings.name,
         LabNames.from_lab(settings),
-        load_course(),
+        course,
         Journal(lab_folder(settings.name) / "journal", read_only=True),
         settings.password,
         since=arguments.since or "",
@@ -102,7 +103,7 @@ def _export(arguments: argparse.Namespace) -> int:
         # A recording also shows how the nodes were created. Measurements and lessons count on earlier nodes, too.
         whole=arguments.all or arguments.format in ("recording", "failures", "sheet"),
         rehearsals=arguments.rehearsals or arguments.format == "recording",
-        progress=Progress.load(lab_folder(settings.name) / "progress.json", read_only=True),
+        progress=load_progress(lab_folder(settings.name), course, read_only=True),
     )
     for missing in selected.missing:
         say_error(f"Missing: {missing}")

@@ -12,7 +12,7 @@ from pghalab.commands.lab_context import confirm, open_lab_for_course, print_out
 from pghalab.commands.parser import CommandParser
 from pghalab.commands.snapshots import read_snapshots
 from pghalab.course.models import Course, Lesson
-from pghalab.course.progress.progress import Progress
+from pghalab.course.progress.migration import load_progress
 from pghalab.course.running.runner import Runner
 from pghalab.course.step_lookup import find_lesson
 from pghalab.course.templating import LabNames
@@ -54,10 +54,9 @@ def _reset_progress(arguments: argparse.Namespace, course: Course, lessons: Sequ
     """Reset the progress of these lessons, or of the whole course if there are none."""
     # A console or a run would write the old progress again with its next step.
     with LabLock(arguments.lab):
-        progress = Progress.load(state_dir(arguments.lab) / "progress.json")
-        progress.course = course.definition.id
+        progress = load_progress(state_dir(arguments.lab), course)
         steps = [step for lesson in lessons or course.lessons for step in lesson.steps]
-        progress.forget([id_ for step in steps for id_ in (step.id, *step.aliases)])
+        progress.forget(step.id for step in steps)
         if not lessons:
             progress.forget_all()
         progress.save()
@@ -73,7 +72,7 @@ def _restart_lesson(arguments: argparse.Namespace, course: Course, lesson: Lesso
     If the lesson has a cleanup step, that step reverts its changes. Otherwise the snapshot from the lesson's start is
     restored. Without such a snapshot, only the lesson's progress is reset.
     """
-    progress = Progress.load(lab_folder(arguments.lab) / "progress.json", read_only=True)
+    progress = load_progress(lab_folder(arguments.lab), course, read_only=True)
     settings = load_settings(arguments.lab, read_only=True)
     names = LabNames.from_lab(settings)
     # The lock fails before the question if another console controls the lab.

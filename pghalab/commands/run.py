@@ -21,7 +21,7 @@ from pghalab.course.running import reporting
 from pghalab.course.running.junit import collect_reports
 from pghalab.course.running.reporting import StepReport
 from pghalab.course.running.runner import Runner
-from pghalab.course.step_lookup import find_lesson
+from pghalab.course.step_lookup import find_lesson, find_typed_step
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.types import LabError
 from pghalab.out import say, say_error
@@ -61,7 +61,7 @@ async def _run_steps(arguments: argparse.Namespace) -> int:
         steps = reporting.select_steps(
             course, lessons=lessons, to=arguments.to or "", optional=not arguments.no_optional
         )
-        place = course.lesson_of(course.get_full_id(arguments.to)).id if arguments.to else ""
+        place = course.lesson_of(find_typed_step(course, arguments.to).id).id if arguments.to else ""
         if lessons and place and place not in lessons:
             raise LabError(
                 f"The step {arguments.to} is in the lesson {place}.",

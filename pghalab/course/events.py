@@ -54,7 +54,7 @@ class CheckResult:
     begins: bool = False
     """The service was started a moment ago, so the check may still pass by itself."""
     number: int = 0
-    """The position of the check in its step, from 1; 0 outside a step, and in the files of earlier releases."""
+    """The position of the check in its step, from 1; 0 outside a step, or if it is unknown."""
     observed: str = ""
     """The observed error or value, shown as a detail when the lesson author's message has replaced `actual`."""
     error: str = field(default="", metadata={TRANSIENT: True})

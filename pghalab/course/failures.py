@@ -21,7 +21,7 @@ LIMITS: Final = (
     "Each figure is from one run in a lab, with a small database and a client that reconnects at once. "
     "Where a person has to act, it includes the time that you took."
 )
-# Recordings, and the journals and progress of earlier releases, have only these lines of `writer report`.
+# A recording has only these lines of `writer report`.
 _OUTAGE: Final = re.compile(r"longest gap +(\d{1,9}\.\d) s")
 _LOST: Final = re.compile(r"lost rows +(\d{1,9})\b")
 # A lesson's own script prints this line, so it is not among the figures that `writer report` saves.

@@ -28,7 +28,7 @@ class Goal:
 def list_goals(step: Step, status: StepStatus) -> tuple[Goal, ...]:
     """Return the goals of a step in the order of its checks; none if its author wrote none.
 
-    All goals of a done step are reached, also if its results are missing or come from an earlier release.
+    All goals of a done step are reached, also if its results are missing.
     """
     checks_by_goal: dict[str, set[int]] = {}
     for number, spec in enumerate(step.checks, 1):

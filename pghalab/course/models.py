@@ -9,7 +9,7 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
@@ -292,6 +292,8 @@ class Course:
     problems: tuple[Problem, ...]
     definition: CourseDefinition = field(default_factory=CourseDefinition)
     answers: tuple[Answer, ...] = ()
+    stand_ins: Mapping[str, str] = field(default_factory=dict)
+    """For each step that an author has removed while a console may show it, the id of the step to show instead."""
 
     @cached_property
     def own_lessons(self) -> tuple[Lesson, ...]:
@@ -300,8 +302,8 @@ class Course:
 
     @property
     def folder(self) -> Path:
-        """The directory from which the course was loaded. One without a `course.yaml` has the built-in definition."""
-        return self.own_lessons[0].path.parent if self.own_lessons else self.definition.path.parent
+        """The directory from which the course was loaded."""
+        return self.definition.path.parent
 
     @cached_property
     def steps(self) -> tuple[Step, ...]:
@@ -320,10 +322,13 @@ class Course:
 
     @cached_property
     def _steps_by_id(self) -> Mapping[str, tuple[Lesson, Step]]:
-        """Each step with its lesson, by its id and its aliases."""
-        places = [(lesson, step) for lesson in self.lessons for step in lesson.steps]
-        aliases = {alias: place for place in places for alias in place[1].aliases}
-        return aliases | {place[1].id: place for place in places}
+        """Each step with its lesson, by its id."""
+        places = {step.id: (lesson, step) for lesson in self.lessons for step in lesson.steps}
+        return {removed: places[step_id] for removed, step_id in self.stand_ins.items()} | places
+
+    @cached_property
+    def _ids_by_alias(self) -> Mapping[str, str]:
+        return {alias: step.id for step in self.steps for alias in step.aliases}
 
     @property
     def parts(self) -> list[tuple[str, tuple[Lesson, ...]]]:
@@ -341,25 +346,27 @@ class Course:
             titled.insert(0, ("Start here", (self.first_failure,)))
         return titled if len(titled) > 1 else [("", self.lessons)]
 
-    def alias_removed_ids(self, before: Course) -> Course:
-        """Return this reloaded course with aliases for the step ids that only its earlier version, `before`, had.
+    def with_stand_ins(self, before: Course) -> Course:
+        """Return this reloaded course with a stand-in for each step that only its earlier version, `before`, had.
 
-        Each such id then resolves to the step that is now at the same position in the lesson.
+        The stand-in is the step with that alias, or else the one that is now at the same position in the lesson.
         """
-        lessons = []
+        stand_ins = {}
         for lesson in self.lessons:
             old = next((candidate for candidate in before.lessons if candidate.path == lesson.path), lesson)
-            steps = list(lesson.steps)
             for index, step in enumerate(old.steps):
                 if step.id not in self._steps_by_id:
-                    at = min(index, len(steps) - 1)
-                    steps[at] = replace(steps[at], aliases=(*steps[at].aliases, step.id))
-            lessons.append(replace(lesson, steps=tuple(steps)))
-        return replace(self, lessons=tuple(lessons))
+                    successor = lesson.steps[min(index, len(lesson.steps) - 1)]
+                    stand_ins[step.id] = self._ids_by_alias.get(step.id, successor.id)
+        return replace(self, stand_ins=stand_ins)
 
     def step(self, step_id: str) -> Step:
-        """Return the step with this id or alias; raises KeyError."""
+        """Return the step with this id; raises KeyError."""
         return self._steps_by_id[step_id][1]
+
+    def find_step(self, step_id: str) -> Step | None:
+        """Return the step with this id; None if the course does not have it."""
+        return self.step(step_id) if step_id in self._steps_by_id else None
 
     def find_answer(self, name: str) -> Answer | None:
         """Return this course's answer with this name, or else the built-in one, or None."""
@@ -374,16 +381,13 @@ class Course:
         full_id = self.definition.qualify(name)
         return full_id if full_id in self._steps_by_id or any(lesson.id == full_id for lesson in self.lessons) else name
 
-    def to_current_ids(self, step_ids: Iterable[str]) -> set[str]:
-        """Return the current ids for ids that an earlier release saved. Removed steps are left out."""
-        return {self._steps_by_id[step_id][1].id for step_id in step_ids if step_id in self._steps_by_id}
+    def to_current_id(self, step_id: str) -> str:
+        """Return the id of the step that has this alias, or else the id itself.
 
-    def update_saved_ids(self, step_ids: Iterable[str]) -> set[str]:
-        """Return the current ids for saved ids, like `to_current_ids`, but keep unknown ids unchanged.
-
-        They may belong to another course, to a newer version, or to a lesson that could not be loaded.
+        Only the migration of a stored format and the command line call this. An unknown id may belong to another
+        course, or to a lesson that could not be loaded.
         """
-        return {self._steps_by_id[step_id][1].id if step_id in self._steps_by_id else step_id for step_id in step_ids}
+        return step_id if step_id in self._steps_by_id else self._ids_by_alias.get(step_id, step_id)
 
     @cached_property
     def first_failure(self) -> Lesson | None:
@@ -426,7 +430,7 @@ class Course:
         return {name: lesson for lesson in self.lessons for name in (str(lesson.number), lesson.id)}
 
     def lesson_of(self, step_id: str) -> Lesson:
-        """Return the lesson of the step with this id or alias; raises KeyError."""
+        """Return the lesson of the step with this id; raises KeyError."""
         return self._steps_by_id[step_id][0]
 
 

@@ -24,7 +24,7 @@ from pghalab.course.journal.journal import Versions
 from pghalab.course.models import Course, Step, hash_course
 from pghalab.course.run import Run
 from pghalab.course.templating import PLACEHOLDER, LabNames
-from pghalab.lab.host.files import UnusableFile, open_regular, require_size
+from pghalab.lab.host.files import UnusableFile, get_version, open_regular, require_size
 from pghalab.lab.types import LabError
 
 FORMAT = "pghalab-recording"
@@ -107,8 +107,7 @@ def read_recording(path: Path) -> CourseRecording:
         first = _read_first_line(lines[0])
         if first.get("format") != FORMAT:
             raise UnusableFile("it is not a pghalab recording")
-        if first.get("version") != VERSION:
-            raise UnusableFile(f"its version is {first.get('version')!r:.20}, but this pghalab reads version {VERSION}")
+        get_version(first, VERSION)
         head: RecordingHeader = from_json(RecordingHeader, first, _MAX_TEXT_CHARACTERS)
         steps = {step.step: step for step in _read_runs(lines[1:])}
     except FileNotFoundError:
@@ -163,7 +162,7 @@ def deserialize_run(data: Mapping[str, Any]) -> Run:
     return run
 
 
-def use_current_ids(recorded: CourseRecording, course: Course) -> CourseRecording:
+def migrate_recording(recorded: CourseRecording, course: Course) -> CourseRecording:
     """Return a recording of an earlier release with the step ids of this course.
 
     A step that replaces several earlier ones has the commands and output of all.

@@ -93,7 +93,7 @@ class Run:
     title: str = ""
     """The title that the step had at that time; empty if it is unknown, as for a typed command."""
     figures: Figures | None = None
-    """The outage and the lost rows that the command has measured. Earlier releases did not save them."""
+    """The outage and the lost rows that the command has measured."""
 
     def apply(self, event: RunEvent | OutputCompared | StepStateChanged, at: float | None = None) -> None:
         """Update the fields from an event that happened at the time `at`, by default now."""

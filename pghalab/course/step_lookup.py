@@ -22,9 +22,15 @@ def find_lesson_or_step(course: Course, name: str) -> Lesson | Step:
         if full_id == lesson.id or number in (str(lesson.number), f"{lesson.number}-{to_local_id(lesson.id)}"):
             return lesson
     try:
-        return course.step(full_id)
+        return find_typed_step(course, name)
     except KeyError:
         raise _unknown(course, name) from None
+
+
+def find_typed_step(course: Course, name: str) -> Step:
+    """Return the step with this id or alias, which may lack its course's prefix; raises KeyError."""
+    own_step = course.find_step(course.to_current_id(course.definition.qualify(name)))
+    return own_step or course.step(course.to_current_id(name))
 
 
 def find_lesson(course: Course, name: str) -> Lesson:

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import json
 import re
 import secrets
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Literal
 
-from pghalab import __version__, codec
+from pghalab import codec
 from pghalab.image.node_programs.paths import PG_MAJOR
 from pghalab.lab.host import files, paths
 from pghalab.lab.types import LabError
@@ -24,6 +23,8 @@ DEFAULT_NODES = 5
 MAX_NODES = 50
 MAX_FILE_BYTES = 100_000
 """Largest settings file that is read, in bytes."""
+VERSION = 1
+"""The version of the settings file."""
 FIRST_HOST = 10
 """Node 1 has the address `<subnet>.10`."""
 
@@ -77,14 +78,14 @@ class LabSettings:
     limits: NodeLimits = NodeLimits()
     packages: tuple[str, ...] = ()
     """Extra Debian packages to install in the nodes' image."""
-    purpose: str = field(default=USER_PURPOSE, compare=False)
+    purpose: str = field(default=USER_PURPOSE, compare=False, metadata={codec.TRANSIENT: True})
     """The owner with which new volumes and snapshots are labelled: `user`, or a command such as `drill`.
 
     A command may wipe only the data that it owns; see `session/lab_owner.py`. This field is not saved in the file.
     """
-    origin: Origin = field(default="defaults", compare=False)
+    origin: Origin = field(default="defaults", compare=False, metadata={codec.TRANSIENT: True})
     """Where these settings came from: the settings file, the defaults, or the lab's objects on the engine."""
-    notices: tuple[str, ...] = field(default=(), compare=False)
+    notices: tuple[str, ...] = field(default=(), compare=False, metadata={codec.TRANSIENT: True})
     """Messages for the user about the source of the settings; not stored."""
 
     @property
@@ -189,17 +190,17 @@ def load_settings(lab: str = DEFAULT_LAB, *, read_only: bool = False) -> LabSett
     """Return the stored settings of a lab, or the defaults.
 
     A damaged file is renamed, except with `read_only`, and reported in `notices`. Raises LabError for an invalid name,
-    an unusable state folder and an unreadable file.
+    an unusable state folder and a file that is unreadable or of a newer pghalab.
     """
     defaults = default_settings(lab)
     if not read_only:
         paths.state_dir(lab)
     path = settings_file(lab)
     try:
-        return _from_mapping(lab, files.read_json(path, MAX_FILE_BYTES))
+        return _from_mapping(lab, files.read_versioned(path, VERSION, MAX_FILE_BYTES))
     except FileNotFoundError:
         return defaults
-    except OSError as error:
+    except (OSError, files.NewerFile) as error:
         raise files.unusable_file(path, error) from error
     except LabError as error:
         reason = error.what.rstrip(".")
@@ -211,60 +212,24 @@ def load_settings(lab: str = DEFAULT_LAB, *, read_only: bool = False) -> LabSett
 def save_settings(settings: LabSettings) -> None:
     """Store the settings in a file that only the user can read; raises LabError."""
     validate_settings(settings)
-    stored = {key: value for key, value in asdict(settings).items() if key not in ("purpose", "origin", "notices")}
-    # Few labs have these, so other files look as in earlier releases and follow new defaults.
-    if not settings.containers:
-        del stored["containers"]
+    stored = codec.to_json(settings)
+    # The lab then follows the defaults of a later release.
     if settings.limits == NodeLimits():
         del stored["limits"]
-    if not settings.packages:
-        del stored["packages"]
     path = settings_file(settings.name)
     try:
-        files.write_atomic(path, json.dumps({**stored, "pghalab": __version__}, indent=2) + "\n")
+        files.write_atomic(path, files.format_versioned(VERSION, stored))
     except OSError as error:
         raise files.unusable_file(path, error) from error
 
 
-def _from_mapping(lab: str, stored: Any) -> LabSettings:
-    if not isinstance(stored, Mapping):
-        raise ValueError("it is not a JSON object")
-    kinds: dict[str, type] = {
-        "name": str,
-        "prefix": str,
-        "network": str,
-        "subnet": str,
-        "image": str,
-        "nodes": int,
-        "password": str,
-        "auth_method": str,
-    }
-    for key, kind in kinds.items():
-        if not isinstance(stored.get(key), kind) or isinstance(stored[key], bool):
-            raise ValueError(f"`{key}` is missing or of the wrong type")
-    # Files of older releases do not have these keys.
-    open_network = stored.get("open_network", False)
-    containers = stored.get("containers", "")
-    if not isinstance(open_network, bool):
-        raise ValueError("`open_network` is of the wrong type")
-    if not isinstance(containers, str):
-        raise ValueError("`containers` is of the wrong type")
-    limits = codec.from_json(NodeLimits, stored.get("limits", {}))
-    packages: tuple[str, ...] = codec.from_json(tuple[str, ...], stored.get("packages", []))
-    if not all(map(_PACKAGE.fullmatch, packages)):
+def _from_mapping(lab: str, stored: Mapping[str, Any]) -> LabSettings:
+    settings: LabSettings = codec.from_json(LabSettings, stored)
+    if not all(map(_PACKAGE.fullmatch, settings.packages)):
         raise ValueError("`packages` has a name that is not that of a package")
-    if stored["name"] != lab:
-        raise ValueError(f"it belongs to the lab {stored['name']!r}")
-    return validate_settings(
-        LabSettings(
-            **{key: stored[key] for key in kinds},
-            open_network=open_network,
-            containers=containers,
-            limits=limits,
-            packages=packages,
-            origin="file",
-        )
-    )
+    if settings.name != lab:
+        raise ValueError(f"it belongs to the lab {settings.name!r}")
+    return validate_settings(replace(settings, origin="file"))
 
 
 def _use_defaults(path: Path, defaults: LabSettings, reason: str, read_only: bool) -> LabSettings:

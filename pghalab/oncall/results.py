@@ -2,22 +2,25 @@
 
 from __future__ import annotations
 
-import json
 import math
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
+from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, get_type_hints
+from typing import TYPE_CHECKING, Any
 
+from pghalab.codec import from_json, to_json
 from pghalab.course.definition import SEPARATOR, get_course_id, to_local_id
 from pghalab.course.models import Lesson
 from pghalab.course.parsing.discovery import NIGHTS_FOLDER
-from pghalab.lab.host.files import UnusableFile, read_json, write_atomic
+from pghalab.lab.host.files import NewerFile, format_versioned, read_versioned, unusable_file, write_atomic
 from pghalab.lab.host.paths import lab_folder
 from pghalab.suggested_commands import NIGHT_LAB
 
 if TYPE_CHECKING:
     from pghalab.oncall.attempt import NightAttempt
+
+VERSION = 2
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,6 +35,8 @@ class NightResult:
     unchecked: int = 0
     hints: int = 0
     after_solution: bool = False
+    is_scored: bool = True
+    """False if only the summary is known."""
 
     @classmethod
     def of(cls, attempt: NightAttempt) -> NightResult:
@@ -58,30 +63,40 @@ class NightResult:
         return ", ".join([self.summary.rstrip("."), *additions]) if additions else self.summary
 
 
-SavedResult = NightResult | str
-"""A result, or the plain sentence that earlier releases saved without checking for remaining faults."""
+def read_results() -> dict[str, NightResult]:
+    """Return the best results; raises LabError for the file of a newer pghalab.
 
-
-def read_results() -> dict[str, SavedResult]:
-    """Return the best results. The key is the name of a built-in night, or `course/name` for another course's."""
+    The key is the name of a built-in night, or `course/name` for another course's. Damaged entries are left out.
+    """
     try:
-        entries = read_json(_file())
-    except (OSError, UnusableFile):
+        entries = dict(_migrate(read_versioned(_file(), VERSION))["results"])
+    except NewerFile as error:
+        raise unusable_file(_file(), error) from error
+    except (OSError, ValueError, TypeError, KeyError):
         return {}
-    if not isinstance(entries, dict):
-        return {}
-    return {key: result for key, entry in entries.items() if (result := _parse(entry)) is not None}
+    results = {}
+    for key, entry in entries.items():
+        with suppress(ValueError):
+            results[key] = from_json(NightResult, entry)
+    return results
 
 
-def describe_best(results: Mapping[str, SavedResult], night: Lesson) -> str:
+def _migrate(data: dict[str, Any]) -> dict[str, Any]:
+    """Return the data of a file in the current version. Version 1 has only results, some as a plain sentence."""
+    if data.pop("version") > 1:
+        return data
+    sentences = {key: {"summary": entry, "is_scored": False} for key, entry in data.items() if isinstance(entry, str)}
+    return {"results": data | sentences}
+
+
+def describe_best(results: Mapping[str, NightResult], night: Lesson) -> str:
     """Return the best result of a night in one line; empty if it was never won."""
     return str(results.get(_to_key(night), ""))
 
 
-def save_results(results: Mapping[str, SavedResult]) -> None:
+def save_results(results: Mapping[str, NightResult]) -> None:
     """Replace all results."""
-    _file().parent.mkdir(parents=True, exist_ok=True)
-    write_atomic(_file(), json.dumps(results, default=asdict) + "\n")
+    write_atomic(_file(), format_versioned(VERSION, {"results": to_json(results)}))
 
 
 def save_if_best(attempt: NightAttempt) -> bool:
@@ -95,27 +110,17 @@ def save_if_best(attempt: NightAttempt) -> bool:
     return is_best
 
 
-def _rank(result: SavedResult) -> tuple[int, bool, float, float]:
+def _rank(result: NightResult) -> tuple[int, bool, float, float]:
     """Return a sort key that is lower for a better result.
 
     It compares the problems that were left broken or unchecked, then the use of the solution and hints, then the
     outage.
     """
-    if isinstance(result, str):
+    if not result.is_scored:
         # Below every clean win, and above all others.
         return 0, True, math.inf, math.inf
     seconds = math.inf if result.seconds is None else result.seconds
     return result.broken + result.unchecked, result.after_solution, result.hints, seconds
-
-
-def _parse(entry: object) -> SavedResult | None:
-    """Return the result in an entry of the file, or None if it is damaged."""
-    if not isinstance(entry, dict):
-        return entry if isinstance(entry, str) else None
-    types = get_type_hints(NightResult)
-    if all(name in entry and isinstance(entry[name], kind) for name, kind in types.items()):
-        return NightResult(**{name: entry[name] for name in types})
-    return None
 
 
 def _to_key(night: Lesson) -> str:

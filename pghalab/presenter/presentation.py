@@ -132,7 +132,7 @@ class Presentation:
         backend = self.session.state.backend
         saved = None
         if backend is not None and backend.folder is not None and not self.switches.loop:
-            self._saved_positions = SavedPositions(backend.folder)
+            self._saved_positions = SavedPositions(backend.folder, backend.runner.course)
             if start is None:
                 saved = self._saved_positions.find_resumable(self._planned, backend.runner.progress.last)
         self._begin(start if saved is None else self._planned.course.step(saved.step), saved)

@@ -5,17 +5,15 @@ The positions are in a JSON file in the lab's state folder.
 
 from __future__ import annotations
 
-import json
 import logging
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from pghalab import __version__
 from pghalab.codec import from_json, to_json
-from pghalab.course.models import Lesson, Step
-from pghalab.lab.host.files import UnusableFile, read_json, write_atomic
+from pghalab.course.models import Course, Lesson, Step
+from pghalab.lab.host.files import format_versioned, read_versioned, write_atomic
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.position import Position
 
@@ -52,10 +50,10 @@ def to_saved_position(position: Position, first: Step, elapsed: float) -> SavedP
 class SavedPositions:
     """The saved position of each presentation, keyed by its list of lessons; changes are written at once."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, course: Course) -> None:
         """`folder` is the lab's state folder."""
         self._path = folder / NAME
-        self._positions = _read(self._path)
+        self._positions = _read(self._path, course)
 
     def get(self, lessons: Sequence[Lesson]) -> SavedPosition | None:
         """Return where a presentation of exactly these lessons continues; None for the beginning."""
@@ -64,9 +62,8 @@ class SavedPositions:
     def find_resumable(self, playlist: Playlist, last_step: str) -> SavedPosition | None:
         """Return where a playlist continues, if that step still exists. `last_step` is the step opened last."""
         saved = self.get(playlist.lessons)
-        if saved is None or not playlist.course.to_current_ids([saved.step]):
+        if saved is None or (step := playlist.course.find_step(saved.step)) is None:
             return None
-        step = playlist.course.step(saved.step)
         is_presented = playlist.has_optional or not step.optional
         # After other work on the lab, the checks could pass for another reason.
         return saved if step.id == last_step and is_presented else replace(saved, entered=0.0)
@@ -76,9 +73,8 @@ class SavedPositions:
         self._positions.pop(_key(lessons), None)
         if saved is not None:
             self._positions[_key(lessons)] = saved
-        data = {"version": VERSION, "pghalab": __version__, "places": to_json(self._positions)}
         try:
-            write_atomic(self._path, json.dumps(data) + "\n")
+            write_atomic(self._path, format_versioned(VERSION, {"places": to_json(self._positions)}))
         except OSError as error:
             # The presentation itself does not need the file.
             _log.warning("%s cannot be written: %s", self._path, error.strerror)
@@ -88,14 +84,13 @@ def _key(lessons: Sequence[Lesson]) -> str:
     return " ".join(lesson.id for lesson in lessons)
 
 
-def _read(path: Path) -> dict[str, SavedPosition]:
-    """Read the file; without a usable one, presentations start at their beginning."""
+def _read(path: Path, course: Course) -> dict[str, SavedPosition]:
+    """Read the file, with the current step ids. Without a usable one, presentations start at their beginning."""
     try:
-        data = read_json(path)
-        if isinstance(data, dict) and data.get("version") == VERSION:
-            return dict(from_json(Mapping[str, SavedPosition], data.get("places")))
+        positions = from_json(Mapping[str, SavedPosition], read_versioned(path, VERSION).get("places"))
     except FileNotFoundError:
-        pass
-    except (OSError, UnusableFile, ValueError) as error:
+        return {}
+    except (OSError, ValueError) as error:
         _log.warning("%s cannot be used: %s", path, error)
-    return {}
+        return {}
+    return {key: replace(saved, step=course.to_current_id(saved.step)) for key, saved in positions.items()}

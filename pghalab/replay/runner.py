@@ -32,7 +32,7 @@ from pghalab.course.journal.reader import History
 from pghalab.course.models import ClusterPrecondition, Course, Step, StepState
 from pghalab.course.progress.progress import Progress
 from pghalab.course.progress.step_status import StepStatus
-from pghalab.course.recording import CourseRecording, find_outdated_steps, is_current, use_current_ids
+from pghalab.course.recording import CourseRecording, find_outdated_steps, is_current, migrate_recording
 from pghalab.course.run import Run
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.running.runner import Runner
@@ -268,7 +268,7 @@ def recorded_backend(position: PlaybackPosition) -> Connect:
 
     async def connect(lab_name: str, course: Course) -> Backend:
         folder = tempfile.TemporaryDirectory(prefix="pghalab-replay-", ignore_cleanup_errors=True)
-        position.recorded = use_current_ids(position.recorded, course)
+        position.recorded = migrate_recording(position.recorded, course)
         lab = RecordedLab(position, folder.cleanup)
         lab.notices = describe_outdated(course, position.recorded)
         progress = Progress(Path(folder.name, "progress.json"), read_only=True)

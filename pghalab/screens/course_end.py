@@ -31,7 +31,7 @@ from pghalab.course.progress.course_progress import (
 from pghalab.course.progress.exercises import LABELS, count_solved, list_solved
 from pghalab.course.progress.progress import Progress
 from pghalab.oncall.listing import list_playable_nights
-from pghalab.oncall.results import SavedResult, read_results
+from pghalab.oncall.results import NightResult, read_results
 from pghalab.screens.base import ConsoleScreen, on_session_event
 from pghalab.session.events import RunFinished, StatesChanged, TaskStarted
 from pghalab.session.home.home_menu import ListedNight
@@ -339,7 +339,7 @@ def describe_outages(gaps: Sequence[float]) -> str:
     return f"{len(gaps)} write outages: the shortest lasted {shortest}, the longest {longest}."
 
 
-def _describe_nights(results: Mapping[str, SavedResult]) -> Content:
+def _describe_nights(results: Mapping[str, NightResult]) -> Content:
     lines = [Content.styled("Your nights on call", "bold")]
     lines += [plain(f"  {name}: {summary}") for name, summary in results.items()]
     if not results:

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-import json
 import logging
+from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
-from pghalab import __version__
-from pghalab.lab.host.files import UnusableFile, read_json, write_atomic
+from pghalab.codec import from_json, to_json
+from pghalab.lab.host.files import format_versioned, read_versioned, write_atomic
 
-VERSION = 1
+VERSION = 2
 MAX_FILE_BYTES = 10_000
 """Maximum bytes of the file."""
 TABLES = ("nodes", "etcd", "patroni", "events")
@@ -22,6 +23,25 @@ ZOOMABLE = (*PANES, "outline", "lesson", "live")
 """The panes that can be saved as zoomed. `writes` is left out, as no workload may be running at the next start."""
 SCREENS = ("lesson", "live")
 _log = logging.getLogger(__name__)
+
+
+@dataclass(frozen=True, slots=True)
+class _SavedLayout:
+    hidden: frozenset[str] = frozenset()
+    added: frozenset[str] = frozenset()
+    zoomed: dict[str, str] = field(default_factory=dict)
+    source_text: bool = False
+    route: str = ""
+
+
+def _migrate(data: dict[str, Any]) -> dict[str, Any]:
+    """Return the data of a file in the current version."""
+    # Before the map existed, all tables were shown without a request.
+    if data["version"] == 1 and "added" not in data:
+        data["added"] = list(dict(data.get("zoomed", {})).values())
+        if set(TABLES).issubset(data.get("hidden", ())):
+            data["hidden"] = [*data["hidden"], "map"]
+    return data
 
 
 class Layout:
@@ -41,38 +61,21 @@ class Layout:
 
     @classmethod
     def load(cls, path: Path) -> Layout:
-        """Read the file; invalid parts are ignored."""
+        """Read the file. An invalid one, and unknown panes in it, are ignored."""
         layout = cls(path)
         try:
-            data = read_json(path, MAX_FILE_BYTES)
+            saved: _SavedLayout = from_json(_SavedLayout, _migrate(read_versioned(path, VERSION, MAX_FILE_BYTES)))
         except FileNotFoundError:
             return layout
-        except (OSError, UnusableFile) as error:
+        except (OSError, ValueError, TypeError) as error:
             _log.warning("%s cannot be used: %s", path, error)
             return layout
-        if isinstance(data, dict) and data.get("version") == VERSION:
-            hidden = data.get("hidden")
-            zoomed = data.get("zoomed")
-            if isinstance(hidden, list):
-                layout.hidden = frozenset(name for name in HIDEABLE if name in hidden)
-            if isinstance(zoomed, dict):
-                layout.zoomed = {name: zoomed[name] for name in SCREENS if zoomed.get(name) in ZOOMABLE}
-            if isinstance(added := data.get("added"), list):
-                layout.added = frozenset(name for name in ON_REQUEST if name in added)
-            else:
-                layout._migrate_to_map_pane()
-            layout.source_text = data.get("source_text") is True
-            layout.route = str(data.get("route", ""))
+        layout.hidden = saved.hidden.intersection(HIDEABLE)
+        layout.added = saved.added.intersection(ON_REQUEST)
+        layout.zoomed = {name: saved.zoomed[name] for name in SCREENS if saved.zoomed.get(name) in ZOOMABLE}
+        layout.source_text = saved.source_text
+        layout.route = saved.route
         return layout
-
-    def _migrate_to_map_pane(self) -> None:
-        """Migrate a layout from a release without the map pane, which draws the cluster as a diagram.
-
-        If all tables were hidden, the map is hidden too. A zoomed pane that is now shown only on request stays visible.
-        """
-        if self.hidden.issuperset(TABLES):
-            self.hidden |= {"map"}
-        self.added = frozenset(ON_REQUEST).intersection(self.zoomed.values())
 
     def hide(self, name: str) -> None:
         """Hide a pane."""
@@ -106,17 +109,9 @@ class Layout:
             self._save()
 
     def _save(self) -> None:
-        data = {
-            "version": VERSION,
-            "pghalab": __version__,
-            "hidden": sorted(self.hidden),
-            "added": sorted(self.added),
-            "zoomed": self.zoomed,
-            "source_text": self.source_text,
-            "route": self.route,
-        }
+        saved = _SavedLayout(self.hidden, self.added, self.zoomed, self.source_text, self.route)
         try:
-            write_atomic(self._path, json.dumps(data) + "\n")
+            write_atomic(self._path, format_versioned(VERSION, to_json(saved)))
         except OSError as error:
             # The layout still applies until the console closes.
             _log.warning("%s cannot be written: %s", self._path, error.strerror)

@@ -16,6 +16,7 @@ from pghalab.course.definition import to_local_id
 from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.node_files import list_course_files
+from pghalab.course.progress.migration import migrate_position
 from pghalab.course.running.preparation import find_building_steps, find_precondition
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.run_options import RunOptions
@@ -24,7 +25,6 @@ from pghalab.course.running.stall_diagnosis import watch_causes
 from pghalab.course.running.waiting import STOPS_CLUSTER, STOPS_LEADER, select_obstacle
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.local_lab import LocalLab
-from pghalab.lab.settings import USER_PURPOSE
 from pghalab.lab.snapshots import scripts
 from pghalab.lab.snapshots.restore import wait_on_nodes
 from pghalab.lab.snapshots.store import SnapshotInfo
@@ -75,9 +75,9 @@ class LessonStart:
         return f"{self.stem[:_MAX_STEM_CHARACTERS]}-{sha256(repr(content).encode()).hexdigest()[:8]}"
 
     def is_outdated(self, snapshot: str) -> bool:
-        """Return whether a snapshot's name belongs to this state, but has another hash or none."""
+        """Return whether a snapshot's name belongs to this state, but has another hash."""
         has_hash = re.fullmatch(rf"{re.escape(self.stem[:_MAX_STEM_CHARACTERS])}-[0-9a-f]{{8}}", snapshot) is not None
-        return snapshot == self.stem or (has_hash and snapshot != self.snapshot)
+        return has_hash and snapshot != self.snapshot
 
 
 async def return_to_start(
@@ -112,7 +112,7 @@ async def return_to_start(
                 kind="differs",
             )
         report(f"The steps or files before this lesson have changed since snapshot {name}.\n")
-        if snapshots[name].purpose != USER_PURPOSE:
+        if not snapshots[name].belongs_to_user:
             await lab.snapshot(name, report, remove=True)
     if start.then is None:
         if is_disposable:
@@ -186,7 +186,7 @@ async def _report_causes(runner: Runner, report: Report, effects: frozenset[str]
 async def _restore(lab: LocalLab, runner: Runner, snapshot: SnapshotInfo, report: Report) -> None:
     await restore_without_console(lab, report, name=snapshot.name)
     # The runner would write its old progress over the restored one.
-    if (position := snapshot.place).done is not None:
+    if (position := migrate_position(snapshot.place, runner.course)).done is not None:
         runner.tracker.reset_to(position.done, position.last, position.values, position.prepared)
     await wait_for_replicas(lab, snapshot, report)
 

@@ -19,6 +19,7 @@ from pghalab.course.models import Lesson, Step
 from pghalab.course.parsing.file_watch import INTERVAL, FileWatch
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.lesson_progress import has_ended
+from pghalab.course.progress.migration import migrate_steps
 from pghalab.course.progress.step_status import StepStatuses
 from pghalab.course.running.failure_causes import find_causes
 from pghalab.course.running.preparation import find_target_step
@@ -141,7 +142,7 @@ class Session:
         if problems := [problem for problem in course.problems if problem not in before.problems]:
             self.bus.notice(f"The saved course has mistakes. {problems[0]}", "warning")
             return
-        course = course.alias_removed_ids(before)
+        course = course.with_stand_ins(before)
         state.course = course
         if (backend := state.backend) is not None:
             backend.runner = backend.runner.with_course(course)
@@ -234,6 +235,7 @@ class Session:
         while await asyncio.to_thread(backend.is_controlled):
             await asyncio.sleep(CONTROL_INTERVAL)
             await asyncio.to_thread(backend.runner.progress.reload)
+            migrate_steps(backend.runner.progress, backend.runner.course)
             backend.runner.tracker.update_statuses(keeps_results=True)
         if time.monotonic() - self._started_at < TAKEOVER_WINDOW_SECONDS:
             self._spawn_reopening(self._take_over_when_idle(), "taking control")

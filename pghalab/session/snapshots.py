@@ -23,7 +23,8 @@ from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.parsing.discovery import read_chosen_definition
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.lesson_progress import restore_progress as restore_saved_progress
-from pghalab.course.progress.progress import Progress
+from pghalab.course.progress.migration import load_progress, migrate_position
+from pghalab.course.progress.progress import FILE_NAME, Progress
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 from pghalab.lab.types import LabError, Report, report_nothing
@@ -80,7 +81,7 @@ def read_position(lab: SessionLab, before: str = "") -> CoursePosition:
 
     `before` is the id of the lesson that is about to begin, if any.
     """
-    progress = _progress(lab)
+    progress = Progress.load(lab_folder(lab.settings.name) / FILE_NAME)
     with contextlib.suppress(LabError):  # A snapshot can be saved without a valid course.
         progress.course = (read_chosen_definition() or CourseDefinition()).id
     # An unreadable progress file does not prove that nothing was done.
@@ -92,11 +93,9 @@ async def restore_without_console(lab: SessionLab, report: Report = report_nothi
     """Restore a snapshot of a lab that no console controls, and record it in the journal."""
 
     def restore_progress(position: CoursePosition) -> Sequence[str]:
-        progress = _progress(lab)
         course = load_course()
-        progress.course = course.definition.id
-        for step in course.steps:
-            progress.migrate_aliases(step)
+        progress = load_progress(lab_folder(lab.settings.name), course)
+        position = migrate_position(position, course)
         steps = restore_saved_progress(
             progress, course, position.done or (), position.last, position.values, position.prepared
         )
@@ -107,10 +106,6 @@ async def restore_without_console(lab: SessionLab, report: Report = report_nothi
     name = name or (snapshots[-1].name if snapshots else "")
     journal = Journal(lab_folder(lab.settings.name) / "journal")
     await record_lab_command(journal, f"Restore {name}", restore(lab, name, restore_progress, report))
-
-
-def _progress(lab: SessionLab) -> Progress:
-    return Progress.load(lab_folder(lab.settings.name) / "progress.json")
 
 
 @dataclass(frozen=True, slots=True)
@@ -157,7 +152,7 @@ def plan_restart(
     snapshot = next((snapshot for snapshot in reversed(snapshots) if snapshot.before == lesson.id), None)
     if snapshot is None:
         return LessonRestart(lesson, None)
-    since = set(done) - set(snapshot.place.done or ())
+    since = set(done) - set(migrate_position(snapshot.place, course).done or ())
     others = [
         other
         for other in course.lessons
@@ -256,6 +251,7 @@ class SnapshotController:
 
     def _restore_progress(self, backend: Backend, position: CoursePosition) -> Sequence[str]:
         runner = backend.runner
+        position = migrate_position(position, runner.course)
         steps = runner.tracker.reset_to(position.done or (), position.last, position.values, position.prepared)
         self._auto_snapshots.lab_restored(position.before)
         # Failed runs of other steps are undone too.

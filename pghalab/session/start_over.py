@@ -14,6 +14,7 @@ from pghalab.course.progress.lesson_progress import (
     needs_lab,
     restore_progress,
 )
+from pghalab.course.progress.migration import migrate_position
 from pghalab.course.running.runner import Runner
 from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 from pghalab.lab.types import Lab, LabError, Report
@@ -111,6 +112,7 @@ def _reset_progress(runner: Runner, lesson: Lesson, position: CoursePosition, *,
     if not has_ended(progress, lesson):
         lasting.difference_update(step.id for step in lesson.steps)
     first = lesson.steps[0].id
+    position = migrate_position(position, runner.course)
     restore_progress(
         progress, runner.course, position.done or (), first, position.values, position.prepared, lasting=lasting
     )

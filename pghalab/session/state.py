@@ -293,8 +293,9 @@ class SessionState:
         return "" if self.backend is None else self._find_id(self.backend.runner.progress.last)
 
     def _find_id(self, step_id: str) -> str:
-        """Return the current id for a saved step id, which the course may have renamed; empty if the step is gone."""
-        return next(iter(self.course.to_current_ids([step_id])), "")
+        """Return the id of a saved step; empty if the course does not have it."""
+        step = self.course.find_step(step_id)
+        return "" if step is None else step.id
 
     def is_in_working_lesson(self, step_id: str) -> bool:
         """Return whether a step is in the lesson that the user works on."""

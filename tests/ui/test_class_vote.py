@@ -72,7 +72,7 @@ async def test_late_answer_neither_counts_nor_reaches_the_shell(folder):
         before = bytes(terminal.typed)
         await pilot.press("b", "x")
         await until(pilot, lambda: terminal.typed == before + b"x")
-        assert console.app.state.get_record("first-question").first_answer is None
+        assert console.app.state.get_record("first-question").first_choice is None
 
 
 async def test_answer_stays_when_the_question_returns(folder):

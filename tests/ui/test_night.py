@@ -268,7 +268,7 @@ async def test_nodes_stop_if_the_screen_fails(player, monkeypatch):
 
 
 async def test_home_lists_the_nights_and_leaves_for_one(folder):
-    save_results({"gitlab": "0 orders lost, 2 hints"})
+    save_results({"gitlab": NightResult("0 orders lost", hints=2)})
     console = Console(folder, lessons=LESSONS_FOLDER)
     async with console.app.run_test(size=(80, 30)) as pilot:
         await opened(console, pilot)

@@ -15,8 +15,9 @@ from pghalab.course.journal.cluster_history import ClusterTimeline
 from pghalab.course.journal.reader import read_journal
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.course_progress import lesson_state
+from pghalab.course.progress.migration import migrate_position
 from pghalab.course.progress.progress import Progress
-from pghalab.course.recording import read_recording, use_current_ids
+from pghalab.course.recording import migrate_recording, read_recording
 from pghalab.lab.settings import load_settings
 from pghalab.lab.snapshots.store import SnapshotInfo
 from pghalab.presenter.settings import load as load_demo_settings
@@ -24,6 +25,7 @@ from pghalab.session.layout import Layout
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.support.cluster.recorded_states import parse_readings
+from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import SessionHarness
 from tests.support.paths import RECORDINGS
 
@@ -60,24 +62,22 @@ def test_progress(state):
 
 
 @pytest.mark.parametrize(
-    ("release", "lessons", "grown"),
+    ("release", "lessons"),
     [
-        ("6865ad4", 17, {1, *range(14, 18)}),
-        ("0898047", 27, {*range(14, 26), 27}),
-        ("1a2d8377", 30, {*range(14, 26), *range(28, 31)}),
-        ("ca722ed4", 36, set()),
-        ("cb596354", 41, set()),
-        ("fead2b0d", 41, set()),
-        ("ae54dfbb", 41, set()),
-        ("20cee25e", 41, set()),
-        ("0f6faa90", 41, set()),
+        ("6865ad4", 17),
+        ("0898047", 27),
+        ("1a2d8377", 30),
+        ("ca722ed4", 36),
+        ("cb596354", 41),
+        ("fead2b0d", 41),
+        ("ae54dfbb", 41),
+        ("20cee25e", 41),
+        ("0f6faa90", 41),
+        ("0eeb58a6", 42),
     ],
 )
-async def test_finished_course_is_still_the_users_work(tmp_path, lab, sources, release, lessons, grown):
-    """Each file was saved by the code of its release, with all steps of that course completed.
-
-    The lessons in `grown` have steps of later releases that are not marked as `added`.
-    """
+async def test_finished_course_opens_as_finished(tmp_path, lab, sources, release, lessons):
+    """Each file was saved by the code of its release, with all steps of that course completed."""
     saved = gzip.decompress((RECORDINGS / "released-progress" / f"{release}.json.gz").read_bytes())
     (tmp_path / "progress.json").write_bytes(saved)
     session = Session(SessionState("pgha"), connect=SessionHarness(tmp_path, lab, sources).connect)
@@ -88,9 +88,13 @@ async def test_finished_course_is_still_the_users_work(tmp_path, lab, sources, r
         own = state.steps
         skipped = state.skipped
         assert not state.notices and not state.statuses.prepared and state.place
-        assert [name for name in json.loads(saved)["steps"] if own[course.step(name).id] != "done"] == []
+        assert [name for name in json.loads(saved)["steps"] if own[course.to_current_id(name)] != "done"] == []
         done = [lesson.number for lesson in course.lessons if lesson_state(lesson, own, skipped)[0] == "done"]
-        assert done == [number for number in range(1, lessons + 1) if number not in grown]
+        assert done == list(range(1, lessons + 1))
+        progress = state.backend.runner.progress
+        progress.save()
+        assert json.loads(progress.path.read_text())["version"] == 2
+        assert all(Progress.load(progress.path).record(step) == progress.record(step) for step in progress.done()[::20])
     finally:
         await session.close()
 
@@ -98,10 +102,11 @@ async def test_finished_course_is_still_the_users_work(tmp_path, lab, sources, r
 def test_journal(state):
     journal = Journal(state / "journal", read_only=True)
     written = Counter(json.loads(line)["event"] for line in (RELEASED / "journal.jsonl").read_text().splitlines())
-    acts = read_journal(journal).commands
+    acts = read_journal(journal, shipped_course()).commands
     assert sum(bool(act.command) for act in acts) == written["CommandStarted"]
     assert sum(act.fits is not None for act in acts) == written["Compared"]
     assert {act.outcome for act in acts} <= {"done", "already"}
+    assert [act.step for act in acts if shipped_course().find_step(act.step) is None] == []
 
 
 def test_history_of_the_cluster(state):
@@ -141,6 +146,9 @@ def test_labels_of_a_snapshot():
     [released] = json.loads((RELEASED / "snapshots.json").read_text())
     about = SnapshotInfo.from_json(json.dumps(released))
     assert (about.name, about.leader, len(about.place.done)) == ("first-leader", "golden1", 75)
+    course = shipped_course()
+    assert about.belongs_to_user and not all(map(course.find_step, about.place.done))
+    assert all(map(course.find_step, migrate_position(about.place, course).done))
 
 
 def test_status():
@@ -153,7 +161,7 @@ def test_status():
 def test_recording():
     recorded = read_recording(RELEASED / "course.gz")
     assert len(recorded.steps) > 80
-    current = use_current_ids(recorded, load_course())
+    current = migrate_recording(recorded, load_course())
     assert list(current.steps.values()) == sorted(current.steps.values(), key=lambda step: step.at)
     # This step has replaced four others.
     replica = current.steps["replicas-pgha3"]

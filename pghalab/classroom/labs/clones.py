@@ -26,7 +26,7 @@ from pghalab.course.progress.lesson_progress import (
     list_surviving_steps,
     restore_progress,
 )
-from pghalab.course.progress.progress import Progress
+from pghalab.course.progress.migration import load_progress, migrate_position
 from pghalab.course.templating import LabNames, use_lesson_names
 from pghalab.lab.deploy import lifecycle, planning, subnets
 from pghalab.lab.deploy.planning import EngineSurvey
@@ -102,7 +102,7 @@ async def create_instructor_lab(name: str, snapshot: SnapshotInfo, report: Repor
     course = await asyncio.to_thread(load_course)
     async with open_lab(name):
         # Its user has deleted the earlier cluster. A participant keeps the finished lessons in a new lab.
-        progress = _load_progress(name, course)
+        progress = load_progress(lab_folder(name), course)
         forget_cluster(progress, course)
         progress.save()
     await create_labs([name], snapshot, report, limits=NodeLimits())
@@ -174,8 +174,8 @@ def _adopt_progress(lab: LocalLab, course: Course, source: SnapshotInfo) -> list
     The steps that were done when the snapshot was taken become done here. Hidden setup steps are not returned. Texts
     that the other lab's user has read and questions that they answered do not count as done.
     """
-    place = source.place
-    progress = _load_progress(lab.name, course)
+    place = migrate_position(source.place, course)
+    progress = load_progress(lab_folder(lab.name), course)
     done_before = set(progress.done())
     beginning = [step for lesson in course.lessons if lesson.id == place.before for step in lesson.steps]
     progress.forget_runs(step.id for step in beginning if step.kind.acts)
@@ -183,8 +183,8 @@ def _adopt_progress(lab: LocalLab, course: Course, source: SnapshotInfo) -> list
 
     names = LabNames.from_lab(lab)
     source_names = replace(names, subnet=source.settings.get(SUBNET, names.subnet), network=source.network)
-    source_progress = Progress.load(lab_folder(source.lab) / "progress.json", read_only=True)
-    steps = map(course.step, course.to_current_ids(place.done or ()))
+    source_progress = load_progress(lab_folder(source.lab), course, read_only=True)
+    steps = filter(None, map(course.find_step, place.done or ()))
     done = [step.id for step in steps if step.checks and step not in beginning]
     progress.adopt(done, source_progress, lambda text: names.adapt_text(use_lesson_names(text, source_names)))
 
@@ -194,14 +194,6 @@ def _adopt_progress(lab: LocalLab, course: Course, source: SnapshotInfo) -> list
     progress.save()
     reopened = done_before.difference(progress.done())
     return [page.id for lesson in course.lessons for page in lesson.pages if page.id in reopened]
-
-
-def _load_progress(lab: str, course: Course) -> Progress:
-    progress = Progress.load(lab_folder(lab) / "progress.json")
-    progress.course = course.definition.id
-    for step in course.steps:
-        progress.migrate_aliases(step)
-    return progress
 
 
 @contextlib.asynccontextmanager

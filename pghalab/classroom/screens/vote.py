@@ -40,8 +40,8 @@ def find_unanswered_question(state: SessionState) -> Step | None:
 
 def _find_presented_question(state: SessionState) -> Step | None:
     # The instructor may present another course.
-    steps = map(state.course.step, state.course.to_current_ids([state.presented_question]))
-    return next((step for step in steps if isinstance(step.kind, (QuestionStep, EstimateStep))), None)
+    step = state.course.find_step(state.presented_question)
+    return step if step is not None and isinstance(step.kind, (QuestionStep, EstimateStep)) else None
 
 
 def _describe_answer(state: SessionState, step: Step) -> str:
@@ -49,7 +49,7 @@ def _describe_answer(state: SessionState, step: Step) -> str:
     record = state.get_record(step.id)
     if isinstance(step.kind, EstimateStep):
         return "" if record.estimate is None else format_value(record.estimate, step.kind.unit)
-    return "" if record.first_answer is None else chr(ord("a") + record.first_answer)
+    return "" if record.first_choice is None else chr(ord("a") + record.first_choice)
 
 
 class VoteBanner(Banner):

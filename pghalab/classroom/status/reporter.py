@@ -316,7 +316,7 @@ class StatusReporter:
         state = self._session.state
         if state.backend is None:
             return ()
-        presented = map(state.course.lesson_of, state.course.to_current_ids(self._presented))
+        presented = map(state.course.lesson_of, filter(state.course.find_step, self._presented))
         lessons = (lesson, *presented) if self._all_answers_read else state.course.lessons
         self._all_answers_read = True
         self._presented = {state.presented_question}
@@ -337,4 +337,4 @@ class StatusReporter:
         """Return the first answer to a question: many learners then choose until they are right."""
         if not isinstance(step.kind, QuestionStep):
             return ParticipantAnswer(step.id)
-        return ParticipantAnswer(step.id, self._session.state.get_record(step.id).first_answer)
+        return ParticipantAnswer(step.id, self._session.state.get_record(step.id).first_choice)

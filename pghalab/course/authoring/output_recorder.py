@@ -74,7 +74,7 @@ def _find_logs(course: Course, journal: Journal, names: LabNames) -> dict[str, P
     commands = {step.id: command_pattern(step, names) for step in course.steps if step.kind.target.command}
     return {
         run.step: run.log
-        for run in read_commands(journal.entries())
+        for run in read_commands(journal.entries(), course)
         if isinstance(run, Run) and run.log is not None and run.outcome == "done" and not run.typed
         if run.step in commands and commands[run.step].fullmatch(run.command)
     }

@@ -88,11 +88,8 @@ class JournalExport:
         return [entry for entry in self.entries if isinstance(entry, ClusterEvent)]
 
     def step(self, step: str) -> Step | None:
-        """Return the step with this id, or former id (alias); None if the course does not have it."""
-        try:
-            return self.course.step(step)
-        except KeyError:
-            return None
+        """Return the step with this id; None if the course does not have it."""
+        return self.course.find_step(step)
 
     def lesson(self, step: str) -> Lesson | None:
         """Return the lesson of a step, or None if the course does not have the step."""
@@ -127,7 +124,7 @@ class JournalExport:
         step = self.step(run.step)
         if step is None or not step.kind.is_setup or run.typed:
             return False
-        # Earlier releases showed other commands under the same id.
+        # The step may have had another command when it ran.
         return command_pattern(step, self.names).fullmatch(run.command) is not None
 
     def names_a_member(self, run: Run) -> bool:
@@ -180,7 +177,7 @@ def select_entries(
     `since` and `until` are lessons or times and are included; raises LabError if they are neither. Commands from
     rehearsals are only included with `rehearsals`. `progress` provides the `read_lessons`.
     """
-    content = read_journal(journal)
+    content = read_journal(journal, course)
     entries = content.entries
     before = 0
     begin = 0.0
@@ -336,7 +333,7 @@ def _select_between(
     first = since if isinstance(since, int) else min(lesson.number for lesson in course.lessons)
     last = until if isinstance(until, int) else max(lesson.number for lesson in course.lessons)
     lessons = [lesson for lesson in course.lessons if first <= lesson.number <= last]
-    step_ids = {step_id for lesson in lessons for step in lesson.steps for step_id in (step.id, *step.aliases)}
+    step_ids = {step.id for lesson in lessons for step in lesson.steps}
     of_lessons = [entry for entry in selected if getattr(entry, "step", "") in step_ids]
     if not of_lessons:
         return []

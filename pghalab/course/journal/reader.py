@@ -30,6 +30,7 @@ from pghalab.course.figures import Figures
 from pghalab.course.journal.cluster_history import ClusterStateReader, ClusterTimeline
 from pghalab.course.journal.journal import Journal, Versions
 from pghalab.course.journal.storage import JournalGap, get_time, parse_entry
+from pghalab.course.models import Course
 from pghalab.course.run import Run
 from pghalab.lab.host.files import UnusableFile, open_regular
 from pghalab.lab.types import CommandResult
@@ -124,13 +125,13 @@ class _NewestEntries(deque[JournalEntry]):
         super().append(entry)
 
 
-def read_journal(journal: Journal, max_entries: int = MAX_ENTRIES) -> JournalContent:
+def read_journal(journal: Journal, course: Course, max_entries: int = MAX_ENTRIES) -> JournalContent:
     """Read the newest commands and events, at most `max_entries` of each. Entries of unknown types are skipped."""
     gaps: list[JournalGap] = []
     commands = _NewestEntries(maxlen=max_entries)
     events = _NewestEntries(maxlen=max_entries)
     versions, created = _read_cluster_entries(journal.cluster_file.entries(gaps, without=_OTHER_STATES), events)
-    verdicts = _read_entries(journal.commands_file.entries(gaps), commands, gaps)
+    verdicts = _read_entries(journal.commands_file.entries(gaps), course, commands, gaps)
     for lines, newest in ((journal.commands_file, commands), (journal.cluster_file, events)):
         if newest.lost:
             gaps.append(
@@ -153,10 +154,10 @@ def _keep_typed_order(entries: Iterable[JournalEntry]) -> None:
             later.at = earlier.at
 
 
-def read_commands(entries: Iterable[Mapping[str, Any]]) -> list[JournalEntry]:
+def read_commands(entries: Iterable[Mapping[str, Any]], course: Course) -> list[JournalEntry]:
     """Return the commands and answers in some entries, in the order in which they ended."""
     commands = _NewestEntries()
-    _read_entries(entries, commands, [])
+    _read_entries(entries, course, commands, [])
     return list(commands)
 
 
@@ -191,7 +192,7 @@ def _has_no_nodes(states: ClusterStateReader) -> bool:
 
 
 def _read_entries(
-    entries: Iterable[Mapping[str, Any]], kept: _NewestEntries, gaps: list[JournalGap]
+    entries: Iterable[Mapping[str, Any]], course: Course, kept: _NewestEntries, gaps: list[JournalGap]
 ) -> list[StepVerdict]:
     """Append commands and answers to `kept`, and return the `StepVerdict` entries."""
     verdicts: deque[StepVerdict] = deque(maxlen=kept.maxlen)
@@ -202,7 +203,7 @@ def _read_entries(
         at = get_time(entry)
         if at is not None:
             try:
-                if verdict := _add_entry(entry, at, kept, running, last):
+                if verdict := _add_entry(_migrate(entry, course), at, kept, running, last):
                     verdicts.append(verdict)
             except (ValueError, TypeError):
                 gaps.append(JournalGap("journal.jsonl", "", 1, at, at))
@@ -211,6 +212,11 @@ def _read_entries(
         if run.command:
             kept.append(run)
     return list(verdicts)
+
+
+def _migrate(entry: Mapping[str, Any], course: Course) -> Mapping[str, Any]:
+    """Return an entry with the current id of its step; raises TypeError if that is not a text."""
+    return {**entry, "step": course.to_current_id(entry.get("step", ""))}
 
 
 def _add_entry(
@@ -370,7 +376,7 @@ class History:
         return self.find_moment(self._start_times[index]) if 0 <= index < len(self._start_times) else place
 
 
-def read_history(journal: Journal, lines: int = RECENT_LINES) -> History:
+def read_history(journal: Journal, course: Course, lines: int = RECENT_LINES) -> History:
     """Read the newest moments of a journal, from the last `lines` lines of each file."""
     gaps: list[JournalGap] = []
     states = journal.cluster_file.newest(gaps)
@@ -380,7 +386,7 @@ def read_history(journal: Journal, lines: int = RECENT_LINES) -> History:
     since = max(_find_first_time(recent) if len(recent) == lines else 0.0 for recent in (recent_states, recent_done))
     base_states = _read_base_states(recent_states, states)
     timeline = ClusterTimeline(reversed(recent_states + base_states))
-    commands = read_commands(filter(None, map(parse_entry, reversed(recent_done))))
+    commands = read_commands(filter(None, map(parse_entry, reversed(recent_done))), course)
     return History(
         timeline,
         [entry for entry in commands if isinstance(entry, (Run, LabCommandRun))],

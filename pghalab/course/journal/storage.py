@@ -20,11 +20,13 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Final
 
-from pghalab.lab.host.files import UnusableFile, open_regular, rename_damaged
+from pghalab.lab.host.files import UnusableFile, get_version, open_regular, rename_damaged
 from pghalab.redact import Secrets, StreamRedactor
 
 _log = logging.getLogger(__name__)
 
+VERSION: Final = 1
+"""The version of the entries. The first line of a file has it."""
 MAX_LINE_BYTES: Final = 1_000_000
 """The most bytes of a line."""
 REMOVED: Final = "EarlierRemoved"
@@ -115,6 +117,11 @@ def read_entries(
             if entry is None:
                 damaged += 1
                 continue
+            try:
+                get_version(entry, VERSION)
+            except UnusableFile as error:
+                _note_unreadable(path, error, gaps)
+                break
             at = get_time(entry) or last
             if damaged:
                 gaps.append(JournalGap(path.name, "", damaged, last, at))
@@ -194,6 +201,9 @@ class JsonLinesFile:
                     size = 0
                 if self._removed:
                     data = json.dumps({"at": round(at, 3), "event": REMOVED}).encode() + b"\n" + data
+                if not size:
+                    first, rest = data.split(b"}\n", 1)
+                    data = first + f', "version": {VERSION}}}\n'.encode() + rest
                 if size and os.pread(handle, 1, size - 1) != b"\n":
                     data = b"\n" + data
                 os.write(handle, data)

@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection
 
 from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.progress.migration import keep_finished_lessons
 from pghalab.course.progress.progress import CapturedValues, Progress
 from pghalab.course.steps import ActionStep, WaitStep
 
@@ -162,62 +163,23 @@ def restore_progress(
     """Reset the progress of a lab whose data is replaced, and return the steps that are no longer done.
 
     Every replacement of the data goes through this function. Afterwards, a step that acts on the lab is done only if it
-    is in `done`, the steps that produced the new data. Their ids may be those of an earlier release. Steps that only
-    show a text or ask a question stay done. `last` is the user's new position, `values` are the values that steps
+    is in `done`, the steps that produced the new data. Steps that only show a text or ask a question stay done.
+    `last` is the user's new position, `values` are the values that steps
     captured from their output, and `prepared` are the steps in `done` that pghalab ran.
 
     If the user continues the course on the new data, pass the result of `list_surviving_steps` as `lasting`. Those
     steps stay as they are. The others are reopened, but are remembered as the user's work.
     """
-    saved = course.update_saved_ids(done)
+    saved = set(done)
     read = {step.id for step in course.steps if not step.kind.acts}
-    place = "".join(course.to_current_ids([last]))
+    place = last if course.find_step(last) else ""
     keep: set[str] = set()
     if lasting is not None:
         keep = {step.id for step in course.steps}
         progress.reopen(keep.difference(saved, read, lasting))
-    reopened = progress.reset_to(saved - read, place, values, course.update_saved_ids(prepared), keep)
+    reopened = progress.reset_to(saved - read, place, values, prepared, keep)
     keep_finished_lessons(progress, course)
     return [step for step in reopened if not progress.record(step).done]
-
-
-def _skip_new_setup_steps(progress: Progress, lesson: Lesson) -> None:
-    """Mark new setup steps of a finished lesson as skipped, so that the lesson stays finished.
-
-    This covers a lesson to which two updates have added steps. The user has done those of the first update, and only
-    setup steps of the second one are missing.
-    """
-    if not lesson.end or not progress.record(lesson.end).done or progress.record(lesson.end).prepared:
-        return
-    required = [step for step in lesson.steps if step.kind.acts and not step.optional]
-    missing = [step for step in required if not (progress.record(step.id).done or progress.record(step.id).skipped)]
-    knows_additions = any(step.added and progress.record(step.id).done for step in required)
-    if knows_additions and all(step.added and step.kind.is_setup for step in missing):
-        for step in missing:
-            progress.record(step.id).skipped = True
-
-
-def keep_finished_lessons(progress: Progress, course: Course) -> None:
-    """Keep finished lessons finished after an update has added steps to them.
-
-    New exercises are marked as skipped, so the user can still take them. Other new steps are marked as done.
-    """
-    for lesson in course.lessons:
-        _skip_new_setup_steps(progress, lesson)
-        added = [step for step in lesson.steps if step.added]
-        earlier = [step for step in lesson.steps if step.kind.acts and not step.added and not step.optional]
-        if not earlier or any(step.kind.acts and progress.record(step.id).done for step in added):
-            continue
-        records = [progress.record(step.id) for step in earlier]
-        is_own = any(record.done and not record.prepared for record in records)
-        if not is_own or not all(record.done or record.skipped for record in records):
-            continue
-        for step in added:
-            if step.kind.exercise:
-                progress.record(step.id).skipped = True
-            else:
-                step.kind.mark_completed(progress.record(step.id))
-                progress.mark_done(step.id)
 
 
 def list_needed_steps(progress: Progress, lesson: Lesson) -> list[Step]:

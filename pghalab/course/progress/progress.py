@@ -7,24 +7,31 @@ A problem with the file is added to `Progress.notices` instead of being raised.
 
 from __future__ import annotations
 
-import json
 import logging
 import time
 from collections.abc import Callable, Collection, Container, Iterable, Mapping
-from dataclasses import asdict, dataclass, field, fields
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from pghalab import __version__
+from pghalab.codec import MAX_FLOAT, from_json
 from pghalab.course.captured_values import find_values
 from pghalab.course.definition import BUILTIN, get_course_id
-from pghalab.lab.host.files import MAX_STATE_BYTES, UnusableFile, read_json, rename_damaged, unusable_file, write_atomic
-from pghalab.lab.types import LabError
+from pghalab.lab.host.files import (
+    MAX_STATE_BYTES,
+    NewerFile,
+    format_versioned,
+    read_versioned,
+    rename_damaged,
+    unusable_file,
+    write_atomic,
+)
 
 if TYPE_CHECKING:
     from pghalab.course.models import Step
 
-VERSION = 1
+VERSION = 2
+FILE_NAME = "progress.json"
 CapturedValues = Mapping[str, Mapping[str, str]]
 """The values that steps have captured from their output, by step id and name."""
 _log = logging.getLogger(__name__)
@@ -38,7 +45,7 @@ class Record:
     at: float = 0.0
     """When it was first seen done, as `time.time`."""
     prepared: bool = False
-    """pghalab ran the step to prepare the lab, so it is not the user's work. Earlier releases did not save this."""
+    """pghalab ran the step to prepare the lab, so it is not the user's work."""
     was_own: bool = False
     """The user had done the step before it was reopened, so it stays their work if a preparation repeats it."""
     ran_unattended: bool = False
@@ -80,7 +87,7 @@ class Record:
     by_heart: list[str] = field(default_factory=list)
     """The commands to memorise (`by_heart`) that the user has typed at this step, with the options that they used."""
     outage: float | None = None
-    """The seconds of the outage that the step has measured. Earlier releases saved only the output."""
+    """The seconds of the outage that the step has measured."""
     lost: int | None = None
     """The lost rows that the step has counted."""
     own_output: str | None = None
@@ -93,10 +100,16 @@ class Record:
         """Whether the user has done the step, even if it was reopened or repeated since."""
         return self.was_own or (self.done and not self.prepared)
 
-    @property
-    def first_answer(self) -> int | None:
-        """The first answer to its question. Earlier releases saved only the last one."""
-        return self.choice if self.first_choice is None else self.first_choice
+
+_BLANK = Record()
+
+
+@dataclass(frozen=True, slots=True)
+class _SavedProgress:
+    steps: dict[str, Record]
+    last_by_course: dict[str, str] = field(default_factory=dict)
+    nodes: str = ""
+    cluster: str = ""
 
 
 class Progress:
@@ -143,34 +156,20 @@ class Progress:
         """
         progress = cls(path, read_only=read_only)
         try:
-            data = read_json(path)
+            saved: _SavedProgress = from_json(_SavedProgress, _migrate(read_versioned(path, VERSION)))
         except FileNotFoundError:
-            return progress
-        except UnusableFile as error:
-            progress._set_aside(str(error))
             return progress
         except OSError as error:
             raise unusable_file(path, error) from error
-        version = data.get("version") if isinstance(data, dict) else None
-        if isinstance(version, int) and version > VERSION:
-            reason = f"its version is {version}, but this pghalab reads version {VERSION}"
-            if not read_only:
-                raise LabError(f"Cannot use {path}: {reason}.", fix="Update pghalab.", kind="differs")
-            progress._set_aside(reason)
-            return progress
-        try:
-            if version != VERSION:
-                raise ValueError("it is not a progress file")
-            if not isinstance(data.get("steps"), dict):
-                raise ValueError("it has no steps")
-            progress._records = {step: _parse_record(item) for step, item in data["steps"].items()}
-            others = data.get("last_by_course", {})
-            progress._last_by_course = {str(course): str(step) for course, step in dict(others).items()}
-            progress.last = str(data.get("last", ""))
-            progress.nodes = str(data.get("nodes", ""))
-            progress.cluster = str(data.get("cluster", ""))
-        except (ValueError, TypeError) as error:
+        except ValueError as error:
+            if isinstance(error, NewerFile) and not read_only:
+                raise unusable_file(path, error) from error
             progress._set_aside(str(error))
+            return progress
+        progress._records = saved.steps
+        progress._last_by_course = saved.last_by_course
+        progress.nodes = saved.nodes
+        progress.cluster = saved.cluster
         return progress
 
     def reload(self) -> None:
@@ -203,6 +202,10 @@ class Progress:
             self._records[step] = Record()
         return self._records[step]
 
+    def has_record(self, step: str) -> bool:
+        """Return whether anything is saved about a step."""
+        return self._records.get(step, _BLANK) != _BLANK
+
     def put_back(self, step: str, record: Record) -> None:
         """Replace a step's record with an earlier one, to undo a reset."""
         self._records[step] = record
@@ -216,35 +219,6 @@ class Progress:
     def values(self) -> CapturedValues:
         """Return the values that each step has captured from its output."""
         return {step: record.values for step, record in self._records.items() if record.values}
-
-    def migrate_aliases(self, step: Step) -> None:
-        """Move the state saved under a step's aliases to its id.
-
-        The aliases are the step's ids in earlier releases, and the ids of the steps that were merged into it.
-        """
-        if self.last in step.aliases:
-            self.last = step.id
-        old = [self._records.pop(alias) for alias in step.aliases if alias in self._records]
-        if step.kind.acts:
-            # Reading a page that was merged into this step has not run its command.
-            old = [earlier for earlier in old if not earlier.read and earlier.choice is None]
-        if not old or step.id in self._records:
-            return
-        outputs = [earlier.output for earlier in old if earlier.output is not None]
-        record = Record(skipped=all(earlier.skipped for earlier in old), exit_status=old[-1].exit_status)
-        record.estimate = old[-1].estimate
-        record.output = "".join(outputs) if outputs else None
-        if step.kind.acts:
-            record.done = all(earlier.done for earlier in old)
-        elif step.kind.is_still_completed(old[-1]):
-            step.kind.mark_completed(record)
-            record.done = True
-        elif all(earlier.done for earlier in old):
-            # A question with other choices has no answer yet, but its lesson stays finished.
-            record.done = record.read = True
-        record.at = old[-1].at if record.done else 0.0
-        record.prepared = record.done and all(earlier.prepared for earlier in old)
-        self._records[step.id] = record
 
     def mark_done(self, step: str, *, prepared: bool = False) -> None:
         """Mark a step as done by the user or, with `prepared`, by a preparation.
@@ -359,15 +333,10 @@ class Progress:
         """Write the file if something changed. If that fails, add a notice."""
         if self.read_only:
             return
-        blank = Record()
-        steps = {step: asdict(record) for step, record in self._records.items() if record != blank}
+        steps = {step: _omit_defaults(record) for step, record in self._records.items() if record != _BLANK}
         last = {course: step for course, step in self._last_by_course.items() if step}
-        places: dict[str, Any] = {"last": last.pop(BUILTIN, "")}
-        places |= {"nodes": self.nodes, "cluster": self.cluster}
-        # The file of a lab without other courses looks as in earlier releases.
-        if last:
-            places["last_by_course"] = last
-        text = json.dumps({"version": VERSION, "pghalab": __version__, **places, "steps": steps}, indent=1) + "\n"
+        data = {"last_by_course": last, "nodes": self.nodes, "cluster": self.cluster, "steps": steps}
+        text = format_versioned(VERSION, data)
         if text == self._saved:
             return
         if len(text.encode()) > MAX_STATE_BYTES:
@@ -392,40 +361,36 @@ def _has_run(record: Record) -> bool:
     return (has_run or record.was_own) and not record.read and not record.right
 
 
-def _parse_record(item: Any) -> Record:
-    if not isinstance(item, dict):
-        raise ValueError("a step's record is not a mapping")
-    values: dict[str, Any] = {}
-    for member in fields(Record):
-        if member.name in item:
-            value = item[member.name]
-            if not isinstance(value, _TYPES[str(member.type)]):
-                raise ValueError(f"`{member.name}` has the wrong type")
-            values[member.name] = value
-    record = Record(**values)
-    if not all(isinstance(value, str) for value in record.values.values()):
-        raise ValueError("`values` has the wrong type")
-    if not all(isinstance(command, str) for command in record.commands):
-        raise ValueError("`commands` has the wrong type")
-    if not all(isinstance(command, str) for command in record.by_heart):
-        raise ValueError("`by_heart` has the wrong type")
-    # Earlier releases did not save who had repeated a reopened step.
-    if "ran_unattended" not in item:
-        record.ran_unattended = record.done and record.was_own
-    # Earlier releases: a later step has replaced the result.
-    record.done = record.done or bool(item.get("replaced_by"))
-    return record
+def _omit_defaults(record: Record) -> dict[str, Any]:
+    defaults = asdict(_BLANK)
+    return {name: value for name, value in asdict(record).items() if value != defaults[name]}
 
 
-_TYPES: dict[str, tuple[type, ...]] = {
-    "bool": (bool,),
-    "int": (int,),
-    "float": (int, float),
-    "str": (str,),
-    "list[str]": (list,),
-    "dict[str, str]": (dict,),
-    "int | None": (int, type(None)),
-    "float | None": (int, float, type(None)),
-    "str | None": (str, type(None)),
-}
-"""The allowed JSON types, by a field's annotation. `codec` is not used, as it would refuse a very large estimate."""
+def _migrate(data: dict[str, Any]) -> dict[str, Any]:
+    """Return the data of a file in the current version; raises ValueError. `migration.py` updates the step ids.
+
+    In version 1, a record has exactly the fields that its release knew.
+    """
+    if data["version"] > 1:
+        return data
+    if not isinstance(data.get("steps"), dict):
+        raise ValueError("it has no steps")
+    steps = from_json(dict[str, dict[str, Any]], data["steps"])
+    for record in steps.values():
+        record.setdefault("ran_unattended", bool(record.get("done") and record.get("was_own")))
+        if record.get("replaced_by"):
+            record["done"] = True
+        if not record.get("right"):
+            record.setdefault("first_choice", record.get("choice"))
+        is_own_run = record.get("done") and not record.get("prepared") and not record["ran_unattended"]
+        if is_own_run and "own_output" not in record:
+            record["own_output"] = record.get("output")
+            record["own_outage"] = record.get("outage")
+            record["own_lost"] = record.get("lost")
+        # Such a guess could be typed, but not be shown.
+        if isinstance(record.get("estimate"), (int, float)) and not abs(record["estimate"]) < MAX_FLOAT:
+            record["estimate"] = None
+    last_by_course = from_json(dict[str, str], data.get("last_by_course", {})) | {BUILTIN: data.get("last", "")}
+    # Without the prefix, it is a volume's creation time, which is not stable on some engines.
+    cluster = data["cluster"] if str(data.get("cluster")).startswith("key:") else ""
+    return data | {"steps": steps, "last_by_course": last_by_course, "cluster": cluster}

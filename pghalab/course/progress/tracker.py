@@ -14,10 +14,10 @@ from pghalab.course.progress.exercises import note_solution
 from pghalab.course.progress.lesson_progress import (
     find_exercise,
     has_ended,
-    keep_finished_lessons,
     list_required_commands,
     restore_progress,
 )
+from pghalab.course.progress.migration import migrate_steps
 from pghalab.course.progress.own_measurements import keep_own_measurement, list_experiments
 from pghalab.course.progress.progress import CapturedValues, Progress
 from pghalab.course.progress.step_status import StepStatus, StepStatuses
@@ -37,14 +37,8 @@ class ProgressTracker:
         """The ids of the steps that pghalab is running now to prepare the lab for another step."""
         self.completed_by_checks: set[str] = set()
         """The steps that became done because their checks passed outside a run. It is not saved."""
-        for step in course.steps:
-            progress.migrate_aliases(step)
-        keep_finished_lessons(progress, course)
+        migrate_steps(progress, course)
         self._experiments = list_experiments(course)
-        # Earlier releases kept only the result of the last run, which a repair would replace.
-        for step_id, experiment in self._experiments.items():
-            if progress.record(step_id).done and progress.record(step_id).own_output is None:
-                keep_own_measurement(progress, experiment)
         self.update_statuses()
 
     def update_statuses(self, *, keeps_results: bool = False) -> None:

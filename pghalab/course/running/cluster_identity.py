@@ -22,8 +22,6 @@ from pghalab.lab.types import LabError
 
 CHECKING_IDENTITY = "Checking whether the lab has a new cluster"
 KEY_FILE = "/etc/pghalab/keys/id_ed25519.pub"
-_PREFIX = "key:"
-"""Marks a fingerprint. Older progress files have a volume's creation time, which is not stable on some engines."""
 _log = logging.getLogger(__name__)
 
 
@@ -72,17 +70,15 @@ async def _forget_other_cluster(course: Course, evaluator: StepEvaluator) -> boo
         except LabError:
             return False
         nodes = " ".join(container[:12] for container in containers)
-        if not containers or (nodes == progress.nodes and progress.cluster.startswith(_PREFIX)):
+        if not containers or (nodes == progress.nodes and progress.cluster):
             return False
         mark = await _read_fingerprint(probe)
         # Steps that were copied with a snapshot have no mark yet. Then only the nodes show that they are new.
-        is_unmarked = bool(mark) and not progress.cluster.startswith(_PREFIX) and _has_configuration(course, progress)
+        is_unmarked = bool(mark) and not progress.cluster and _has_configuration(course, progress)
         is_new = is_unmarked and await _is_blank(probe)
     # If a restore has begun meanwhile, the mark is that of the data which it replaces.
     if not mark or progress.resets != resets:
         return False
-    if not progress.cluster.startswith(_PREFIX):
-        progress.cluster = ""
     if not progress.set_cluster(mark, nodes) and not is_new:
         return False
     _log.info("the lab has another cluster, so no step was run on it yet")
@@ -136,5 +132,5 @@ async def _read_fingerprint(probe: ClusterProbe) -> str:
         except LabError:
             continue
         if file is not None and file.text:
-            return _PREFIX + sha256(file.text.encode()).hexdigest()[:16]
+            return "key:" + sha256(file.text.encode()).hexdigest()[:16]
     return ""

@@ -37,6 +37,7 @@ from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.stall import StallWatch, can_stall
 from pghalab.course.running.stall_diagnosis import follow_errors, poll_in_background
+from pghalab.course.step_lookup import find_typed_step
 from pghalab.lab.types import Report, ReportText, report_nothing
 from pghalab.lab.wait import Wait
 from pghalab.out import say_error, say_json
@@ -399,7 +400,7 @@ def select_steps(course: Course, *, lessons: Sequence[str] = (), to: str = "", o
     for name in lessons:
         if name not in ids:
             raise KeyError(name)
-    last = course.step(course.get_full_id(to)).id if to else ""
+    last = find_typed_step(course, to).id if to else ""
     selected: list[Step] = []
     for lesson in course.lessons:
         if lessons and lesson.id not in lessons:

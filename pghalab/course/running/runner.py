@@ -37,7 +37,7 @@ from pghalab.course.progress.lesson_progress import (
     find_unfinished_lesson,
     has_ended,
 )
-from pghalab.course.progress.progress import Progress
+from pghalab.course.progress.progress import FILE_NAME, Progress
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.progress.tracker import ProgressTracker
 from pghalab.course.run import Run
@@ -65,7 +65,6 @@ class Runner:
         self.course = course
         self.lab = lab
         self.progress = progress
-        progress.course = course.definition.id
         self.journal = journal
         journal.hide(lambda: (lab.password,))
         self.tracker = ProgressTracker(course, progress)
@@ -85,7 +84,7 @@ class Runner:
     @classmethod
     def open(cls, lab: Lab, state: Path, *, course: Course | None = None, read_only: bool = False) -> Runner:
         """Return a runner that keeps progress and journal in `state`, by default for the chosen course."""
-        progress = Progress.load(state / "progress.json", read_only=read_only)
+        progress = Progress.load(state / FILE_NAME, read_only=read_only)
         return cls(course or load_course(), lab, progress, Journal(state / "journal", read_only=read_only))
 
     def with_course(self, course: Course) -> Runner:
@@ -106,7 +105,7 @@ class Runner:
 
     def read_history(self, lines: int = RECENT_LINES) -> History:
         """Read the latest commands and cluster states from the journal."""
-        return read_history(self.journal, lines)
+        return read_history(self.journal, self.course, lines)
 
     def set_last_step(self, step_id: str) -> None:
         """Set the user's position in the course to a step, and show it. The next save stores the position."""

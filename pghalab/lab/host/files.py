@@ -11,11 +11,12 @@ import shlex
 import stat
 import tempfile
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from io import BufferedReader
 from pathlib import Path
 from typing import IO, Any, BinaryIO
 
+from pghalab import __version__
 from pghalab.lab.host.paths import state_root
 from pghalab.lab.host.permissions import suggest_access
 from pghalab.lab.types import LabError
@@ -28,6 +29,10 @@ _UNWRITABLE = (errno.EFBIG, errno.EROFS)
 
 class UnusableFile(ValueError):
     """The file exists but its content or type is invalid; the message says why."""
+
+
+class NewerFile(UnusableFile):
+    """A newer pghalab wrote the file, so it may be intact."""
 
 
 def read_text(path: Path, limit: int = MAX_STATE_BYTES, *, errors: str = "strict") -> str:
@@ -78,6 +83,29 @@ def read_json(path: Path, limit: int = MAX_STATE_BYTES) -> Any:
         raise UnusableFile(f"it is not valid JSON: {error}") from error
 
 
+def read_versioned(path: Path, newest: int, limit: int = MAX_STATE_BYTES) -> dict[str, Any]:
+    """Read a JSON object whose `version` is at most `newest`; raises OSError, UnusableFile and NewerFile."""
+    data = read_json(path, limit)
+    if not isinstance(data, dict):
+        raise UnusableFile("it is not a JSON object")
+    return data | {"version": get_version(data, newest)}
+
+
+def get_version(data: Mapping[str, Any], newest: int) -> int:
+    """Return the `version` of stored data, which is 1 if it is missing; raises UnusableFile and NewerFile."""
+    version = data.get("version", 1)
+    if not isinstance(version, int) or version < 1:
+        raise UnusableFile("its version is invalid")
+    if version > newest:
+        raise NewerFile(f"its version is {version}, but this pghalab reads version {newest}")
+    return version
+
+
+def format_versioned(version: int, data: Mapping[str, Any]) -> str:
+    """Return the text of a JSON file for `read_versioned`."""
+    return json.dumps({"version": version, "pghalab": __version__, **data}, indent=1) + "\n"
+
+
 def require_regular(status: os.stat_result) -> None:
     """Raise UnusableFile for a pipe, a device or a folder."""
     if not stat.S_ISREG(status.st_mode):
@@ -101,7 +129,9 @@ def unusable_file(path: Path, error: OSError | UnusableFile) -> LabError:
         return no_space
     else:
         cause = error.strerror or str(error)
-    if isinstance(error, PermissionError):
+    if isinstance(error, NewerFile):
+        fix = "Update pghalab."
+    elif isinstance(error, PermissionError):
         fix = suggest_access(path, state_root())
     elif isinstance(error, FileNotFoundError):
         fix = "Its folder was deleted. Set PGHALAB_STATE_DIR to the full path of another one."

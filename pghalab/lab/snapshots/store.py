@@ -11,6 +11,7 @@ import re
 import time
 from collections.abc import Container, Iterable, Mapping
 from dataclasses import asdict, dataclass, field
+from typing import Any
 
 from pghalab import codec
 from pghalab.lab.deploy.lifecycle import join_names
@@ -32,8 +33,6 @@ MIN_FREE_BYTES_TO_KEEP_ALL = 5 * 1024**3
 """With this much free space, each lesson keeps the automatic snapshot of its start, which takes about 150 MB."""
 FORMAT = 1
 _NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,40}")
-_START_NAME = re.compile(r"(drill|night|play|try)-.+-[0-9a-f]{8}")
-"""Matches the snapshots in which commands such as `pghalab drill` cached their initial state, up to pghalab 0.7."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,18 +90,16 @@ class SnapshotInfo:
     place: CoursePosition = NO_POSITION
     """The user's position in the course."""
     pghalab: str = ""
-    """The pghalab version that created it; empty before 0.2.0."""
+    """The pghalab version that created it; empty if unknown."""
     origin: str = ""
     """The lab from which it was copied, or empty."""
-    purpose: str = ""
-    """The snapshot's owner: `user`, or a command such as `drill`; empty in 0.7.0 and earlier."""
+    purpose: str = USER_PURPOSE
+    """The snapshot's owner: `user`, or a command such as `drill`."""
 
     @property
     def belongs_to_user(self) -> bool:
         """Whether the snapshot has the user's own work, rather than data that a command like `drill` can rebuild."""
-        if self.purpose:
-            return self.purpose == USER_PURPOSE
-        return _START_NAME.fullmatch(self.name) is None
+        return self.purpose == USER_PURPOSE
 
     @property
     def before(self) -> str:
@@ -117,8 +114,8 @@ class SnapshotInfo:
     def from_json(cls, text: str) -> SnapshotInfo | None:
         """Read the output of `to_json`; None if it is invalid."""
         try:
-            snapshot: SnapshotInfo = codec.from_json(cls, json.loads(text))
-        except (ValueError, RecursionError):
+            snapshot: SnapshotInfo = codec.from_json(cls, _migrate(json.loads(text)))
+        except (ValueError, TypeError, RecursionError):
             return None
         return snapshot
 
@@ -132,6 +129,16 @@ class SnapshotInfo:
             leader = f" (leader: {self.leader})" if self.leader else ""
             parts.append(f"Patroni on {join_names(self.patroni)}{leader}")
         return "; ".join(parts) or "no services"
+
+
+def _migrate(stored: Any) -> dict[str, Any]:
+    """Return a snapshot's stored metadata in its current form, apart from the step ids, which need the course."""
+    data = {"format": 1, **stored}
+    if not data.get("purpose"):
+        # Up to pghalab 0.7, only its name shows that a command has cached its initial state in a snapshot.
+        cached = re.fullmatch(r"(drill|night|play|try)-.+-[0-9a-f]{8}", str(data.get("name")))
+        data["purpose"] = cached[1] if cached else USER_PURPOSE
+    return data
 
 
 def data_volume(lab: str, name: str) -> str:

@@ -3,17 +3,27 @@
 from __future__ import annotations
 
 import contextlib
-import json
 import logging
 import os
 import tempfile
 from collections.abc import Iterable
 from pathlib import Path
 
-from pghalab.lab.host.files import UnusableFile, read_json, read_text, rename_damaged, unusable_file, write_atomic
+from pghalab.codec import from_json
+from pghalab.lab.host.files import (
+    NewerFile,
+    UnusableFile,
+    format_versioned,
+    read_text,
+    read_versioned,
+    rename_damaged,
+    unusable_file,
+    write_atomic,
+)
 
 KEY_NAME = "console_ed25519"
 PINS_NAME = "host-keys.json"
+PINS_VERSION = 2
 
 _log = logging.getLogger(__name__)
 
@@ -135,15 +145,16 @@ class PinnedHostKeys:
 
     def _read(self) -> dict[str, str]:
         try:
-            value = read_json(self._path)
+            data = read_versioned(self._path, PINS_VERSION)
+            # Version 1 has only the pins.
+            pins = data if data.pop("version") == 1 else data.get("pins")
+            return dict(from_json(dict[str, str], pins))
         except FileNotFoundError:
             return {}
-        except OSError as error:
+        except (OSError, NewerFile) as error:
             raise unusable_file(self._path, error) from error
-        except UnusableFile:
-            value = None
-        if isinstance(value, dict) and all(isinstance(pin, str) for pin in value.values()):
-            return value
+        except ValueError as error:
+            _log.warning("%s cannot be used: %s", self._path, error)
         if self._read_only:
             return {}
         try:
@@ -158,6 +169,6 @@ class PinnedHostKeys:
 
     def _write(self, pins: dict[str, str]) -> None:
         try:
-            write_atomic(self._path, json.dumps(pins, indent=1, sort_keys=True) + "\n")
+            write_atomic(self._path, format_versioned(PINS_VERSION, {"pins": pins}))
         except OSError as error:
             raise unusable_file(self._path, error) from error

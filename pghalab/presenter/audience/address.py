@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import errno
 import ipaddress
-import json
 import secrets
 import socket
 import time
@@ -27,6 +26,7 @@ CODE_LENGTH = 8
 CODE_CHARACTERS = "abcdefghjkmnpqrstuvwxyz23456789"
 """Without `0`, `o`, `1`, `l` and `i`, which look alike."""
 MAX_OLD_CODES = 100
+VERSION = 1
 _FILE = "viewers.json"
 _MAX_FILE_BYTES = 4096
 
@@ -56,7 +56,7 @@ def load_address(folder: Path) -> Address | None:
 
 def _read_address(folder: Path) -> Address | None:
     with contextlib.suppress(OSError, ValueError):
-        address: Address = from_json(Address, files.read_json(folder / _FILE, _MAX_FILE_BYTES))
+        address: Address = from_json(Address, files.read_versioned(folder / _FILE, VERSION, _MAX_FILE_BYTES))
         if 0 < address.port < 65536 and all(map(is_code, (address.code, *address.old_codes))):
             return address
     return None
@@ -72,7 +72,7 @@ def save_address(folder: Path, address: Address) -> Address:
     codes = () if last is None else (*last.old_codes, last.code)
     old_codes = tuple(code for code in codes if code != address.code)[-MAX_OLD_CODES:]
     address = replace(address, old_codes=old_codes)
-    files.write_atomic(folder / _FILE, json.dumps(asdict(address)))
+    files.write_atomic(folder / _FILE, files.format_versioned(VERSION, asdict(address)))
     return address
 
 

@@ -215,7 +215,7 @@ class PageFeed:
         """Return the lessons whose last page has shown its result; at the end of a presentation, all shown ones."""
         course = self._state.course
         if self._slide is None:
-            steps = map(course.step, course.to_current_ids([current]))
+            steps = filter(None, [course.find_step(current)])
             return [course.lesson_of(step.id) for step in steps if find_due_conclusion(self._state, step) is not None]
         position = self._slide.position
         has_ended = current == RECAP or position.has_ended
@@ -224,8 +224,8 @@ class PageFeed:
     def _list_revealed_questions(self) -> list[str]:
         """Return the predictions whose entry still hides an answer that is known by now."""
         kept = [step for step, entry in self._built.items() if entry.question is not None and entry.question.note]
-        course = self._state.course
-        return [step for step in course.to_current_ids(kept) if not self._describe_withheld_answer(course.step(step))]
+        steps = filter(None, map(self._state.course.find_step, kept))
+        return [step.id for step in steps if not self._describe_withheld_answer(step)]
 
     def _describe_withheld_answer(self, step: Step) -> str:
         """Return the text that replaces the answer to a question; empty if the audience may know it."""
@@ -273,11 +273,10 @@ class PageFeed:
     def _describe_setup_step(self) -> str:
         if self._slide is not None:
             return self._slide.describe_setup_step()
-        course = self._state.course
-        running = self._state.running_step
-        if not course.to_current_ids([running]) or is_page(course.step(running)):
+        running = self._state.course.find_step(self._state.running_step)
+        if running is None or is_page(running):
             return ""
-        return f"◐ {self._state.text(course.step(running).title)}…"
+        return f"◐ {self._state.text(running.title)}…"
 
     def _update_redactor(self) -> None:
         """Rebuild the redactor if the lab's password has changed, as it does when the lab is created again."""
@@ -417,9 +416,9 @@ class PageFeed:
             case _:
                 pass
         # A server that starts later shows the earlier steps too.
-        for shown in self._state.course.to_current_ids([self._find_current()]):
-            self._changed.add(shown)
-            self._rank(self._state.course.lesson_of(shown))
+        if shown := self._state.course.find_step(self._find_current()):
+            self._changed.add(shown.id)
+            self._rank(self._state.course.lesson_of(shown.id))
 
     def _open_poll(self, poll: QuestionShown) -> None:
         """Accept answers to a poll. One that was open before keeps its answers."""

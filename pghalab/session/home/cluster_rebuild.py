@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress import lesson_progress
-from pghalab.course.progress.lesson_progress import FIRST_BUILT, find_building_lessons
-from pghalab.session.home.first_failure import has_ready_made_cluster
+from pghalab.course.progress.lesson_progress import find_building_lessons
+from pghalab.course.progress.migration import migrate_position
 from pghalab.session.state import SessionState
 
 if TYPE_CHECKING:
@@ -33,18 +33,15 @@ def is_prebuilt_from(state: SessionState, step: Step) -> bool:
         other.kind.acts and own.get(other.id) != "done" and (lesson.optional or not other.optional)
         for other in lesson.steps[lesson.steps.index(step) :]
     )
-    if is_left and any(state.statuses[other.id].prepared for other in ahead):
-        return True
-    # The progress of earlier releases does not say who has run a step.
-    return lesson.id == FIRST_BUILT and has_ready_made_cluster(state)
+    return is_left and any(state.statuses[other.id].prepared for other in ahead)
 
 
 def find_snapshot(course: Course, lesson: Lesson, snapshots: Sequence[SnapshotInfo]) -> SnapshotInfo | None:
     """Return the newest snapshot from before a building lesson, in which no command from that lesson on has run."""
     ahead = {step.id for step in _list_building_steps_from(course, lesson.steps[0]) if step.kind.acts}
     for snapshot in reversed(snapshots):
-        done = snapshot.place.done
-        if snapshot.before == lesson.id and done is not None and ahead.isdisjoint(course.update_saved_ids(done)):
+        done = migrate_position(snapshot.place, course).done
+        if snapshot.before == lesson.id and done is not None and ahead.isdisjoint(done):
             return snapshot
     return None
 

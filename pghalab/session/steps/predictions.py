@@ -37,7 +37,6 @@ def list_answered_predictions(state: SessionState, step: Step) -> list[AnsweredP
     for asked in list_tested_questions(state.course, step):
         if isinstance(asked.kind, QuestionStep) and not state.hides_answer(asked.id):
             record = state.get_record(asked.id)
-            # `run` of earlier releases saved the right choice, but no first one.
             is_own = record.first_choice is not None and record.choice in range(len(asked.kind.choices))
             answered.append(AnsweredPrediction(asked.kind, record.choice if is_own else None))
     return answered

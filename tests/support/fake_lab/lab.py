@@ -259,6 +259,7 @@ class FakeLab:
             patroni=(),
             leader="",
             place=place,
+            purpose=self.settings.purpose,
         )
         self.kept.append(about)
         await self._told(report, f"snapshot before {place.before}" if place.before else f"snapshot {called}")

@@ -1,7 +1,5 @@
 """Estimates: the learner's value, the measured one, and the places that show both."""
 
-import json
-
 import pytest
 
 from pghalab.course.audience_answers import ValueCount, compare_estimates
@@ -119,23 +117,6 @@ async def test_run_leaves_the_estimate_empty(make):
     assert predict(runner).estimate is None
 
 
-def test_progress_with_estimates_opens_in_every_release(tmp_path):
-    path = tmp_path / "progress.json"
-    progress = Progress.load(path)
-    progress.record("guess").estimate = 2.5
-    progress.save()
-    saved = json.loads(path.read_text())
-    assert (saved["version"], saved["steps"]["guess"]["estimate"]) == (1, 2.5)
-    # An earlier release ignores the new key as this one ignores a later one.
-    saved["steps"]["guess"]["from_the_future"] = [1]
-    path.write_text(json.dumps(saved))
-    assert Progress.load(path).record("guess").estimate == 2.5
-    del saved["steps"]["guess"]["estimate"]
-    path.write_text(json.dumps(saved))
-    progress = Progress.load(path)
-    assert progress.record("guess").estimate is None and not progress.notices
-
-
 @pytest.mark.parametrize(("right", "state"), [(True, "done"), (False, "todo")])
 def test_answered_choice_becomes_an_estimate(lab, sources, tmp_path, right, state):
     saved = Progress.load(tmp_path / "progress.json")
@@ -187,7 +168,11 @@ async def test_audience_sees_its_estimates_beside_the_measured_value(lab, source
         await published.until(lambda: EstimatesReceived("guess", (5.0, 30.0, 30.0)) in published.events)
         session.bus.publish(QuestionHidden("guess"))
         session.progress_actions.estimate("guess", 5.0)
-        (given,) = [one for one in read_journal(harness.runner.journal).entries if isinstance(one, GivenEstimate)]
+        (given,) = [
+            one
+            for one in read_journal(harness.runner.journal, shipped_course()).entries
+            if isinstance(one, GivenEstimate)
+        ]
         assert (given.step, given.value) == ("guess", 5.0)
         session.progress_actions.open_step("measures")
         await page.until(lambda: page.entry("measures") and not page.entries["guess"]["estimate"]["open"])

@@ -54,10 +54,10 @@ def test_settings_survive_saving():
     assert state_dir("demo").stat().st_mode & 0o777 == 0o700
 
 
-def test_only_clones_store_containers_and_limits():
+def test_only_clones_store_limits():
     usual = default_settings("demo")
     save_settings(usual)
-    assert not {"containers", "limits"} & json.loads(settings_file("demo").read_text()).keys()
+    assert not {"limits", "origin"} & json.loads(settings_file("demo").read_text()).keys()
     clone = replace(usual, containers="a1-", limits=NodeLimits(memory=10, processors=0.5))
     save_settings(clone)
     assert load_settings("demo") == clone
@@ -157,3 +157,12 @@ def test_unusable_state_folder_is_an_error(tmp_path, monkeypatch):
     with pytest.raises(LabError) as caught:
         load_settings("pgha")
     assert "PGHALAB_STATE_DIR" in caught.value.fix
+
+
+def test_settings_of_a_newer_release_stay_in_place():
+    save_settings(default_settings("demo"))
+    text = settings_file("demo").read_text().replace('"version": 1', '"version": 2')
+    settings_file("demo").write_text(text)
+    with pytest.raises(LabError, match=r"its version is 2.*\nUpdate pghalab"):
+        load_settings("demo")
+    assert settings_file("demo").read_text() == text

@@ -80,7 +80,7 @@ def test_author_is_credited(course):
     for lesson in (one for one in course.lessons[:17] if one.id != "member"):
         for name in CREDIT:
             assert name in lesson.credit, lesson.id
-    prose = " ".join(course.step("welcome-credit").prose.split())
+    prose = " ".join(course.step("welcome-plan").prose.split())
     assert DONATION in prose
     assert "given for personal, self-paced training" in prose
     assert "must give credit to postgressolutions.com and to Jorge Torralba" in prose

@@ -4,8 +4,8 @@ import pytest
 
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.progress import Progress
-from pghalab.course.running.preparation import find_target_step
 from pghalab.course.running.reporting import select_steps
+from pghalab.course.step_lookup import find_typed_step
 from pghalab.course.steps import QuestionStep
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.sources import FakeSources
@@ -27,8 +27,7 @@ def choices(question):
 def test_released_step_ids_still_resolve(course):
     for line in RELEASED.read_text(encoding="utf-8").splitlines():
         name, _, digest = line.partition(" ")
-        step = course.step(name)
-        assert find_target_step(course, name) == step
+        step = find_typed_step(course, name)
         assert select_steps(course, to=name)[-1] == step
         if digest and step.id == name:
             assert isinstance(step.kind, QuestionStep)
@@ -76,7 +75,11 @@ def test_lessons_that_a_release_had_finished_stay_finished(course, lab, tmp_path
         saved.mark_done(name)
     saved.save()
     runner = runner_on(lab, FakeSources(), tmp_path, course)
-    records = {step.id: runner.progress.record(step.id) for name in released for step in course.lesson_of(name).steps}
+    records = {
+        step.id: runner.progress.record(step.id)
+        for name in released
+        for step in course.lesson_of(course.to_current_id(name)).steps
+    }
     open_steps = [name for name, record in records.items() if not (record.done or record.skipped)]
     assert [name for name in open_steps if not course.step(name).optional] == []
     assert runner.find_unfinished_lesson() is None
@@ -93,6 +96,6 @@ def test_page_that_was_read_does_not_complete_the_command_that_replaced_it(cours
     saved.record("etcd-five").read = True
     saved.mark_done("etcd-five")
     saved.save()
-    step = course.step("etcd-five")
+    step = find_typed_step(course, "etcd-five")
     assert step.kind.acts
     assert not runner_on(lab, FakeSources(), tmp_path, course).progress.record(step.id).done

@@ -8,7 +8,7 @@ from pghalab.course.parsing.discovery import NIGHTS_FOLDER
 from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.loader import load_course
 from pghalab.oncall.night import list_nights, pick_random_night
-from pghalab.oncall.results import save_results
+from pghalab.oncall.results import NightResult, save_results
 
 COURSE = load_course(NIGHTS_FOLDER)
 GITLAB, GOCARDLESS, *SHORT = list_nights(COURSE)
@@ -38,7 +38,7 @@ def test_random_night_is_short_or_one_of_the_shortest():
 
 def test_nights_are_listed_with_the_best_result(capsys, monkeypatch, tmp_path):
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path))
-    save_results({"gitlab": "0 orders lost"})
+    save_results({"gitlab": NightResult("0 orders lost")})
     assert cli.main(["night"]) == 0
     assert re.search(
         r"^gitlab +No replica has the latest orders +0 orders lost$", capsys.readouterr().out, re.MULTILINE

@@ -55,13 +55,14 @@ def test_lost_night_is_not_saved():
 
 def test_result_is_stored_as_numbers():
     save_if_best(win(8, hints=1, **BROKEN))
-    assert json.loads((lab_folder(NIGHT_LAB) / "nights.json").read_text())["password"] == {
+    assert json.loads((lab_folder(NIGHT_LAB) / "nights.json").read_text())["results"]["password"] == {
         "summary": "0 orders lost, 8 s without the shop",
         "seconds": 8,
         "broken": 1,
         "unchecked": 0,
         "hints": 1,
         "after_solution": False,
+        "is_scored": True,
     }
     listed = {night.name: night.best for night in list_playable_nights(load_course(LESSONS_FOLDER))}
     assert listed["password"] == "0 orders lost, 8 s without the shop, 1 still broken, 1 hint"
@@ -70,18 +71,18 @@ def test_result_is_stored_as_numbers():
 def test_old_result_stays_until_the_first_clean_win():
     write_file({"password": OLD, "gitlab": OLD})
     assert not save_if_best(win(0, **BROKEN)) and describe_best(read_results(), PASSWORD.lesson) == OLD
-    assert save_if_best(win(99, hints=3, after_solution=True)) and read_results()["gitlab"] == OLD
+    assert save_if_best(win(99, hints=3, after_solution=True)) and str(read_results()["gitlab"]) == OLD
 
 
 def test_own_night_does_not_share_the_result_of_a_built_in_one(tmp_path):
     course = load(tmp_path, NIGHT.replace("id: dark", "id: password"))
     write_file({"password": OLD})
     assert [night.best for night in list_playable_nights(course)] == [""]
-    assert save_if_best(win(9, *list_nights(course))) and read_results()["password"] == OLD
+    assert save_if_best(win(9, *list_nights(course))) and str(read_results()["password"]) == OLD
     assert [night.best for night in list_playable_nights(course)] == ["0 orders lost, 9 s without the shop"]
 
 
-@pytest.mark.parametrize("entry", [None, [], {"summary": "won"}, {"summary": "won", "seconds": "many"}])
+@pytest.mark.parametrize("entry", [None, [], {"seconds": 1}, {"summary": "won", "seconds": "many"}])
 def test_damaged_result_is_left_out(entry):
     write_file({"password": entry, "gitlab": OLD})
-    assert read_results() == {"gitlab": OLD} and save_if_best(win(3))
+    assert list(read_results()) == ["gitlab"] and save_if_best(win(3))

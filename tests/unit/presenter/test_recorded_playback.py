@@ -16,7 +16,7 @@ from tests.support.course.shipped import shipped_course, shipped_recording
 
 COURSE = shipped_course()
 BUILD = COURSE.step("image-build")
-READ = COURSE.step("image-inside")
+READ = COURSE.step("quorum-five")
 
 
 class Room:

@@ -133,4 +133,4 @@ async def test_healthy_lab_has_no_repair(stage):
 def test_place_of_an_earlier_release_opens(tmp_path):
     places = {"welcome": {"step": "a", "elapsed": 3.0}}
     (tmp_path / NAME).write_text(json.dumps({"version": 1, "places": places}))
-    assert SavedPositions(tmp_path).get(shipped_course().lessons[:1]) == SavedPosition("a", 3.0)
+    assert SavedPositions(tmp_path, shipped_course()).get(shipped_course().lessons[:1]) == SavedPosition("a", 3.0)

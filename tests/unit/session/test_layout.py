@@ -41,7 +41,7 @@ def test_unchanged_layout_is_not_written(tmp_path):
         b"{",
         b"[]",
         b"\xff",
-        b'{"version": 2, "hidden": ["etcd"], "zoomed": {}}',
+        b'{"version": 3, "hidden": ["etcd"], "zoomed": {}}',
         b'{"version": 1, "hidden": "etcd", "zoomed": ["lesson"]}',
         b'{"version": 1, "hidden": {"etcd": 1}, "zoomed": {"lesson": ["etcd"], "other": "etcd"}}',
         b'{"version": 1, "hidden": ["lesson", "\\u001b[2J", ["etcd"], null], "zoomed": {"lesson": "top"}}',
@@ -58,7 +58,7 @@ def test_invalid_file_is_ignored(tmp_path, content):
 
 def test_valid_parts_of_a_file_are_used(tmp_path):
     path = tmp_path / "console.json"
-    value: dict[str, Any] = {"version": 1, "hidden": ["etcd", "top", 5], "zoomed": {"lesson": "live", "live": 5}}
+    value: dict[str, Any] = {"version": 1, "hidden": ["etcd", "top"], "zoomed": {"lesson": "live", "live": "top"}}
     path.write_text(json.dumps(value))
     layout = Layout.load(path)
     assert (layout.hidden, layout.zoomed) == (frozenset({"etcd"}), {"lesson": "live"})

@@ -120,7 +120,7 @@ def test_snapshot_is_named_after_the_content_that_builds_it(folder, name, old, n
 
 def test_only_snapshots_of_the_same_start_are_outdated(folder):
     start = load_start(folder)
-    assert start.is_outdated("try-two") and start.is_outdated(replace(start, then=start.lesson.steps[0]).snapshot)
+    assert start.is_outdated(replace(start, then=start.lesson.steps[0]).snapshot)
     assert not any(map(start.is_outdated, (start.snapshot, "try-two-first", "try-one-0123abcd")))
     require_name(replace(start, lesson=replace(start.lesson, id="acme/" + "long" * 20)).snapshot)
 

@@ -12,6 +12,7 @@ from pghalab.classroom.labs import clones, disk_guard
 from pghalab.classroom.labs.capacity import NODE_LIMITS, Capacity, Resource
 from pghalab.classroom.labs.engine_labs import EngineLabs
 from pghalab.course.parsing.discovery import use_course
+from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import lab_folder, state_dir
@@ -157,7 +158,8 @@ async def test_move_to_an_earlier_lesson_opens_the_building_steps_until_the_clas
     lab = NAMES[0]
     await clones.create_labs([lab], snapshot, print)
     finished_lesson = {"failover-kill", "quorum-writer-stop"}
-    own = {*DONE, "leader-list", "replication-create", *finished_lesson}
+    replication = {step.id for step in load_course().lesson_of("replication-create").steps if step.added}
+    own = {*DONE, "leader-list", "replication-create", *replication, *finished_lesson}
     finish_steps(lab, *own)
     early = await take_lesson_start("etcd-start", EARLY)
     for _ in range(2):

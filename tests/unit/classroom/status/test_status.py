@@ -173,7 +173,7 @@ async def test_presented_question_is_judged_when_it_ends(harness):
             server.client.set_question("asks")
             assert not session.state.hides_answer("asks")
         record = harness.runner.progress.record("asks")
-        assert (record.first_answer, record.choice) == (0, 1)
+        assert (record.first_choice, record.choice) == (0, 1)
 
 
 async def test_answer_is_shown_if_the_server_of_the_class_ends(harness):

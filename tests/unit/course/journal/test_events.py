@@ -54,7 +54,7 @@ async def test_answers_and_comparisons_are_noted(lab, sources, tmp_path):
     await run_step(runner, runner.course.step("listed"), SilentReporter())
     kept = list(runner.journal.entries())
     assert events(kept, "Answered") == [
-        {"event": "Answered", "step": "asked", "choice": 0, "right": False},
+        {"event": "Answered", "step": "asked", "choice": 0, "right": False, "version": 1},
         {"event": "Answered", "step": "asked", "choice": 1, "right": True},
     ]
     (compared,) = events(kept, "Compared")

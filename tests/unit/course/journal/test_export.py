@@ -40,6 +40,7 @@ from pghalab.lab.types import CommandResult, LabError
 from tests.support.cluster.recorded_states import moment
 from tests.support.course.asciicast import require_asciicast
 from tests.support.course.journal_entries import COURSE, HOSTILE, OWN, START, check, ran, select, typed
+from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.updates import apply
 from tests.support.paths import RECORDINGS
 
@@ -72,7 +73,7 @@ def test_command_record_has_its_results(journal, clock):
     assert (second.command, second.typed, second.node, second.user) == (command, True, "pgha2", "root")
     assert (second.outcome, second.results, second.summary) == ("done", (check("listed"),), "1 line differs")
     assert second.at == clock.now - 3.0, "it is select of when it has ended"
-    kinds = [type(one).__name__ for one in read_journal(journal).entries]
+    kinds = [type(one).__name__ for one in read_journal(journal, shipped_course()).entries]
     assert kinds == ["Run"] * 3 + ["GivenAnswer", "LabCommandRun"]
 
 
@@ -88,7 +89,10 @@ def test_parallel_and_interrupted_runs_are_kept_apart(journal):
         CommandStarted("c", "pgha3", "postgres", "three", Path("c.log")),
     ):
         journal.append(event)
-    found = {act.command: (act.step, act.status, act.outcome, act.how) for act in read_journal(journal).commands}
+    found = {
+        act.command: (act.step, act.status, act.outcome, act.how)
+        for act in read_journal(journal, shipped_course()).commands
+    }
     assert found == {
         "one": ("a", 0, "done", "exited"),
         "two": ("b", 1, None, "exited"),
@@ -123,7 +127,7 @@ def test_invalid_entries_are_ignored(line, journal):
         with path.open("a") as file:
             file.write(line + "\n")
     ran(journal, "b", "ls")
-    assert "ls" in [act.command for act in read_journal(journal).commands]
+    assert "ls" in [act.command for act in read_journal(journal, shipped_course()).commands]
     for writer in (to_markdown, to_json_export, to_asciicast):
         assert "".join(writer(select(journal)))
 

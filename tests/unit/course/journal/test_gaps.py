@@ -7,10 +7,12 @@ import pytest
 
 from pghalab import cli
 from pghalab.course.journal import Journal
+from pghalab.course.journal.journal import Answered
 from pghalab.course.journal.reader import read_history, read_journal
 from pghalab.lab.host.paths import lab_folder
 from tests.support.cluster.recorded_states import moment
 from tests.support.course.journal_entries import START, ran, select, typed
+from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.updates import apply
 
 
@@ -55,7 +57,7 @@ def test_removed_entries_are_missing(journal, capsys):
 
 def test_entries_beyond_the_limit_of_reading_are_missing(journal):
     count = fill(journal)
-    story = read_journal(journal, max_entries=10)
+    story = read_journal(journal, shipped_course(), max_entries=10)
     assert len(story.commands) == 10
     assert [gap.reason for gap in story.gaps] == [f"has {count - 10} older entries that were not read"]
 
@@ -116,8 +118,17 @@ def test_history_reads_the_newest_lines(journal, monkeypatch):
     for number in range(60):
         now[0] += 10
         typed(journal, START.id, f"echo {number}")
-    whole = read_history(journal, 1000)
-    recent = read_history(journal, 20)
+    whole = read_history(journal, shipped_course(), 1000)
+    recent = read_history(journal, shipped_course(), 20)
     assert (whole.since, recent.since) == (0.0, now[0] - 90)
     assert recent.moments == [at for at in whole.moments if at >= recent.since]
     assert recent.timeline.at(now[0]).nodes.value == whole.timeline.at(now[0]).nodes.value is not None
+
+
+def test_file_of_a_newer_release_is_a_gap(tmp_path):
+    journal = Journal(tmp_path)
+    journal.append(Answered("quorum-question-room", 1, True))
+    assert len(read_journal(journal, shipped_course()).entries) == 1
+    journal.path.write_text(journal.path.read_text().replace('"version": 1', '"version": 2'))
+    content = read_journal(journal, shipped_course())
+    assert content.entries == [] and "its version is 2" in content.gaps[0].reason

@@ -1,5 +1,4 @@
 import asyncio
-import json
 import os
 import subprocess
 import sys
@@ -10,7 +9,6 @@ import pytest
 from pghalab import cli
 from pghalab.commands import lab_context
 from pghalab.commands.lint import print_problems
-from pghalab.course.authoring.new_course import write_course
 from pghalab.course.parsing.course_folder import parse_course
 from pghalab.course.parsing.discovery import (
     LESSONS_FOLDER,
@@ -27,8 +25,10 @@ from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.parsing.nights import load_nights
 from pghalab.course.parsing.titles import read_titles
+from pghalab.course.progress.migration import migrate_position
 from pghalab.course.progress.progress import Progress
 from pghalab.course.step_lookup import find_lesson_or_step
+from pghalab.lab.snapshots.store import CoursePosition
 from pghalab.lab.types import LabError
 from tests.support.course.extending_course import DEFINITION, LESSON, write_folder
 
@@ -280,7 +280,6 @@ def test_courses_share_a_progress_file(tmp_path):
     progress.mark_done("etcd-start")
     progress.last = "etcd-start"
     progress.save()
-    assert "last_by_course" not in json.loads(path.read_text())
     progress = Progress.load(path)
     progress.course = "acme"
     progress.mark_done("acme/etcd-start")
@@ -298,17 +297,10 @@ def test_courses_share_a_progress_file(tmp_path):
 def test_restore_keeps_the_progress_of_other_courses(tmp_path):
     builtin = load_course(LESSONS_FOLDER)
     saved = ("etcd-status", "acme/rules-check", "removed-step")
-    assert builtin.update_saved_ids(saved) == set(saved)
+    assert migrate_position(CoursePosition(done=saved), builtin).done == saved
     course = load_course(write_folder(tmp_path))
-    assert course.update_saved_ids([*saved, "acme/broken-step"]) == {*saved, "acme/broken-step"}, (
-        "a lesson with a mistake is not loaded"
-    )
-
-
-@pytest.mark.parametrize("name", ["builtin", "2026", "true"])
-def test_new_course_has_a_valid_id(name, tmp_path):
-    write_course(tmp_path / name)
-    assert load_course(tmp_path / name).definition.id == f"course-{name}"
+    unloaded = (*saved, "acme/broken-step")
+    assert migrate_position(CoursePosition(done=unloaded), course).done == unloaded
 
 
 def test_new_course_has_no_problems(tmp_path, own_state, capsys):

@@ -1,3 +1,5 @@
+import json
+
 import pytest
 
 from pghalab.course.progress.lesson_progress import find_unfinished_lesson
@@ -31,10 +33,10 @@ def test_progress_is_saved_and_loaded(tmp_path):
         (b'{"version": 1, "steps": {"a": {"do', "it is not valid JSON: Unterminated string"),
         (b"\xff\xfe\x00", "it is not UTF-8 text"),
         (b"{'version': 1}", "it is not valid JSON"),
-        (b"[]", "it is not a progress file"),
+        (b"[]", "it is not a JSON object"),
         (b'{"version": 1}', "it has no steps"),
         (b'{"version": 1, "steps": []}', "it has no steps"),
-        (b'{"version": 1, "steps": {"a": {"done": "yes"}}}', "`done` has the wrong type"),
+        (b'{"version": 1, "steps": {"a": {"done": "yes"}}}', "`steps` has an invalid value"),
     ],
 )
 def test_damaged_progress_is_renamed_and_its_cause_is_named(tmp_path, content, reason):
@@ -58,7 +60,7 @@ def test_folder_in_place_of_progress_is_renamed(tmp_path):
 def test_progress_of_a_newer_release_stays_in_place(tmp_path):
     path = tmp_path / "progress.json"
     path.write_text('{"version": 99, "steps": {"a": {"done": true}}}')
-    with pytest.raises(LabError, match="its version is 99, but this pghalab reads version 1") as caught:
+    with pytest.raises(LabError, match="its version is 99, but this pghalab reads version 2") as caught:
         Progress.load(path)
     assert caught.value.fix == "Update pghalab."
     assert "version is 99" in Progress.load(path, read_only=True).notices[0]
@@ -89,10 +91,10 @@ def test_unreadable_progress_is_not_overwritten(tmp_path, monkeypatch):
     path = tmp_path / "progress.json"
     path.write_text('{"version": 1, "steps": {}}')
 
-    def refuse(path):
+    def refuse(*_):
         raise PermissionError(13, "Permission denied")
 
-    monkeypatch.setattr("pghalab.course.progress.progress.read_json", refuse)
+    monkeypatch.setattr("pghalab.course.progress.progress.read_versioned", refuse)
     with pytest.raises(LabError, match="Permission denied") as own:
         Progress.load(path)
     assert f"chmod u+rw {path}" in own.value.fix
@@ -156,3 +158,24 @@ def test_restart_keeps_the_help_for_an_unfinished_exercise(tmp_path):
     progress.forget_runs(["open", "finished"])
     assert (progress.record("open").hints, progress.record("open").solved) == (3, "solution")
     assert (progress.record("finished").hints, progress.record("finished").solved) == (0, "")
+
+
+def test_file_without_a_version_is_migrated_from_version_1(tmp_path):
+    steps = {
+        "replaced": {"done": False, "replaced_by": "later"},
+        "wrong": {"choice": 2, "right": False},
+        "measured": {"done": True, "output": "gap 9 s", "outage": 9.0},
+        "repeated": {"done": True, "was_own": True, "output": "gap 5 s"},
+        "guess": {"read": True, "estimate": 1e300},
+    }
+    path = tmp_path / "progress.json"
+    path.write_text(json.dumps({"last": "wrong", "cluster": "2026-12-01T10:00:00Z", "steps": steps}))
+    for _ in range(2):
+        progress = Progress.load(path)
+        assert (progress.notices, progress.last, progress.cluster) == ([], "wrong", "")
+        assert progress.done() == ("replaced", "measured", "repeated")
+        assert progress.record("wrong").first_choice == 2
+        assert (progress.record("measured").own_output, progress.record("measured").own_outage) == ("gap 9 s", 9.0)
+        assert progress.record("repeated").ran_unattended and progress.record("repeated").own_output is None
+        progress.save()
+        assert json.loads(path.read_text())["version"] == 2

@@ -10,7 +10,6 @@ from pghalab.course.progress.course_progress import list_lessons, next_step
 from pghalab.course.progress.lesson_progress import find_building_lessons
 from pghalab.course.progress.step_status import StepStatus, StepStatuses
 from pghalab.course.running.preparation import find_precondition
-from pghalab.session.home.first_failure import has_ready_made_cluster
 from pghalab.session.state import SessionState
 from tests.support.course.extending_course import DEFINITION, write_folder
 from tests.support.course.shipped import shipped_course
@@ -97,17 +96,6 @@ def test_parts_begin_with_the_first_failure(read):
 @pytest.mark.parametrize("word", ["Switchover", "Failover", "Split brain", "HAProxy", "TLS", "systemd", "standby"])
 def test_title_has_the_word_of_the_job(word):
     assert any(word in lesson.title for lesson in COURSE.lessons)
-
-
-def test_ready_made_cluster_is_known_until_the_user_builds_one(state):
-    first = COURSE.first_failure
-    building = [step for lesson in find_building_lessons(COURSE) for step in lesson.steps]
-    complete(state, [step for step in building if step.kind.acts])
-    assert not has_ready_made_cluster(state), "built with `goto`"
-    complete(state, first.steps)
-    assert has_ready_made_cluster(state)
-    complete(state, [next(step for step in building if not step.kind.acts)])
-    assert not has_ready_made_cluster(state)
 
 
 def test_questions_and_routes_lose_hidden_lessons(tmp_path):

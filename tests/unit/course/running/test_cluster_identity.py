@@ -45,9 +45,9 @@ async def test_new_cluster_has_no_step_done(runner, lab):
     assert runner.statuses["build"].done and runner.statuses["read"].done, "the image and the texts are as before"
 
 
-async def test_mark_of_an_earlier_release_resets_nothing(runner):
+async def test_progress_without_a_mark_resets_nothing(runner):
     await finish_all(runner)
-    runner.progress.cluster = "2026-12-01T10:00:00Z"
+    runner.progress.cluster = ""
     runner.progress.nodes = "old"
     await runner.recognise_cluster()
     assert runner.statuses["start"].done and runner.progress.cluster.startswith("key:")

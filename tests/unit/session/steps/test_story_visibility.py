@@ -85,7 +85,12 @@ async def test_audience_board_and_exports_get_no_decision(harness):
         await page.until(lambda: "expires in" in repr(page.page))
         journal = harness.runner.journal
         assert DECISION in read_recent_events(journal)
-        for output in (page.page, page.entries, reporting(session).build_status(), read_journal(journal).entries):
+        for output in (
+            page.page,
+            page.entries,
+            reporting(session).build_status(),
+            read_journal(journal, shipped_course()).entries,
+        ):
             assert DECISION.text not in repr(output) and "are waiting" not in repr(output)
 
 

@@ -1,0 +1,111 @@
+"""Update saved progress for a course whose steps were renamed (lesson key `aliases`) or added (`added`) since.
+
+After these functions, progress has only the ids of the current course.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.progress.progress import FILE_NAME, Progress, Record
+from pghalab.lab.snapshots.store import CoursePosition
+
+
+def load_progress(folder: Path, course: Course, *, read_only: bool = False) -> Progress:
+    """Return the progress in a lab's state folder, updated for a course; raises LabError like `Progress.load`."""
+    progress = Progress.load(folder / FILE_NAME, read_only=read_only)
+    migrate_steps(progress, course)
+    return progress
+
+
+def migrate_steps(progress: Progress, course: Course) -> None:
+    """Make `course` the open course of the progress, and move the records of former steps to the current ones."""
+    progress.course = course.definition.id
+    last = course.to_current_id(progress.last)
+    for step in course.steps:
+        earlier = [progress.record(alias) for alias in step.aliases if progress.has_record(alias)]
+        if step.kind.acts:
+            # Reading a page that was merged into this step has not run its command.
+            earlier = [record for record in earlier if not record.read and record.choice is None]
+        if earlier and not progress.has_record(step.id):
+            progress.put_back(step.id, _merge_records(step, earlier))
+    if aliases := [alias for step in course.steps for alias in step.aliases if progress.has_record(alias)]:
+        progress.forget(aliases)
+    if last != progress.last:
+        progress.last = last
+    keep_finished_lessons(progress, course)
+
+
+def migrate_position(position: CoursePosition, course: Course) -> CoursePosition:
+    """Return the progress that a snapshot has stored, with the current step ids."""
+    return replace(
+        position,
+        last=course.to_current_id(position.last),
+        done=None if position.done is None else tuple(map(course.to_current_id, position.done)),
+        values={course.to_current_id(step): values for step, values in position.values.items()},
+        prepared=tuple(map(course.to_current_id, position.prepared)),
+    )
+
+
+def _merge_records(step: Step, earlier: list[Record]) -> Record:
+    """Return the record of a step that replaces one or more earlier steps."""
+    outputs = [record.output for record in earlier if record.output is not None]
+    merged = replace(earlier[-1], read=False, right=False, choice=None, first_choice=None)
+    merged.skipped = all(record.skipped for record in earlier)
+    merged.output = "".join(outputs) if outputs else None
+    merged.done = all(record.done for record in earlier)
+    if not step.kind.acts and step.kind.is_still_completed(earlier[-1]):
+        step.kind.mark_completed(merged)
+        merged.done = True
+    elif not step.kind.acts:
+        # A question with other choices has no answer yet, but its lesson stays finished.
+        merged.read = merged.done
+    merged.at = merged.at if merged.done else 0.0
+    merged.prepared = merged.done and all(record.prepared for record in earlier)
+    return merged
+
+
+def keep_finished_lessons(progress: Progress, course: Course) -> None:
+    """Keep finished lessons finished after an update has added steps to them.
+
+    New exercises are marked as skipped, so the user can still take them. Other new steps are marked as done.
+    """
+    for lesson in course.lessons:
+        if not _has_finished_original_steps(progress, lesson):
+            continue
+        added = [step for step in lesson.steps if step.added]
+        if any(step.kind.acts and progress.record(step.id).done for step in added):
+            _skip_later_additions(progress, lesson)
+            continue
+        finished_at = max(progress.record(step.id).at for step in lesson.steps)
+        for step in added:
+            record = progress.record(step.id)
+            if step.kind.exercise:
+                record.skipped = True
+            elif not record.done:
+                step.kind.mark_completed(record)
+                progress.mark_done(step.id)
+                record.at = finished_at
+
+
+def _has_finished_original_steps(progress: Progress, lesson: Lesson) -> bool:
+    """Return whether the user has done the commands that were not added, or in a lesson of only text, the pages."""
+    deciding = [step for step in lesson.steps if step.kind.acts] or lesson.steps
+    records = [progress.record(step.id) for step in deciding if not step.added and not step.optional]
+    is_own = any(record.done and not record.prepared for record in records)
+    return is_own and all(record.done or record.skipped for record in records)
+
+
+def _skip_later_additions(progress: Progress, lesson: Lesson) -> None:
+    """Mark the missing added steps as skipped, if the user has done others and has ended the lesson.
+
+    Several updates have then added steps, or the user has passed over these.
+    """
+    if not lesson.end or not progress.record(lesson.end).done or progress.record(lesson.end).prepared:
+        return
+    missing = [step for step in lesson.steps if step.added and not step.optional and not progress.record(step.id).done]
+    if any(step.kind.acts for step in missing):
+        for step in missing:
+            progress.record(step.id).skipped = True
