@@ -25,6 +25,10 @@ _SURROGATE = re.compile("[\ud800-\udfff]")
 _MAX_INCOMPLETE_CHARACTERS = 4096
 """Longest incomplete sequence that is buffered, in characters."""
 _OPENING_WORDS = frozenset({"a", "an", "the", "no", "only", "there", "this"})
+MAX_INPUT_CHARACTERS = 1_000_000
+"""Longest text that a user can paste or pipe in."""
+MAX_INPUT_BYTES = 4 * MAX_INPUT_CHARACTERS
+"""Bytes beyond which UTF-8 has more characters than that."""
 _MAX_LINE_CHARACTERS = 2000
 """Longest line that is shown, in characters."""
 

@@ -6,7 +6,6 @@ An answer's page is its formatted text.
 from __future__ import annotations
 
 import argparse
-import codecs
 import shutil
 import sys
 import textwrap
@@ -21,14 +20,15 @@ from pghalab.course.answers.pages import Part, format_page, split_page
 from pghalab.course.definition import to_local_id
 from pghalab.course.models import Answer, Course, Lesson
 from pghalab.course.parsing.course_folder import parse_course
-from pghalab.course.search import MAX_TEXT_CHARACTERS, CourseSearch, Results, quote_line
+from pghalab.course.search import CourseSearch, Results, quote_line
 from pghalab.course.step_lookup import find_practice_lesson
+from pghalab.lab.host.files import UnusableFile, read_stream
 from pghalab.lab.types import LabError
 from pghalab.out import can_draw, can_read_key, is_terminal, read_key, say, say_error, say_json, say_paged
-from pghalab.text import clean, one_line
+from pghalab.text import MAX_INPUT_BYTES, MAX_INPUT_CHARACTERS, clean, one_line
 
 MAX_JSON_GUESSES: Final = 3
-MAX_BYTES_PER_CHARACTER: Final = 4
+
 ALL_QUESTIONS: Final = "`pghalab ask` lists all questions."
 
 
@@ -94,17 +94,16 @@ def _read_question(words: Sequence[str]) -> str:
     if sys.stdin.isatty():
         say_error("Paste the text, and then press Ctrl+D on an empty line.")
     try:
-        # The search notices the cut by the characters beyond its limit.
-        data = sys.stdin.buffer.read((MAX_TEXT_CHARACTERS + 2) * MAX_BYTES_PER_CHARACTER)
+        text = read_stream(sys.stdin.buffer, MAX_INPUT_BYTES)
+        if len(text) > MAX_INPUT_CHARACTERS:
+            raise UnusableFile(f"it has more than {MAX_INPUT_CHARACTERS:,} characters")
+    except UnusableFile as error:
+        fix = "Shorten a log with `tail -n 2000`, or convert it with `iconv -f ENCODING -t UTF-8`."
+        raise LabError(f"Cannot read standard input: {error}.", fix=fix, kind="bad-value") from error
     except OSError as error:
         fix = 'Give the question as an argument: pghalab ask "QUESTION"'
         raise LabError(f"Cannot read standard input: {error.strerror or error}.", fix=fix) from error
-    try:
-        # The limit can split the last character.
-        return codecs.getincrementaldecoder("utf-8-sig")().decode(data)
-    except UnicodeDecodeError as error:
-        fix = "Convert it from its encoding, for example: iconv -f latin1 -t utf-8 FILE | pghalab ask"
-        raise LabError("Cannot read standard input: it is not UTF-8 text.", fix=fix, kind="bad-value") from error
+    return text
 
 
 def _list_questions(course: Course, *, as_json: bool) -> None:

@@ -27,7 +27,6 @@ from pghalab.policy import UNRESTRICTED, ConsolePolicy
 from pghalab.screens.ambiguous_keys import resolve_key
 from pghalab.screens.base import ConsoleScreen, to_message
 from pghalab.screens.console_driver import ConsoleDriver
-from pghalab.screens.input_parser import MAX_PASTE_BYTES
 from pghalab.screens.next_app import NextApp
 from pghalab.screens.pasted_lines import PastedLines
 from pghalab.screens.root_app import RootApp
@@ -36,7 +35,7 @@ from pghalab.session.events import SessionEvent
 from pghalab.session.layout import Layout
 from pghalab.session.state import SessionState
 from pghalab.suggested_commands import NIGHT_LAB, PLAY_LAB
-from pghalab.text import clean, format_size
+from pghalab.text import MAX_INPUT_CHARACTERS, clean
 from pghalab.widgets.banner import Banner, RecordingBanner
 
 if TYPE_CHECKING:
@@ -238,8 +237,8 @@ class BaseApp(RootApp):
 
     def on_paste_dropped(self) -> None:
         """Report a paste that was too long."""
-        limit = format_size(MAX_PASTE_BYTES)
-        self.notify(f"Nothing was pasted, because the text is larger than {limit}. Paste a part.", severity="error")
+        message = f"Nothing was pasted, because the text has more than {MAX_INPUT_CHARACTERS:,} characters."
+        self.notify(f"{message} Paste a part of it.", severity="error")
 
     def on_key(self, event: Key) -> None:
         """Suggest a Latin keyboard layout if the user types a non-Latin letter that no widget or action handles."""

@@ -19,11 +19,10 @@ from textual.events import Key, Paste
 from textual.message import Message
 
 from pghalab.screens.kitty_keys import normalize_sequence, remove_alternates
+from pghalab.text import MAX_INPUT_BYTES, MAX_INPUT_CHARACTERS
 
 log = logging.getLogger(__name__)
 
-MAX_PASTE_BYTES = 4_000_000
-"""A longer paste is dropped as a whole, because a part of a command could do harm."""
 _PASTE_START = BRACKETED_PASTE_START.encode()
 _PASTE_END = BRACKETED_PASTE_END.encode()
 _OLD_MOUSE_REPORT = re.compile(rb"\x1b\[M(?:[^\x1b]{3}|[^\x1b]{0,2}(?=\x1b))")
@@ -84,7 +83,7 @@ RenamedKey.handler_name = Key.handler_name
 
 
 class PasteDropped(Message):
-    """The user has pasted more than `MAX_PASTE_BYTES`."""
+    """A paste was too long. It is dropped as a whole, because a part of a command could do harm."""
 
 
 class InputParser:
@@ -143,15 +142,16 @@ class InputParser:
             # These bytes may be the beginning of the end mark.
             self._unfinished = text[-len(_PASTE_END) :]
             text = text.removesuffix(self._unfinished)
-        if len(paste) <= MAX_PASTE_BYTES:
+        if len(paste) <= MAX_INPUT_BYTES:
             paste += text
         if not has_ended:
             return
         self._paste = None
-        if len(paste) > MAX_PASTE_BYTES:
+        pasted = paste.decode(errors="ignore").replace("\0", "")
+        if len(paste) > MAX_INPUT_BYTES or len(pasted) > MAX_INPUT_CHARACTERS:
             yield PasteDropped()
         else:
-            yield Paste(paste.decode(errors="ignore").replace("\0", ""))
+            yield Paste(pasted)
 
     def _parse_token(self, token: str, *, may_be_alt: bool) -> Iterator[Message]:
         if token == _ESCAPE:

@@ -26,9 +26,7 @@ from pghalab.text import join_words, one_line, truncate
 
 MAX_CLOSEST_ANSWERS: Final = 5
 MAX_UNKNOWN_WORDS: Final = 3
-MAX_TEXT_CHARACTERS: Final = 1_000_000
 MAX_QUOTED_CHARACTERS: Final = 300
-CUT_NOTE: Final = f"Only the first {MAX_TEXT_CHARACTERS:,} characters were read. For the end of a log, use `tail`."
 _LOG_SYNTAX: Final = re.compile(r'[\n\r:="\[{]')
 """Characters that pasted lines have, and a question does not."""
 
@@ -82,19 +80,17 @@ class CourseSearch:
         self._answers.close()
         self._steps.close()
 
-    def search(self, query: str) -> Results:
+    def search(self, text: str) -> Results:
         """Return the results for any text."""
-        text = query[:MAX_TEXT_CHARACTERS]
-        is_cut = len(query) > len(text)
         recognition = recognize(self._course.answers, text)
         messages = recognition.faults
-        # A log is reported as normal only if all of it was read, and every line is known to be normal.
-        if not messages and not recognition.unknown and not is_cut:
+        # A log is reported as normal only if every line is known to be normal.
+        if not messages and not recognition.unknown:
             messages = recognition.normal[-1:]
         named = self._find_named(text)
         exact = [named] if named else [message.answer for message in messages]
         terms = list_terms("\n".join(recognition.unknown) or text, self._course.definition.synonyms)
-        is_pasted = is_cut or recognition.has_unknown_alarm or bool(_LOG_SYNTAX.search(text.strip()))
+        is_pasted = recognition.has_unknown_alarm or bool(_LOG_SYNTAX.search(text.strip()))
         # An answer that says "this is normal" could hide a fault, so it is offered only for a question about it.
         closest = [
             answer
@@ -111,7 +107,6 @@ class CourseSearch:
         lesson = find_named_lesson(self._course.lessons, text)
         if lesson is None and not exact:
             lesson = find_lesson_by_beginning(self._course.lessons, text)
-        notes = [CUT_NOTE] if is_cut else []
         return Results(
             answers=answers,
             steps=tuple(self._steps.rank(terms)),
@@ -119,7 +114,7 @@ class CourseSearch:
             unknown_words=() if exact else tuple(unknown_words),
             guesses=answers[len(exact) :],
             messages=() if named else messages,
-            notes=(*notes, *_describe_unknown_lines(recognition)),
+            notes=tuple(_describe_unknown_lines(recognition)),
             has_unknown_error=recognition.has_unknown_alarm,
             lesson=lesson,
         )

@@ -59,6 +59,13 @@ def pipe(monkeypatch):
     return lambda data: monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(data)))
 
 
+@pytest.mark.parametrize(("size", "words"), [(1_000_001, "1,000,000 characters"), (5_000_000, "4 MB")])
+def test_log_past_the_limit_is_refused(capsys, pipe, size, words):
+    pipe(b"x" * size)
+    assert cli.main(["ask"]) == 1
+    assert words in capsys.readouterr().err
+
+
 @pytest.mark.parametrize("encoding", ["utf-16", "latin-1"])
 def test_log_in_another_encoding_is_refused(capsys, pipe, encoding):
     pipe("FATAL: Verbindung für shop abgelehnt\n".encode(encoding))
@@ -84,15 +91,6 @@ def test_normal_log_is_called_normal(capsys, pipe):
     pipe(NORMAL.encode() * 500)
     assert cli.main(["ask"]) == 0
     assert "This is normal." in capsys.readouterr().out
-
-
-@pytest.mark.parametrize("character", ["x", "😀"])
-def test_cut_is_reported(capsys, pipe, character):
-    pipe(f"system ID mismatch {character * 5_000_000}".encode())
-    assert cli.main(["ask", "--json"]) == 0
-    printed = capsys.readouterr()
-    assert json.loads(printed.out)["exact"] and "Only the first 1,000,000 characters were read" in printed.err
-    assert sys.stdin.buffer.read()
 
 
 def test_question_leaves_standard_input_alone(pipe):

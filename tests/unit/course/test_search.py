@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from pghalab.course.search import MAX_TEXT_CHARACTERS, CourseSearch
+from pghalab.course.search import CourseSearch
 from pghalab.course.search.steps import list_questions
 from pghalab.course.step_lookup import find_practice_lesson
 from tests.support.course.messages import RECORDING, find_lines, list_messages, read_outputs
@@ -169,9 +169,8 @@ def test_gap_of_a_message_does_not_span_a_log(index):
         f"{NORMAL}\nPANIC:  could not locate a valid checkpoint record",
         f"{NORMAL} PANIC:  could not locate a valid checkpoint record",
         f"{NORMAL}\nINFO: demoted self",
-        f"{NORMAL}\n" * (MAX_TEXT_CHARACTERS // len(NORMAL)) + "CRITICAL: system ID mismatch",
     ],
-    ids=["error", "error in the same line", "other line", "cut"],
+    ids=["error", "error in the same line", "other line"],
 )
 def test_log_is_not_called_normal_unless_each_line_is(index, text):
     results = index.search(text)

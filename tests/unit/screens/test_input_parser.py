@@ -113,13 +113,14 @@ def test_mouse_keeps_its_scale_after_an_invalid_sequence(parse):
 
 @pytest.mark.parametrize("excess", [0, 1, 5000])
 def test_paste_past_the_limit_is_dropped_as_a_whole(monkeypatch, excess):
-    monkeypatch.setattr(input_parser, "MAX_PASTE_BYTES", 100)
+    monkeypatch.setattr(input_parser, "MAX_INPUT_CHARACTERS", 100)
+    monkeypatch.setattr(input_parser, "MAX_INPUT_BYTES", 400)
     data = b"\x1b[200~" + b"x" * (100 + excess) + b"\x1b[201~a"
     parser = InputParser()
     events = []
     for start in range(0, len(data), 7):
         events += parser.feed(data[start : start + 7])
-        assert len(parser._paste or b"") <= 107
+        assert len(parser._paste or b"") <= 407
     paste, key = events
     assert key.key == "a"
     assert isinstance(paste, input_parser.PasteDropped) if excess else paste.text == "x" * 100
