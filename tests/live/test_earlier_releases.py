@@ -1,16 +1,19 @@
 """Data and snapshots of earlier releases open on today's nodes."""
 
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from pghalab.course.parsing.loader import load_course
+from pghalab.course.progress.progress import Progress
+from pghalab.lab.host.paths import lab_folder
+from pghalab.lab.image.sources import list_sources
 from tests.support.live.course_lab import course_lab
 
 ROOT = Path(__file__).parents[2]
 FIRST_RELEASE = "6865ad4"
+LAST_RELEASE = "0eeb58a6"
 
 SET_UP = "/etcdSetup.sh -y && cp /createRoles.sh /pgha/config/ && /patroniSetup.sh && rm -rf /pgdata/17/data"
 START = """
@@ -46,11 +49,11 @@ async def test_services_start_on_data_of_another_owner(lab):
     assert await succeed(node, "psql -XAtc 'select count(*) from kept'; cat ~/notes") == "1000\nmine"
 
 
-def write_release(folder):
-    """Write the files of the first release, which a shallow clone does not have."""
-    done = subprocess.run(["git", "archive", FIRST_RELEASE], cwd=ROOT, capture_output=True, check=False)
+def write_release(folder, commit):
+    """Write the files of a release, which a shallow clone does not have."""
+    done = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=False)
     if done.returncode:
-        pytest.skip(f"the commit {FIRST_RELEASE} is not in this clone")
+        pytest.skip(f"the commit {commit} is not in this clone")
     folder.mkdir()
     subprocess.run(["tar", "-x"], cwd=folder, input=done.stdout, check=True)
     # It needs other packages than this one.
@@ -63,26 +66,45 @@ async def course(make_settings, engine):
         yield made
 
 
+def build_with_release(course, folder, commit):
+    """Build the tutorial's cluster with a release, and save the snapshot `old`."""
+    write_release(folder, commit)
+    for words in (("build",), ("up",), ("run", "--to", "switchover-pgha2"), ("snapshot", "old")):
+        command = [".venv/bin/pghalab", "--lab", course.name, *words]
+        subprocess.run(command, cwd=folder, stdin=subprocess.DEVNULL, check=True)
+
+
+def test_lab_and_snapshot_of_the_last_release_continue_on_new_nodes(course, tmp_path):
+    def read_state():
+        return course.run_on(0, "psql -XAtc 'select count(*) from kept'; cat ~/notes /tmp/dump; true")
+
+    def has_current_programs():
+        return (
+            course.run_on(0, "cat /usr/local/bin/writer")
+            == list_sources()["rootfs/usr/local/bin/writer"].read_text().strip()
+        )
+
+    build_with_release(course, tmp_path / "release", LAST_RELEASE)
+    path = lab_folder(course.name) / "progress.json"
+    done = set(Progress.load(path).done())
+    course.run_on(1, "psql -Xc 'create table kept as select generate_series(1, 1000)'")
+    course.run_on(0, "echo mine > ~/notes; echo dump > /tmp/dump")
+    assert not has_current_programs()
+
+    assert "recreating with the data" in course.pghalab("run", "--lesson", "switchover")
+    assert read_state() == "1000\nmine\ndump" and has_current_programs()
+    assert done < set(Progress.load(path).done())
+    assert "etcd --config-file" in course.pghalab("journal", "export")
+
+    course.pghalab("restore", "old")
+    assert set(Progress.load(path).done()) >= done and has_current_programs()
+    assert course.run_on(1, "psql -XAtc \"select pg_is_in_recovery(), to_regclass('kept')\"") == "f|"
+
+
 @pytest.mark.soak
 def test_lab_of_the_first_release_continues_to_the_end(course, tmp_path):
-    write_release(tmp_path / "release")
-
-    def run(program, *words):
-        done = subprocess.run(
-            [*program, "--lab", course.name, *words],
-            cwd=tmp_path / "release",
-            capture_output=True,
-            text=True,
-            stdin=subprocess.DEVNULL,
-            check=False,
-        )
-        print(done.stdout, done.stderr)
-        return done
-
-    for words in (("build",), ("up",), ("run", "--to", "switchover-pgha2"), ("snapshot", "old")):
-        assert run([".venv/bin/pghalab"], *words).returncode == 0
-    assert "another pghalab release" in run([sys.executable, "-P", "-m", "pghalab"], "status").stderr
-    for words in (("build",), ("rm",), ("up",), ("goto", "failover"), ("restore", "old")):
+    build_with_release(course, tmp_path / "release", FIRST_RELEASE)
+    for words in (("goto", "failover"), ("restore", "old")):
         course.pghalab(*words)
     for lesson in load_course().lessons:
         print(course.pghalab("run", "--lesson", lesson.id))

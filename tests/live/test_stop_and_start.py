@@ -15,14 +15,8 @@ def get_container(cluster, number):
     return cluster.engine.client.containers.get(cluster.settings.container_names[number])
 
 
-def run_on(cluster, number, command):
-    result = get_container(cluster, number).exec_run(["bash", "-lc", command], user="postgres")
-    assert result.exit_code == 0, result.output.decode()
-    return result.output.decode().strip()
-
-
 def query(cluster, number, sql):
-    return run_on(cluster, number, f'psql -XAtqc "{sql}"')
+    return cluster.run_on(number, f'psql -XAtqc "{sql}"')
 
 
 def find_leader(cluster):
@@ -46,7 +40,7 @@ def save_table(cluster):
 
 def switch_over(cluster):
     candidate = cluster.settings.node_names[(find_leader(cluster) + 1) % 3]
-    assert "Successfully" in run_on(cluster, 0, f"patronictl switchover --candidate {candidate} --force")
+    assert "Successfully" in cluster.run_on(0, f"patronictl switchover --candidate {candidate} --force")
 
 
 def stop(cluster, how):
@@ -61,11 +55,11 @@ def test_old_lock_files_do_not_keep_the_cluster_from_starting(cluster):
     save_table(cluster)
     # After a restore, the replicas have not followed the leader's promotion yet.
     cluster.pghalab("restore", "empty")
-    name = run_on(cluster, 0, "etcdctl get --print-value-only /pgha/pgha_patroni_cluster/leader")
+    name = cluster.run_on(0, "etcdctl get --print-value-only /pgha/pgha_patroni_cluster/leader")
     leader = cluster.settings.node_names.index(name)
     stop(cluster, "kill")
     cluster.pghalab("start")
-    run_on(cluster, leader, f"test ! -e {PGDATA}/postmaster.pid")
+    cluster.run_on(leader, f"test ! -e {PGDATA}/postmaster.pid")
     cluster.pghalab(*START)
     add_row(cluster, 1)
 

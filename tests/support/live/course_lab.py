@@ -102,6 +102,13 @@ class CourseLab:
         entries = Journal(state_dir(self.name) / "journal").entries()
         return [entry["event"] for entry in entries if entry.get("step") == step]
 
+    def run_on(self, number, command):
+        """Return the output of a command that has to succeed, as postgres on a node, which is counted from 0."""
+        container = self.engine.client.containers.get(self.settings.container_names[number])
+        result = container.exec_run(["bash", "-lc", command], user="postgres")
+        assert result.exit_code == 0, result.output.decode()
+        return result.output.decode().strip()
+
     def containers(self):
         """The ids of the lab's containers by name."""
         found = self.engine.api.containers(all=True, filters={"label": f"pghalab.lab={self.name}"})
