@@ -12,6 +12,7 @@ ENV = {"PYTHONPATH": str(ROOT), "PYTHONIOENCODING": "utf-8:strict"}
 START = """
 import fcntl, sys, termios
 from pghalab import cli, out
+from pghalab.commands.lab_context import confirm
 fcntl.ioctl(0, termios.TIOCSCTTY, 0)  # for /dev/tty
 out.configure_encoding()
 """
@@ -21,7 +22,7 @@ PASSWORD = "cli.main(['up', '-p', '-'])"
 @pytest.mark.parametrize(
     ("call", "typed", "result"),
     [
-        ("out.confirm('Delete:')", b"y\xfc\n", "False"),
+        ("confirm('Delete:')", b"y\xfc\n", "False"),
         ("out.read_key('Choose:', ['1'])", b"\xfc1", "1"),
         (PASSWORD, b"f\xfcr\n", "1"),
         (PASSWORD, b"\x04", "1"),

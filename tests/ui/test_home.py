@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import json
 import logging
 import shutil
 import time
@@ -28,6 +29,7 @@ from pghalab.session.session import Session
 from pghalab.theme import LIGHT
 from pghalab.widgets.home_list import HomeList, Preview
 from pghalab.widgets.outline import Outline
+from tests.support.course.lesson_files import write_lesson
 from tests.support.course.shipped import list_step_ids, shipped_course
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.ui.console import COURSE, Console, at_step, held_back, notified, opened, shown, until
@@ -65,15 +67,15 @@ async def test_continue_waits_until_the_lab_is_open(folder):
 
 
 async def test_lesson_can_be_selected_before_the_course_is_read(folder):
-    console = Console(folder)
+    console = Console(folder, lessons=LESSONS_FOLDER)
     read, console.app.session.read_course = held_back(console.app.session.read_course)
     async with console.app.run_test(size=(100, 30)) as pilot:
-        assert len(list_lines(console)) == 5 and "First things" in list_lines(console)[1]
-        await pilot.press("down", "j", "enter")
+        assert list_lines(console)[-3].endswith("42 lessons")
+        await pilot.press("2", "enter")
         assert isinstance(console.app.screen, HomeScreen)
         read.set()
         await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
-        assert console.app.session.state.shown.startswith("second-")
+        assert console.app.session.state.shown.startswith("quorum-")
 
 
 @pytest.mark.parametrize(
@@ -213,7 +215,7 @@ async def test_doctor_lists_problems_of_the_machine_and_the_lab(folder, monkeypa
 async def test_course_without_lessons_leads_to_the_doctor(folder, tmp_path):
     lessons = tmp_path / "lessons"
     lessons.mkdir()
-    (lessons / "01-broken.md").write_text("---\nid: [\n")
+    write_lesson(lessons / "01-broken.md", "---\nid: [\n")
     console = Console(folder, lessons=lessons)
     async with console.app.run_test() as pilot:
         await until(pilot, lambda: "No lesson could be read Press Enter for details" in continue_label(console))
@@ -361,10 +363,12 @@ async def test_ready_made_cluster_of_an_earlier_release_can_be_removed(folder):
     course = shipped_course()
     built = [step.id for lesson in find_building_lessons(course) for step in lesson.steps if step.kind.acts]
     first = course.first_failure
-    console = Console(folder, lessons=LESSONS_FOLDER, done=[*built, *(step.id for step in first.steps)])
+    records = {step: {"done": True} for step in (*built, *(step.id for step in first.steps))}
+    folder.mkdir()
+    (folder / "progress.json").write_text(json.dumps({"version": 1, "steps": records}))
+    console = Console(folder, lessons=LESSONS_FOLDER)
     async with console.app.run_test(size=(100, 30)) as pilot:
-        await at_step(console, pilot, "names-dns")
-        assert isinstance(console.app.screen, LessonScreen)
+        await opened(console, pilot)
         console.app.open_step("deploy-up")
         await until(pilot, lambda: isinstance(console.app.screen, Confirm))
         await pilot.press("y")

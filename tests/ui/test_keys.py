@@ -40,7 +40,7 @@ async def test_keys_of_the_settings_work_and_are_named_everywhere(folder):
     console = Console(folder)
     async with console.app.run_test(size=(120, 40)) as pilot:
         await opened(console, pilot)
-        await until(pilot, lambda: "no action 'home.fly'" in shown(console))
+        await until(pilot, lambda: "`home.fly`: there is no such action" in shown(console))
         assert line(console)["Live"] == "f10"
         screen = await at_step(console, pilot, "second-start")
         await until(pilot, lambda: "F10: next" in offered(console))

@@ -9,7 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.progress.progress import FILE_NAME, Progress, Record
+from pghalab.course.progress.progress import FILE_NAME, VERSION, Progress, Record
 from pghalab.lab.snapshots.store import CoursePosition
 
 
@@ -35,7 +35,10 @@ def migrate_steps(progress: Progress, course: Course) -> None:
         progress.forget(aliases)
     if last != progress.last:
         progress.last = last
+    if progress.stored_version == 1:
+        _mark_ready_made_cluster(progress, course)
     keep_finished_lessons(progress, course)
+    progress.stored_version = VERSION
 
 
 def migrate_position(position: CoursePosition, course: Course) -> CoursePosition:
@@ -65,6 +68,23 @@ def _merge_records(step: Step, earlier: list[Record]) -> Record:
     merged.at = merged.at if merged.done else 0.0
     merged.prepared = merged.done and all(record.prepared for record in earlier)
     return merged
+
+
+def _mark_ready_made_cluster(progress: Progress, course: Course) -> None:
+    """Mark the commands as prepared that have built the cluster for the first failure, if the user has done no more.
+
+    Version 1 did not always record who had run a step.
+    """
+    first = course.first_failure
+    done = [step for step in course.steps if progress.record(step.id).done]
+    if first is None or progress.prepared() or not any(step.kind.acts and step in first.steps for step in done):
+        return
+    others = [step for step in done if step not in first.steps]
+    built = {course.lesson_of(step.id).id for step in others if step.kind.acts}
+    built_steps = [step for step in others if course.lesson_of(step.id).id in built]
+    if all(step.kind.acts for step in built_steps):
+        for step in built_steps:
+            progress.record(step.id).prepared = True
 
 
 def keep_finished_lessons(progress: Progress, course: Course) -> None:
@@ -99,13 +119,14 @@ def _has_finished_original_steps(progress: Progress, lesson: Lesson) -> bool:
 
 
 def _skip_later_additions(progress: Progress, lesson: Lesson) -> None:
-    """Mark the missing added steps as skipped, if the user has done others and has ended the lesson.
+    """Mark the missing added steps as skipped, if the user has done those of an earlier update and ended the lesson.
 
-    Several updates have then added steps, or the user has passed over these.
+    A user can pass over any command but a setup step. In version 1, which spans many updates, all commands count.
     """
     if not lesson.end or not progress.record(lesson.end).done or progress.record(lesson.end).prepared:
         return
     missing = [step for step in lesson.steps if step.added and not step.optional and not progress.record(step.id).done]
-    if any(step.kind.acts for step in missing):
+    commands = [step for step in missing if step.kind.acts and not progress.record(step.id).skipped]
+    if commands and (progress.stored_version == 1 or all(step.kind.is_setup for step in commands)):
         for step in missing:
             progress.record(step.id).skipped = True

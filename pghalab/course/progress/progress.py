@@ -106,6 +106,7 @@ _BLANK = Record()
 
 @dataclass(frozen=True, slots=True)
 class _SavedProgress:
+    version: int
     steps: dict[str, Record]
     last_by_course: dict[str, str] = field(default_factory=dict)
     nodes: str = ""
@@ -134,6 +135,8 @@ class Progress:
         """Whether that cluster was gone at the last check. Not saved: it may exist on another engine."""
         self.resets = 0
         """Counts resets, so that checks that started before one can be discarded."""
+        self.stored_version = VERSION
+        """The version of the file, until `migrate_steps` has completed its migration."""
         self._records: dict[str, Record] = {}
         self._saved = ""
 
@@ -166,6 +169,7 @@ class Progress:
                 raise unusable_file(path, error) from error
             progress._set_aside(str(error))
             return progress
+        progress.stored_version = saved.version
         progress._records = saved.steps
         progress._last_by_course = saved.last_by_course
         progress.nodes = saved.nodes
@@ -176,6 +180,7 @@ class Progress:
         """If this instance is read-only, read the file again, because another console may have written it."""
         if self.read_only and self.path.exists():
             saved = Progress.load(self.path, read_only=True)
+            self.stored_version = saved.stored_version
             self._records = saved._records
             self._last_by_course = saved._last_by_course
             self.notices = saved.notices
@@ -367,9 +372,9 @@ def _omit_defaults(record: Record) -> dict[str, Any]:
 
 
 def _migrate(data: dict[str, Any]) -> dict[str, Any]:
-    """Return the data of a file in the current version; raises ValueError. `migration.py` updates the step ids.
+    """Return the data of a file in the current version; raises ValueError.
 
-    In version 1, a record has exactly the fields that its release knew.
+    In version 1, a record has exactly the fields that its release knew. `migrate_steps` does what needs the course.
     """
     if data["version"] > 1:
         return data
