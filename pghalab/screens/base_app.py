@@ -237,6 +237,9 @@ class BaseApp(RootApp):
 
     def on_paste_dropped(self) -> None:
         """Report a paste that was too long."""
+        # The palette would cover the message.
+        if isinstance(self.screen, CommandPalette):
+            self.pop_screen()
         message = f"Nothing was pasted, because the text has more than {MAX_INPUT_CHARACTERS:,} characters."
         self.notify(f"{message} Paste a part of it.", severity="error")
 

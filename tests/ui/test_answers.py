@@ -10,6 +10,7 @@ from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.course.search import CourseSearch
 from pghalab.screens.answer import AnswerScreen
 from pghalab.screens.home import HomeScreen
+from pghalab.screens.input_parser import PasteDropped
 from pghalab.screens.lesson import search as lesson_search
 from pghalab.screens.lesson.screen import LessonScreen
 from tests.support.ui.console import Console, open_first_hit, opened, shown, until
@@ -66,6 +67,15 @@ async def test_unknown_word_is_named_if_nothing_matches(folder):
         await until(pilot, lambda: isinstance(console.app.screen, HomeScreen))
 
         await open_first_hit(console, pilot, "citus watchdog", "how do I set it up?\nClosest question")
+
+
+async def test_dropped_paste_is_reported_in_the_search(folder):
+    console = Console(folder)
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        await opened(console, pilot)
+        await type_question(console, pilot, "")
+        console.app.post_message(PasteDropped())
+        await until(pilot, lambda: "Nothing was pasted" in shown(console))
 
 
 async def test_whole_pasted_log_is_searched(folder):
