@@ -77,14 +77,14 @@ def save_handouts(classroom: Classroom, folder: Path, on_error: Callable[[str], 
     missing = 0
     for participant in classroom.participants:
         try:
-            with use_course(classroom.course or None):
+            with use_course(classroom.course):
                 save_participant_work(folder, participant)
         except LabError as error:
             missing += 1
             on_error(f"The handout of {participant.name or participant.lab} was not saved. {error}")
     if any(participant.name for participant in classroom.participants) or load_results():
         try:
-            with use_course(classroom.course or None):
+            with use_course(classroom.course):
                 save_results(classroom, load_course(), folder)
         except LabError as error:
             missing += 1

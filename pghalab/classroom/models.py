@@ -6,6 +6,7 @@ import re
 from dataclasses import dataclass, field, replace
 from operator import attrgetter
 
+from pghalab.course.definition import BUILTIN
 from pghalab.presenter.audience.address import new_code
 
 FIRST_GROUP = "a"
@@ -105,7 +106,7 @@ class Classroom:
 
     participants: tuple[Participant, ...]
     lesson: str
-    """The id of the lesson in which every lab began; empty for the start of the course."""
+    """The id of the lesson in which every lab began."""
     port: int
     listen: str
     """The address of this machine on which the server listens."""
@@ -119,8 +120,8 @@ class Classroom:
     """The path of the certificate for HTTPS; empty without it."""
     key: str = ""
     """The path of its private key."""
-    course: str = ""
-    """The folder of its course, or `builtin`; empty for the default course."""
+    course: str = BUILTIN
+    """The folder of its course, or `builtin`."""
     instructor_lab: str = "pgha"
     """The lab in which the instructor presents. The participants' answers count as the votes of its audience."""
     group: str = FIRST_GROUP

@@ -79,9 +79,7 @@ def print_plan(names: Sequence[str], *, route: str, first: str, start: str | Non
 
 
 def _get_course_name(classroom: Classroom | None) -> str | None:
-    if classroom is None or not classroom.course:
-        return None
-    return classroom.course
+    return None if classroom is None else classroom.course
 
 
 def _list_route(course: Course, route: str) -> tuple[Lesson, ...]:

@@ -346,7 +346,7 @@ async def _serve() -> int:
         if (classroom := load_classroom()) is None:
             raise LabError("There is no class.", fix="Start one: pghalab class start 15", kind="not-found")
         # Not the course of the terminal from which the server is started again.
-        with use_course(classroom.course or None):
+        with use_course(classroom.course):
             await serve_class(classroom, load_course(), EngineLabs(classroom.group))
     return 0
 
@@ -369,7 +369,7 @@ def _show(arguments: argparse.Namespace) -> int:
     # Only the board needs Textual, and the server would keep it in memory.
     from pghalab.classroom.screens.board import BoardApp
 
-    with use_course(classroom.course or None):
+    with use_course(classroom.course):
         app = BoardApp(class_folder(), load_course(), _watch_lab)
         app.run()
     return app.return_code or 0
@@ -426,7 +426,7 @@ def _watch(number: int) -> int:
             f"The class has no participant {number}.", fix="Their numbers: pghalab class --json", kind="not-found"
         )
     name = participant.name or participant.lab
-    with use_course(classroom.course or None):
+    with use_course(classroom.course):
         return console(participant.lab, connect=partial(connect, read_only_reason=f"This is the lab of {name}."))
 
 

@@ -1,6 +1,5 @@
 """A class in a real browser. Most tests have a small app in place of the console."""
 
-import json
 import ssl
 import sys
 from contextlib import asynccontextmanager
@@ -118,6 +117,7 @@ async def test_console_continues_after_reload_and_moves_to_a_second_tab(small, b
     await expect(page.get_by_role("link", name="Continue as Ada")).to_have_attribute(
         "href", address.replace(base, "..")
     )
+    await expect(page.get_by_text("Ask the instructor for your personal address")).to_be_visible()
 
 
 async def test_personal_address_replaces_the_place_that_a_browser_remembers(small, browsers):
@@ -134,16 +134,6 @@ async def test_personal_address_replaces_the_place_that_a_browser_remembers(smal
     await expect(page.locator("#continue")).to_have_text("Continue as Ada")
     await expect(page.locator("#continue")).to_have_attribute("href", first.url.replace(base, ".."))
     assert JOIN not in await first.content(), "a personal address gives no other place"
-
-
-async def test_place_of_an_earlier_release_is_offered_with_the_advice_for_another_browser(small, browsers):
-    made, base = small
-    browser = await browsers()
-    place = json.dumps({"code": made.classroom.participants[0].code, "name": "Ada"})
-    await browser.context.add_init_script(f"localStorage.setItem('place in {JOIN}', '{place}')")
-    page, _ = await browser.open(f"{base}/{JOIN}/")
-    await expect(page.get_by_role("link", name="Continue as Ada")).to_be_visible()
-    await expect(page.get_by_text("Ask the instructor for your personal address")).to_be_visible()
 
 
 WITHOUT = """

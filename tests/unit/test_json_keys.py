@@ -8,7 +8,7 @@ import pytest
 from pghalab.classroom.board import Board, ClassSnapshot
 from pghalab.classroom.board_server import BoardCommand
 from pghalab.classroom.models import Classroom
-from pghalab.classroom.status.messages import LabProblem, ParticipantStatus
+from pghalab.classroom.status.messages import ParticipantStatus
 from pghalab.classroom.store import ClassAnswers
 from pghalab.cluster.models import ClusterAlert, ClusterEvent, EtcdView, NodeHealth, PatroniView, WriterStatus
 from pghalab.codec import get_json_keys
@@ -41,7 +41,6 @@ FORMATS = {
     "class-command": BoardCommand,
     "class-machine": ClassSnapshot,
     "class-participant": ParticipantStatus,
-    "class-problem": LabProblem,
     "cluster-alert": ClusterAlert,
     "cluster-etcd": EtcdView,
     "cluster-event": ClusterEvent,

@@ -146,9 +146,6 @@ async def _read_prepared(course: Course, group: str) -> dict[str, SnapshotInfo]:
     for lesson in course.lessons:
         if saved := list_finished(volumes, name_lab(lesson.id, group)):
             name = LessonStart("lesson", course, lesson).snapshot
-            if name not in saved:
-                # Earlier releases named the snapshot after the lab.
-                name = name_lab(lesson.id).removeprefix("class-")
             if name in saved:
                 prepared[lesson.id] = saved[name]
     return prepared

@@ -1,7 +1,6 @@
 // Takes a place in the class, and remembers it for this browser.
 const byId = (id) => document.getElementById(id);
 const placeKey = document.body.dataset.placeKey; // console.js writes it too
-const earlierPlaceKey = `place in ${location.pathname.split("/")[1].toLowerCase()}`; // of pghalab 0.7 and earlier
 const button = byId("join").querySelector("button");
 
 // Without this script, which can be late or lost, the form does nothing.
@@ -35,7 +34,6 @@ byId("join").addEventListener("submit", async (event) => {
 
 function remember(value) {
   try {
-    localStorage.removeItem(earlierPlaceKey);
     if (value) localStorage.setItem(placeKey, JSON.stringify(value));
     else localStorage.removeItem(placeKey);
   } catch { /* The browser stores nothing; the address still works. */ }
@@ -44,7 +42,7 @@ function remember(value) {
 async function offerOwnPlace() {
   let own = null;
   try {
-    own = JSON.parse(localStorage.getItem(placeKey) ?? localStorage.getItem(earlierPlaceKey));
+    own = JSON.parse(localStorage.getItem(placeKey));
   } catch { /* As above. */ }
   if (!own?.code) return;
   const { status } = await fetch(`../${own.code}/icon.svg`).catch(() => ({ status: 0 }));

@@ -9,10 +9,9 @@ mistakes in the lab and reply with `{"problems": …}`.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from pghalab.cluster.health import Health
-from pghalab.codec import STORED_NAME
 
 NAME = "class"
 """The server's name at the control socket."""
@@ -25,7 +24,7 @@ class LabProblem:
     """A problem that the console has found in a participant's lab or current step, and how to fix it."""
 
     text: str
-    fix: str = field(default="", metadata={STORED_NAME: "todo"})
+    fix: str = ""
     """How to fix it."""
     known: bool = True
     """False if `text` names something that could not be checked."""

@@ -26,7 +26,6 @@ from pghalab.lab.settings import NodeLimits, load_settings
 from pghalab.lab.snapshots.store import list_finished
 from pghalab.lab.types import LabError, ProgressLine
 from pghalab.session import lesson_start
-from pghalab.session.lesson_start import LessonStart
 from tests.support.fake_lab.clone_source import nodes
 from tests.support.reported import collect_text
 
@@ -104,14 +103,6 @@ async def test_changed_lesson_is_prepared_again(docker, ran, monkeypatch):
     snapshot = await prepare_lesson("etcd-start", lambda _: None)
     assert ran[1:] == ["etcd-start"] * 2
     assert list(list_finished(await docker.engine().volumes(), snapshot.lab)) == [snapshot.name]
-
-
-async def test_lesson_that_an_earlier_release_prepared_is_used(docker, ran, monkeypatch):
-    with monkeypatch.context() as earlier:
-        earlier.setattr(LessonStart, "snapshot", "lesson-etcd-start")
-        await prepare_lesson("etcd-start", lambda _: None)
-    assert (await prepare_lesson("etcd-start", lambda _: None)).name == "lesson-etcd-start"
-    assert ran[1:] == ["etcd-start"]
 
 
 def test_lessons_are_prepared_before_the_class(docker, disk, ran, capsys):
