@@ -28,9 +28,14 @@ from pghalab.lab.host.paths import state_root
 from pghalab.lab.types import LabError
 
 VERSION = 1
+"""The version of all files of a class."""
 _saving_result = threading.Lock()
 """Guards the file of results, because several participants can be removed in parallel."""
 _log = logging.getLogger(__name__)
+
+
+class DamagedClass(LabError):
+    """The file of the class was damaged and has been renamed, so only the labs of the class remain."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,36 +64,23 @@ def class_file() -> Path:
 def load_classroom() -> Classroom | None:
     """Return the saved class, or None if there is none.
 
-    Raises LabError if the file cannot be used. A damaged one is renamed, so the next call returns None.
+    Raises LabError if the file cannot be used. A damaged one is renamed, so the next call returns None. Every command
+    of a class begins here, so this also refuses the other files if they are newer, before anything overwrites them.
     """
+    load_statuses()
+    load_answers()
+    load_results()
     path = class_file()
     try:
-        data = read_json(path)
-        version = data.get("version") if isinstance(data, dict) else None
-        if isinstance(version, int) and version > VERSION:
-            raise LabError(
-                f"Cannot use {path}: its version is {version}, but this pghalab reads version {VERSION}.",
-                fix="Update pghalab.",
-                kind="differs",
-            )
-        if version != VERSION:
-            raise UnusableFile("it is not the file of a class")
-        return _parse_classroom(data.get("class"))
+        classroom: Classroom = _read(path, "class", Classroom)
+        if not 0 < classroom.port < 65536:
+            raise UnusableFile(f"{classroom.port} is not a port")
     except FileNotFoundError:
         return None
     except UnusableFile as error:
         raise _set_aside(path, error) from error
     except OSError as error:
         raise unusable_file(path, error) from error
-
-
-def _parse_classroom(data: object) -> Classroom:
-    try:
-        classroom: Classroom = from_json(Classroom, data)
-    except ValueError as error:
-        raise UnusableFile(f"it has an invalid value: {error}") from error
-    if not 0 < classroom.port < 65536:
-        raise UnusableFile(f"{classroom.port} is not a port")
     return classroom
 
 
@@ -98,7 +90,7 @@ def _set_aside(path: Path, reason: UnusableFile) -> LabError:
         new_path = rename_damaged(path)
     except OSError as error:
         return unusable_file(path, error)
-    return LabError(
+    return DamagedClass(
         f"Cannot continue the class: {path} is damaged, because {reason}. It was saved as {new_path}.",
         fix="Remove its labs: pghalab class stop",
         kind="state-folder",
@@ -154,7 +146,7 @@ def save_statuses(statuses: Mapping[str, ParticipantStatus]) -> None:
 
 
 def load_statuses() -> dict[str, ParticipantStatus]:
-    """Return the last status of each participant, by lab. The class can continue without them."""
+    """Return the last status of each participant, by lab. The class can continue without them; raises LabError."""
     statuses: dict[str, ParticipantStatus] = _load(_status_file(), "status", dict[str, ParticipantStatus]) or {}
     return statuses
 
@@ -166,7 +158,7 @@ def save_answers(classroom: Classroom, answers: tuple[AudienceAnswers, ...], now
 
 
 def load_answers() -> ClassAnswers | None:
-    """Return the answers of the last class; None if there are none, or if the file cannot be used."""
+    """Return the answers of the last class; None if there are none, or if the file is damaged. Raises LabError."""
     answers: ClassAnswers | None = _load(_answers_file(), "answers", ClassAnswers)
     return answers
 
@@ -183,7 +175,7 @@ def save_result(result: ParticipantResult) -> None:
 
 
 def load_results() -> tuple[ParticipantResult, ...]:
-    """Return the saved results of participants."""
+    """Return the saved results of participants; raises LabError."""
     results: tuple[ParticipantResult, ...] = _load(_results_file(), "results", tuple[ParticipantResult, ...]) or ()
     return results
 
@@ -197,14 +189,31 @@ def _save(path: Path, name: str, value: object) -> None:
 
 
 def _load(path: Path, name: str, kind: Any) -> Any:
-    """Return the value of an optional file; None if the file is missing, damaged or of another version."""
+    """Return the value of an optional file; None if it is missing or damaged. Raises LabError if it is newer."""
     try:
-        data = read_json(path)
-        if not isinstance(data, dict) or data.get("version") != VERSION:
-            raise UnusableFile("it has another version")
-        return from_json(kind, data.get(name))
+        return _read(path, name, kind)
     except FileNotFoundError:
         return None
-    except (OSError, ValueError) as error:
+    except (OSError, UnusableFile) as error:
         _log.warning("%s cannot be used: %s", path, error)
         return None
+
+
+def _read(path: Path, name: str, kind: Any) -> Any:
+    """Return the value that `_save` has written; raises OSError, UnusableFile, and LabError if the file is newer."""
+    data = read_json(path)
+    if not isinstance(data, dict):
+        raise UnusableFile("it is not the file of a class")
+    version = data.get("version", 1)
+    if isinstance(version, int) and version > VERSION:
+        raise LabError(
+            f"Cannot use {path}: its version is {version}, but this pghalab reads version {VERSION}.",
+            fix="Update pghalab.",
+            kind="differs",
+        )
+    if version != VERSION:
+        raise UnusableFile("it has an invalid version")
+    try:
+        return from_json(kind, data.get(name))
+    except ValueError as error:
+        raise UnusableFile(f"it has an invalid value: {error}") from error

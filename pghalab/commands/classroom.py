@@ -36,7 +36,14 @@ from pghalab.classroom.labs.lesson_snapshots import prepare_lesson
 from pghalab.classroom.models import MAX_PARTICIPANTS, Classroom, create_participant
 from pghalab.classroom.server import serve_class
 from pghalab.classroom.server_process import end_server, ensure_server, lock_server, send_command
-from pghalab.classroom.store import class_folder, copy_course, delete_classroom, load_classroom, save_classroom
+from pghalab.classroom.store import (
+    DamagedClass,
+    class_folder,
+    copy_course,
+    delete_classroom,
+    load_classroom,
+    save_classroom,
+)
 from pghalab.classroom.swarm.machines import end_machines, remove_labs, serve_machine, share_places, start_machines
 from pghalab.codec import to_json
 from pghalab.commands.class_lessons import prepare_lessons, print_plan
@@ -437,7 +444,7 @@ async def _stop(arguments: argparse.Namespace) -> int:
     """End the class, save each participant's handout (their lessons, commands and answers), and remove its labs."""
     try:
         classroom = load_classroom()
-    except LabError as error:
+    except DamagedClass as error:
         say_error(error)
         classroom = None
     labs = await list_class_labs(classroom)

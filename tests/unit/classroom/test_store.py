@@ -1,11 +1,15 @@
+import json
 import shutil
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from pghalab.classroom.models import Classroom, Participant
+from pghalab.classroom import store
+from pghalab.classroom.models import Classroom, Participant, ParticipantResult
+from pghalab.classroom.status.messages import ParticipantStatus
 from pghalab.classroom.store import class_file, copy_course, delete_classroom, load_classroom, save_classroom
+from pghalab.course.audience_answers import AudienceAnswers
 from pghalab.lab.types import LabError
 
 pytestmark = pytest.mark.usefixtures("own_state")
@@ -68,6 +72,7 @@ def test_class_keeps_a_copy_of_its_course(tmp_path):
         ("", "it is empty"),
         ('{"version": 1, "cla', "its end is missing"),
         ("[]", "it is not the file of a class"),
+        ('{"version": "one"}', "it has an invalid version"),
         ('{"version": 1}', "it has an invalid value"),
         ('{"version": 1, "class": {"participants": 3}}', "it has an invalid value"),
     ],
@@ -90,14 +95,21 @@ def test_impossible_port_is_damage():
         load_classroom()
 
 
-def test_class_of_a_newer_release_stays_in_place():
-    path = class_file()
-    path.parent.mkdir(parents=True)
-    path.write_text('{"version": 99, "class": {}}')
-    with pytest.raises(LabError, match="its version is 99") as caught:
-        load_classroom()
-    assert caught.value.fix == "Update pghalab."
-    assert [each.name for each in path.parent.iterdir()] == ["class.json"]
+def test_file_without_a_version_has_version_1():
+    statuses = {"class-a1": ParticipantStatus(step="quorum-five")}
+    answers = (AudienceAnswers("quorum-five", votes=(1, 0)),)
+    save_classroom(CLASSROOM)
+    store.save_statuses(statuses)
+    store.save_answers(CLASSROOM, answers, 1.0)
+    store.save_result(ParticipantResult(1, "Ada"))
+    for path in class_file().parent.iterdir():
+        data = json.loads(path.read_text())
+        assert data.pop("version") == 1
+        path.write_text(json.dumps(data))
+    assert load_classroom() == CLASSROOM
+    assert store.load_statuses() == statuses
+    assert store.load_answers().answers == answers
+    assert store.load_results() == (ParticipantResult(1, "Ada"),)
 
 
 def test_participants_are_replaced_and_removed():

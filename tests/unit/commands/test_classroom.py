@@ -7,6 +7,7 @@ import re
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 from cryptography import x509
@@ -22,7 +23,7 @@ from pghalab.classroom.labs.capacity import Capacity, Resource
 from pghalab.classroom.labs.isolation import describe_missing_isolation
 from pghalab.classroom.labs.lesson_snapshots import find_earlier_snapshot
 from pghalab.classroom.models import Classroom, Participant, SwarmMachine
-from pghalab.classroom.store import load_classroom, save_classroom
+from pghalab.classroom.store import class_file, class_folder, load_classroom, save_classroom
 from pghalab.commands import classroom as verb
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.types import LabError
@@ -88,6 +89,27 @@ def test_second_class_is_refused(capsys):
     save_classroom(CLASSROOM)
     assert run("start", "3") == 1
     assert "There is a class already." in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("name", ["class.json", "status.json", "answers.json", "results.json"])
+def test_newer_file_is_refused_and_stays_as_it_is(name, capsys):
+    save_classroom(CLASSROOM)
+    path = class_folder() / name
+    path.write_text('{"version": 2}')
+    for words in (("start", "1"), (), ("serve",), ("stop", "--yes", "--force")):
+        assert run(*words) == 1
+        assert (
+            f"{path}: its version is 2, but this pghalab reads version 1.\nUpdate pghalab." in capsys.readouterr().err
+        )
+    assert path.read_text() == '{"version": 2}'
+
+
+def test_stop_continues_after_a_damaged_file(monkeypatch, capsys):
+    monkeypatch.setattr(verb, "list_other_labs", AsyncMock(return_value=[]))
+    save_classroom(CLASSROOM)
+    class_file().write_text("[]")
+    assert run("stop", "--yes") == 0
+    assert "is damaged" in capsys.readouterr().err
 
 
 @pytest.fixture
