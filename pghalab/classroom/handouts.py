@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 
 from pghalab.classroom.models import Classroom, Participant
@@ -63,18 +63,22 @@ def _read_journal(lab: str) -> JournalExport:
     return export
 
 
-def handouts_folder(classroom: Classroom | None) -> Path:
+def handouts_folder(classroom: Classroom) -> Path:
     """Return the folder for the handouts of a class, also of participants who leave early."""
-    started = time.localtime(classroom.started if classroom is not None else None)
+    started = time.localtime(classroom.started)
     return class_folder() / time.strftime("handouts-%Y%m%d-%H%M%S", started)
 
 
-def save_handouts(classroom: Classroom, folder: Path, on_error: Callable[[str], object]) -> int:
-    """Save the handouts of the participants and the results of the class, and return how many could not be saved.
+def save_handouts(
+    classroom: Classroom, folder: Path, remote: Mapping[str, str], on_error: Callable[[str], object]
+) -> int:
+    """Save the handouts of this machine and the results of the class, and return how many could not be saved.
 
-    `on_error` is called with the reason for each of these.
+    `on_error` is called with the reason for each of these. `remote` has the participants of other machines, each with
+    the reason why the results omit them.
     """
     missing = 0
+    omitted = dict(remote)
     for participant in classroom.participants:
         try:
             with use_course(classroom.course):
@@ -82,10 +86,12 @@ def save_handouts(classroom: Classroom, folder: Path, on_error: Callable[[str], 
         except LabError as error:
             missing += 1
             on_error(f"The handout of {participant.name or participant.lab} was not saved. {error}")
-    if any(participant.name for participant in classroom.participants) or load_results():
+            if participant.name:
+                omitted[participant.name] = "The work in this lab could not be saved."
+    if any(participant.name for participant in classroom.participants) or omitted or load_results():
         try:
             with use_course(classroom.course):
-                save_results(classroom, load_course(), folder)
+                save_results(classroom, load_course(), folder, omitted)
         except LabError as error:
             missing += 1
             on_error(f"The results were not saved. {error}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import csv
 import io
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from html import escape
 from itertools import pairwise
 from pathlib import Path
@@ -79,42 +79,60 @@ def _is_done(lesson: Lesson, done: set[str]) -> bool:
     return bool(needed) and needed <= done
 
 
-def save_results(classroom: Classroom, course: Course, folder: Path) -> None:
-    """Save `results.html` and `results.csv` in `folder`, beside the participants' handouts; raises LabError."""
+def save_results(classroom: Classroom, course: Course, folder: Path, omitted: Mapping[str, str]) -> None:
+    """Save `results.html` and `results.csv` in `folder`, beside the participants' handouts; raises LabError.
+
+    `omitted` has the names of those whose results are unknown, each with the reason.
+    """
     empty_results = (ParticipantResult(participant.number, participant.name) for participant in classroom.participants)
     by_key = {result.key: result for result in (*empty_results, *store.load_results())}
+    for participant in classroom.participants:
+        if participant.name in omitted:
+            del by_key[participant.number, participant.name]
     results = [result for _, result in sorted(by_key.items()) if result.name]
     answers = store.load_answers()
-    page = "".join(_render_page(classroom, course, results, answers.answers if answers is not None else ()))
-    for name, text in (("results.html", page), ("results.csv", _write_table(results))):
+    page = "".join(_render_page(classroom, course, results, omitted, answers.answers if answers is not None else ()))
+    for name, text in (("results.html", page), ("results.csv", _write_table(results, omitted))):
         try:
             write_atomic(folder / name, text)
         except OSError as error:
             raise unusable_file(folder / name, error) from error
 
 
-def _write_table(results: Iterable[ParticipantResult]) -> str:
+def _write_table(results: Iterable[ParticipantResult], omitted: Mapping[str, str]) -> str:
     """Return the participants as CSV. It begins with a byte order mark, so that spreadsheets recognise UTF-8."""
     table = io.StringIO()
     writer = csv.writer(table)
-    lessons = ("Lessons done", "Minutes", "Numbers of the lessons", "Numbers of the lessons begun")
-    writer.writerow(("Participant", *lessons, *_EXERCISES))
+    headings = ("Lessons done", "Minutes", "Numbers of the lessons", "Numbers of the lessons begun", *_EXERCISES)
+    writer.writerow(("Participant", *headings, "Omitted because"))
     for result in results:
-        name = one_line(result.name).strip()
-        if name.startswith(_FORMULA):
-            name = f"'{name}"
         done = " ".join(map(str, result.lessons))
         begun = " ".join(map(str, result.begun))
-        writer.writerow((name, len(result.lessons), result.minutes, done, begun, *_count_exercises(result)))
+        figures = (len(result.lessons), result.minutes, done, begun, *_count_exercises(result))
+        writer.writerow((_escape_formula(result.name), *figures, ""))
+    no_figures = [""] * len(headings)
+    for name, reason in omitted.items():
+        writer.writerow((_escape_formula(name), *no_figures, reason))
     return f"\ufeff{table.getvalue()}"
 
 
+def _escape_formula(name: str) -> str:
+    cell = one_line(name).strip()
+    return f"'{cell}" if cell.startswith(_FORMULA) else cell
+
+
 def _render_page(
-    classroom: Classroom, course: Course, results: Sequence[ParticipantResult], answers: Iterable[AudienceAnswers]
+    classroom: Classroom,
+    course: Course,
+    results: Sequence[ParticipantResult],
+    omitted: Mapping[str, str],
+    answers: Iterable[AudienceAnswers],
 ) -> Iterator[str]:
     title = _render_line(course.definition.title)
     day = time.strftime("%Y-%m-%d", time.localtime(classroom.started))
     count = format_count(len(results), "participant")
+    if omitted:
+        count += ", without those who are omitted below"
     yield write_head(f"Results: {course.definition.title}")
     yield (
         f"<h1>{title}</h1>\n<p>{day}, {count}</p>\n"
@@ -131,6 +149,10 @@ def _render_page(
         "minutes are those between the first and the last command or answer, without pauses of "
         f"{BREAK_MINUTES} minutes or more.</small></p>\n"
     )
+    if omitted:
+        yield "<h2>Omitted from these results</h2>\n<ul>\n"
+        yield from (f"<li>{escape(one_line(name))}: {escape(reason)}</li>\n" for name, reason in omitted.items())
+        yield "</ul>\n"
     if rows := list(_render_questions(course, answers)):
         yield "<h2>Most often wrong at first</h2>\n<table>\n"
         yield "<tr><th>Question</th><th>Wrong</th><th>Right answer</th></tr>\n"

@@ -234,7 +234,7 @@ class ClassServer(SecretCodeServer):
         try:
             text = await self._service.build_handout(participant)
         except LabError as error:
-            return web.Response(text=str(error), status=503)
+            return web.Response(text=str(error), status=404 if error.kind == "not-found" else 503)
         return web.Response(
             text=text, content_type="text/html", headers={"Content-Disposition": _attachment("pghalab-runbook.html")}
         )

@@ -44,12 +44,19 @@ from pghalab.classroom.store import (
     load_classroom,
     save_classroom,
 )
-from pghalab.classroom.swarm.machines import end_machines, remove_labs, serve_machine, share_places, start_machines
+from pghalab.classroom.swarm.machines import (
+    end_machines,
+    fetch_handouts,
+    remove_labs,
+    serve_machine,
+    share_places,
+    start_machines,
+)
 from pghalab.codec import to_json
 from pghalab.commands.class_lessons import prepare_lessons, print_plan
 from pghalab.commands.console import console, forget_exported_size
 from pghalab.commands.course_loading import open_course
-from pghalab.commands.lab_context import confirm
+from pghalab.commands.lab_context import may_delete
 from pghalab.commands.parser import CommandParser
 from pghalab.course.definition import BUILTIN
 from pghalab.course.parsing.discovery import find_chosen_course, use_course
@@ -456,29 +463,33 @@ async def _stop(arguments: argparse.Namespace) -> int:
     question = "End the class? The handouts are saved first, then all labs of the class are deleted."
     if classroom is None:
         question = f"There is no class. Delete what remains of it, or was prepared: {', '.join(labs)}?"
-    should_ask = not arguments.yes and sys.stdin.isatty() and is_terminal()
-    if should_ask and not confirm(question):
-        say("The class continues.")
+    if not may_delete(arguments, question):
         return 1
-    handouts = handouts_folder(classroom)
-    if classroom is not None and classroom.machines:
-        await end_machines(classroom, handouts)
     await end_server()
+    if classroom is not None:
+        await _save_work(classroom, force=arguments.force)
+        if classroom.machines:
+            await end_machines(classroom)
     # The server may have created more meanwhile.
     labs = await list_class_labs(classroom)
-    if classroom is not None:
-        missing = save_handouts(classroom, handouts, say_error)
-        if handouts.exists():
-            say(f"The handouts of the participants, and results.html with one page about the class, are in {handouts}")
-        if missing and not arguments.force:
-            raise LabError(
-                f"The labs remain, because {missing} file{'s were' if missing > 1 else ' was'} not saved.",
-                fix="Free some space and try again. To delete the labs anyway: pghalab class stop --force\n"
-                "To continue the class: pghalab class",
-            )
     if failed := await remove_labs(labs):
         say_error(f"These labs remain: {', '.join(failed)}. Try again: pghalab class stop")
         return 1
     delete_classroom()
     say("The class has ended, and its labs are deleted." if classroom is not None else "The labs are deleted.")
     return 0
+
+
+async def _save_work(classroom: Classroom, *, force: bool) -> None:
+    """Save the handouts of all machines and the results; raises LabError if any is missing, unless forced."""
+    folder = handouts_folder(classroom)
+    errors, remote = await fetch_handouts(classroom, folder)
+    errors += save_handouts(classroom, folder, remote, say_error)
+    if folder.exists():
+        say(f"The handouts of the participants, and results.html with one page about the class, are in {folder}")
+    if errors and not force:
+        raise LabError(
+            "The labs remain, because not everything was saved.",
+            fix="Fix the errors above, and try again. To delete the labs anyway: pghalab class stop --force\n"
+            "To continue the class: pghalab class",
+        )

@@ -7,6 +7,7 @@ import json
 import logging
 from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing
+from http import HTTPStatus
 
 import aiohttp
 
@@ -82,20 +83,28 @@ class MachineClient:
         """Run a command of the instructor, and return the answer; raises LabError."""
         return str(await self._post("order", to_json(command)))
 
-    async def read_handouts(self) -> AsyncGenerator[tuple[Participant, str], None]:
-        """Yield the handout of each participant whose lab was used; raises LabError."""
-        timeout = aiohttp.ClientTimeout(total=ANSWER_SECONDS)
+    async def read_participants(self) -> tuple[Participant, ...]:
+        """Return the places that the machine has now; raises LabError."""
         try:
             async with aclosing(self._read_snapshots()) as snapshots:
-                self.snapshot = await anext(snapshots)
-            async with aiohttp.ClientSession(timeout=timeout) as session:
-                for participant in self.snapshot.participants:
-                    address = machine_address(self._classroom, self.machine, participant.code)
-                    async with session.get(f"{address}runbook") as answer:
-                        if answer.ok:
-                            yield participant, await answer.text()
+                return (await anext(snapshots)).participants
         except (aiohttp.ClientError, OSError, TimeoutError, ValueError, StopAsyncIteration) as error:
             raise self._lost(error) from error
+
+    async def read_handout(self, participant: Participant) -> str:
+        """Return a participant's handout; empty if the lab was not used. Raises LabError."""
+        timeout = aiohttp.ClientTimeout(total=ANSWER_SECONDS)
+        address = machine_address(self._classroom, self.machine, participant.code)
+        try:
+            async with aiohttp.ClientSession(timeout=timeout) as session, session.get(f"{address}runbook") as answer:
+                text = await answer.text()
+        except (aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
+            raise self._lost(error) from error
+        if answer.status == HTTPStatus.NOT_FOUND:
+            return ""
+        if answer.status != HTTPStatus.OK:
+            raise LabError(f"The machine {self.machine.name} answers with HTTP {answer.status}: {text}")
+        return text
 
     async def _post(self, page: str, data: object) -> object:
         timeout = aiohttp.ClientTimeout(total=ANSWER_SECONDS)

@@ -143,18 +143,44 @@ async def _serve(assigned: Classroom) -> int:
     return 0
 
 
-async def end_machines(classroom: Classroom, handouts: Path) -> None:
-    """Save the handouts of the other machines, let these delete their labs, and remove the service."""
-    ending: dict[str, SwarmMachine] = {}
+async def fetch_handouts(classroom: Classroom, folder: Path) -> tuple[int, dict[str, str]]:
+    """Save the handouts of the other machines in `folder`, and print the errors.
+
+    Return the number of errors, and the participants whom the results omit, each with the reason.
+    """
+    errors = 0
+    omitted = {}
     for machine in classroom.machines:
         client = MachineClient(classroom, machine)
         try:
-            async for participant, text in client.read_handouts():
-                save_handout(handouts, participant, text)
+            participants = await client.read_participants()
         except LabError as error:
-            say_error(f"Some handouts of {machine.name} are missing. {error}")
+            errors += 1
+            say_error(f"Cannot fetch the handouts of {machine.name}. {error}")
+            omitted[f"All participants on {machine.name}"] = "That machine did not answer."
+            continue
+        for participant in participants:
+            if participant.name:
+                omitted[participant.name] = f"The lab was on another machine, {machine.name}."
+            try:
+                if text := await client.read_handout(participant):
+                    save_handout(folder, participant, text)
+            except LabError as error:
+                errors += 1
+                say_error(f"The handout of {participant.name or participant.lab} was not saved. {error}")
+        numbers = {participant.number for participant in participants}
+        for place in machine.participants:
+            if place.number not in numbers:
+                omitted[f"Participant {place.number}"] = f"The lab was removed early from {machine.name}."
+    return errors, omitted
+
+
+async def end_machines(classroom: Classroom) -> None:
+    """Let the other machines delete their labs, and remove the service."""
+    ending: dict[str, SwarmMachine] = {}
+    for machine in classroom.machines:
         try:
-            await client.run_command(BoardCommand("end"))
+            await MachineClient(classroom, machine).run_command(BoardCommand("end"))
             ending[machine.node] = machine
         except LabError:
             _report_remaining(machine)

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from pghalab.classroom import store
-from pghalab.classroom.handouts import save_participant_work
+from pghalab.classroom import handouts, store
+from pghalab.classroom.handouts import save_handouts, save_participant_work
 from pghalab.classroom.models import Classroom, Participant, ParticipantResult
 from pghalab.classroom.results import measure_result, save_results
 from pghalab.course.audience_answers import AudienceAnswers
@@ -20,6 +20,7 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.run import Run
 from pghalab.course.steps import QuestionStep, WaitStep
 from pghalab.lab.host.paths import state_dir
+from pghalab.lab.types import LabError
 from tests.support.course.journal_entries import COURSE, ran, select
 
 pytestmark = pytest.mark.usefixtures("own_state")
@@ -95,20 +96,37 @@ def test_page_and_table_have_everyone_without_markup_and_formulas(tmp_path):
         votes.append(tuple(counts))
     answers = tuple(AudienceAnswers(one.id, votes=each) for one, each in zip(questions, votes, strict=True))
     store.save_answers(classroom, answers, 1_800_000_100.0)
-    save_results(classroom, COURSE, tmp_path)
+    save_results(classroom, COURSE, tmp_path, {})
 
     page = (tmp_path / "results.html").read_text()
     assert "Ada &lt;b&gt;</td><td>lessons 8, 9</td><td>none</td><td>42</td><td>3</td><td>2</td><td>1</td>" in page
     assert "Ben</td><td>lesson 8</td><td>lesson 14</td>" in page and "<li>14 Switchover</li>" in page
     assert len(re.findall(r">\d+ of \d+<", page)) == 2, "questions that all got right are left out"
     assert page.index(f"{sum(votes[1]) - 1} of {sum(votes[1])}") < page.index(f"{sum(votes[0]) - 5} of {sum(votes[0])}")
+    assert "omitted" not in page.lower()
     with (tmp_path / "results.csv").open(encoding="utf-8-sig", newline="") as file:
         rows = list(csv.reader(file))
     assert rows[1:] == [
-        ["Ada <b>", "2", "42", "8 9", "", "3", "2", "1"],
-        ["'=1+1", "0", "0", "", "", "0", "0", "0"],
-        ["Ben", "1", "9", "8", "14", "0", "0", "0"],
-        ["'@sum", "0", "0", "", "", "0", "0", "0"],
+        ["Ada <b>", "2", "42", "8 9", "", "3", "2", "1", ""],
+        ["'=1+1", "0", "0", "", "", "0", "0", "0", ""],
+        ["Ben", "1", "9", "8", "14", "0", "0", "0", ""],
+        ["'@sum", "0", "0", "", "", "0", "0", "0", ""],
     ]
     store.delete_classroom()
     assert store.load_results() == ()
+
+
+def test_results_name_whom_they_omit_instead_of_showing_zeros(tmp_path, monkeypatch):
+    def read_journal(lab):
+        raise LabError("The journal is damaged.")
+
+    monkeypatch.setattr(handouts, "_read_journal", read_journal)
+    classroom = Classroom((ADA,), "etcd-start", 8080, "127.0.0.1", "join", "board")
+    assert save_handouts(classroom, tmp_path, {"=<b>": "The lab was on two."}, print) == 1
+    page = (tmp_path / "results.html").read_text()
+    assert "0 participants, without those who are omitted below" in page and "<td>" not in page
+    assert "<li>=&lt;b&gt;: The lab was on two.</li>\n<li>Ada: The work in this lab could not be saved.</li>" in page
+    assert (tmp_path / "results.csv").read_text().splitlines()[1:] == [
+        "'=<b>,,,,,,,,The lab was on two.",
+        "Ada,,,,,,,,The work in this lab could not be saved.",
+    ]

@@ -247,6 +247,14 @@ def test_board_is_printed_without_a_terminal(capsys, monkeypatch):
     assert json.loads(capsys.readouterr().out)["rows"][0]["name"] == "Ada"
 
 
+def test_stop_deletes_nothing_without_consent(monkeypatch):
+    questions = []
+    monkeypatch.setattr(verb, "may_delete", lambda arguments, question: questions.append(question))
+    save_classroom(CLASSROOM)
+    assert run("stop") == 1
+    assert questions[0].startswith("End the class?") and load_classroom() == CLASSROOM
+
+
 def test_stop_deletes_labs_that_were_created_meanwhile(capsys, monkeypatch):
     found = [["class-a1"], ["class-a1", "class-lesson-etcd-start"]]
     removed = []

@@ -199,7 +199,7 @@ def test_labs_remain_if_a_handout_cannot_be_saved(docker, capsys, monkeypatch):
     monkeypatch.setattr(handouts, "write_atomic", full)
     assert cli.main(["class", "stop", "--yes"]) == 1
     printed = capsys.readouterr().err
-    assert "The handout of Ada was not saved." in printed and "The labs remain, because 1 file was" in printed
+    assert "The handout of Ada was not saved." in printed and "The labs remain, because not everything" in printed
     assert load_classroom() is not None and nodes(docker, "class-a1")
     assert cli.main(["class", "stop", "--yes", "--force"]) == 0
     assert load_classroom() is None and not nodes(docker, "class-a1")

@@ -7,6 +7,7 @@ import json
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import aiohttp
 import pytest
@@ -15,6 +16,7 @@ from pghalab import cli
 from pghalab.classroom.address import join_address
 from pghalab.classroom.board_server import BoardCommand
 from pghalab.classroom.consoles.console_pool import ParticipantConsoles
+from pghalab.classroom.handouts import handouts_folder
 from pghalab.classroom.models import Classroom, SwarmMachine, create_participant
 from pghalab.classroom.service import ClassService
 from pghalab.classroom.state import ClassState
@@ -24,6 +26,10 @@ from pghalab.classroom.swarm.global_service import SwarmNode
 from pghalab.classroom.swarm.swarm_service import SwarmService
 from pghalab.classroom.web_server import ClassServer
 from pghalab.codec import to_json
+from pghalab.commands import classroom as verb
+from pghalab.course.journal import Journal
+from pghalab.course.journal.journal import Answered
+from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.lab_lock import LOCK_LABEL
 from pghalab.lab.types import LabError
 from pghalab.presenter.audience.address import open_socket
@@ -136,6 +142,75 @@ async def test_machine_pages_need_their_own_code(plan, browser):
             url = f"http://{OTHER}:{second.port}/{code}/order"
             async with browser.post(url, json={"action": "add", "text": "1"}) as answer:
                 assert answer.status == expected
+
+
+@pytest.fixture
+def removed_labs(monkeypatch):
+    """The labs that `class stop` has removed on the first machine, whose Swarm has no task left."""
+    removed = []
+
+    async def remove_labs(labs):
+        removed.extend(labs)
+        return []
+
+    monkeypatch.setattr(verb, "remove_labs", remove_labs)
+    monkeypatch.setattr(global_service, "read_tasks", AsyncMock(return_value={}))
+    monkeypatch.setattr(global_service, "remove_service", AsyncMock())
+    return removed
+
+
+async def stop_class(*options):
+    """Run `class stop` in a thread, so that the other machine can answer, and return its exit status."""
+    return await asyncio.to_thread(cli.main, ["class", "stop", "--yes", *options])
+
+
+@pytest.mark.linux_only("the address 127.0.0.2")
+@pytest.mark.parametrize(
+    ("failure", "message"),
+    [
+        (LabError("The journal is damaged."), "The machine two answers with HTTP 503: The journal is damaged."),
+        (KeyError("step"), "The machine two answers with HTTP 500"),
+    ],
+)
+async def test_labs_remain_until_a_remote_handout_is_saved(plan, removed_labs, failure, message, monkeypatch, capsys):
+    first, second = plan
+    async with serving(second, ClassService) as other:
+        await until(lambda: other.build_board().ready == 2)
+        await other.join("Ada")
+        # Both machines have the same state folder here.
+        save_classroom(first)
+        with monkeypatch.context() as broken:
+            broken.setattr(other, "build_handout", AsyncMock(side_effect=failure))
+            assert await stop_class() == 1
+        assert f"The handout of Ada was not saved. {message}" in capsys.readouterr().err
+        assert not other.ended.is_set() and not removed_labs and load_classroom() == first
+
+        Journal(lab_folder("class-a2") / "journal").append(Answered("quorum-five", 0, False))
+        assert await stop_class() == 0, "the unused lab class-a3 has no handout to lose"
+        assert other.ended.is_set() and "class-a1" in removed_labs
+    folder = handouts_folder(first)
+    assert sorted(path.name for path in folder.iterdir()) == ["02 Ada.html", "results.csv", "results.html"]
+    assert "Ada: The lab was on another machine, two." in (folder / "results.html").read_text()
+
+
+@pytest.mark.linux_only("the address 127.0.0.2")
+async def test_class_with_a_silent_machine_ends_only_by_force(plan, removed_labs, capsys):
+    first, _ = plan
+    save_classroom(first)
+    assert await stop_class() == 1
+    assert "Cannot fetch the handouts of two. The machine two does not answer." in capsys.readouterr().err
+    assert not removed_labs and load_classroom() == first
+    assert await stop_class("--force") == 0
+    assert removed_labs == ["class-a1"] and load_classroom() is None
+    assert "All participants on two" in (handouts_folder(first) / "results.csv").read_text()
+
+
+@pytest.mark.linux_only("the address 127.0.0.2")
+async def test_results_omit_a_participant_who_was_removed_on_another_machine(plan, tmp_path):
+    first, second = plan
+    async with serving(second.without_participant(3), ClassService):
+        errors, omitted = await machines.fetch_handouts(first, tmp_path)
+    assert (errors, omitted) == (0, {"Participant 3": "The lab was removed early from two."})
 
 
 def test_places_go_to_the_machines_with_the_most_room():
