@@ -2,12 +2,15 @@
 
 Every URL path begins with a secret code: that for joining, of a participant, or of the board. In a class on several
 machines, the first machine has another code to control the others.
+
+The board's code is exchanged for a cookie, and the board is then served at `/board/`, which is safe to project.
 """
 
 from __future__ import annotations
 
 import asyncio
 import gzip
+import hashlib
 import json
 import logging
 import re
@@ -52,6 +55,11 @@ MAX_MESSAGE_BYTES = 2_000_000
 """The maximum size of a WebSocket message to a console, which limits the text that can be pasted."""
 HEARTBEAT_SECONDS = 15.0
 """Seconds between two WebSocket pings."""
+BOARD_PATH = "board"
+"""The start of the board's URL paths, in place of its code."""
+NO_BOARD_COOKIE = (
+    "This browser has no access to the board. Run `pghalab class`, press b, and open that address with cookies allowed."
+)
 CLASS_FULL = (
     "The class is full. Ask the instructor for a place, or for your personal address if you have joined before."
 )
@@ -76,7 +84,11 @@ class ClassServer(SecretCodeServer):
     """A browser opens up to seven while it loads the page."""
 
     def __init__(self, service: ClassService, consoles: ParticipantConsoles) -> None:
-        super().__init__(service.classroom.board_code + service.classroom.join_code)
+        # A cookie that was signed with the board's code would let a participant guess that code offline.
+        super().__init__(secrets.token_hex())
+        codes = service.classroom.board_code + service.classroom.join_code
+        self._board_token = hashlib.sha256(codes.encode()).hexdigest()
+        """The value of the board's cookie, which stays valid after a restart of the server."""
         self._service = service
         self.consoles = consoles
         self._connections: set[asyncio.Task[object]] = set()
@@ -136,6 +148,50 @@ class ClassServer(SecretCodeServer):
                 return forwarded
         return source
 
+    def _refuse(self, request: web.Request) -> web.StreamResponse | None:
+        if read_code(request) != BOARD_PATH:
+            return super()._refuse(request)
+        if self._is_from_board(request):
+            return None
+        return web.Response(status=403, text=NO_BOARD_COOKIE)
+
+    def find_viewer(self, request: web.Request) -> str | None:
+        """Return the browser's ID from the signed cookie that `remember_viewer` set; None without a valid one."""
+        cookie = request.cookies.get(self._name_cookie("viewer"), "")
+        viewer = cookie[:32]
+        return viewer if is_same_code(cookie, self._sign(viewer)) else None
+
+    def remember_viewer(self, request: web.Request, response: web.StreamResponse) -> None:
+        """Give the browser a signed cookie with a random ID, unless it has one."""
+        if self.find_viewer(request) is None:
+            viewer = self._sign(secrets.token_hex(16))
+            response.set_cookie(
+                self._name_cookie("viewer"), viewer, httponly=True, samesite="Strict", secure=request.secure
+            )
+
+    def _name_cookie(self, kind: str) -> str:
+        """Return the name of a cookie of this class.
+
+        All ports of a host share their cookies, and an HTTP server cannot replace a cookie that is marked `Secure`. A
+        fixed name would lock the browser out of `pghalab serve`, and out of a later class with `--http`.
+        """
+        return f"{kind}-{self._service.classroom.started}"
+
+    def _exchange_board_code(self, request: web.Request, page: str) -> web.StreamResponse:
+        """Return the board's cookie with a redirect to a page of the board, so that no tab keeps the code."""
+        response = web.Response(status=303, headers={"Location": f"../{BOARD_PATH}/{page}"})
+        is_https = request.secure or self._service.classroom.public_url.startswith("https:")
+        # Browsers withhold a `Strict` cookie after a link from another site, such as the first machine's board.
+        response.set_cookie(
+            self._name_cookie("board"), self._board_token, httponly=True, samesite="Lax", secure=is_https
+        )
+        return response
+
+    def _is_from_board(self, request: web.Request) -> bool:
+        """Whether a request is for a path of the board, and has its cookie."""
+        cookie = request.cookies.get(self._name_cookie("board"), "")
+        return read_code(request) == BOARD_PATH and is_same_code(cookie, self._board_token)
+
     def _find_participant(self, request: web.Request) -> Participant:
         """Return the participant whose code is in the URL; raises HTTPNotFound."""
         participant = self._service.classroom.find(read_code(request))
@@ -149,7 +205,7 @@ class ClassServer(SecretCodeServer):
         return bool(code) and is_same_code(read_code(request), code)
 
     def _require_board(self, request: web.Request) -> None:
-        if not is_same_code(read_code(request), self._service.classroom.board_code):
+        if not self._is_from_board(request):
             raise web.HTTPNotFound
 
     def _require_same_origin(self, request: web.Request) -> None:
@@ -167,6 +223,8 @@ class ClassServer(SecretCodeServer):
         code = read_code(request)
         classroom = self._service.classroom
         if is_same_code(code, classroom.board_code):
+            return self._exchange_board_code(request, "")
+        if self._is_from_board(request):
             response = _html(request, self._files["board.html"])
         elif machine := classroom.find_machine(code):
             raise web.HTTPFound(machine_address(classroom, machine, code))
@@ -258,9 +316,11 @@ class ClassServer(SecretCodeServer):
 
     async def _watch(self, request: web.Request) -> web.StreamResponse:
         """Return the page that shows a participant's console to the instructor."""
-        self._require_board(request)
         classroom = self._service.classroom
         number = request.query.get("number", "")
+        if is_same_code(read_code(request), classroom.board_code):
+            return self._exchange_board_code(request, f"watch?number={quote(number)}")
+        self._require_board(request)
         if number.isdecimal() and (machine := classroom.find_machine(number=int(number))):
             raise web.HTTPFound(f"{machine_address(classroom, machine, classroom.board_code)}watch?number={number}")
         return _html(request, self._fill_page("console.html"))
@@ -275,7 +335,7 @@ class ClassServer(SecretCodeServer):
     async def _terminal(self, request: web.Request) -> web.StreamResponse:
         """Connect a browser's terminal to a console."""
         self._require_same_origin(request)
-        watches = is_same_code(read_code(request), self._service.classroom.board_code)
+        watches = self._is_from_board(request)
         participant = self._find_watched(request) if watches else self._find_participant(request)
         size = read_size(request.query.get("width"), request.query.get("height"))
         if size is None:

@@ -56,6 +56,8 @@ async def test_participant_joins_once_and_a_full_class_says_so(served, client):
 async def test_each_code_opens_its_own_pages_only(served, client):
     made, base = served
     code = made.classroom.participants[0].code
+    # The board's cookie gives no rights under the other codes.
+    assert await status(client, f"{base}/{BOARD}/") == 200
     own = {"watch?number=2": 404, "events": 404, "runbook": 200, "download/abc": 404, "console.html": 404}
     for path, expected in own.items():
         assert await status(client, f"{base}/{code}/{path}") == expected
@@ -63,18 +65,60 @@ async def test_each_code_opens_its_own_pages_only(served, client):
     for path in ("runbook", "terminal?width=80&height=24", "download/abc"):
         assert await status(client, f"{base}/{JOIN}/{path}") == 404
     assert await status(client, f"{base}/{BOARD}/watch?number=2") == 200
-    assert await status(client, f"{base}/{BOARD}/order", "POST", json={"action": "notice"}) == 200
-    assert await status(client, f"{base}/{BOARD}/order", "POST", json={"action": "end"}) == 400
+    assert await status(client, f"{base}/board/order", "POST", json={"action": "notice"}) == 200
+    assert await status(client, f"{base}/board/order", "POST", json={"action": "end"}) == 400
     assert made.orders == [BoardCommand("notice")]
-    async with client.get(f"{base}/{BOARD}/events") as events:
+    async with client.get(f"{base}/board/events") as events:
         assert json.loads((await events.content.readline()).removeprefix(b"data: "))["rows"] == []
     for name in ("textual.js", "xterm.css", "mono.ttf", "class.css", "console.js", "icon.svg"):
         assert await status(client, f"{base}/{code}/{name}") == 200
 
 
+@pytest.mark.parametrize(("public_url", "is_secure"), [("", False), ("https://class.example.org/", True)])
+async def test_code_of_the_board_is_exchanged_for_a_cookie(served, client, public_url, is_secure):
+    made, base = served
+    made.classroom = replace(made.classroom, public_url=public_url)
+    for page in ("", "watch?number=2"):
+        async with client.get(f"{base}/{BOARD}/{page}", allow_redirects=False) as answer:
+            assert (answer.status, answer.headers["Location"]) == (303, f"../board/{page}")
+            assert answer.headers["Cache-Control"] == "no-store"
+            (cookie,) = answer.cookies.values()
+        assert cookie["httponly"] and cookie["samesite"] == "Lax" and bool(cookie["secure"]) == is_secure
+        assert BOARD not in cookie.value
+
+
+async def test_board_is_refused_without_its_cookie(served, client):
+    made, base = served
+    async with client.get(f"{base}/{BOARD}/", allow_redirects=False) as answer:
+        (name,) = answer.cookies
+    client.cookie_jar.clear()
+    await status(client, f"{base}/{JOIN}/")
+    for cookies in ({}, {name: ""}, {name: BOARD}):
+        for path in ("", "events", "watch?number=2", "terminal?number=2&width=80&height=24", "board.js"):
+            assert await status(client, f"{base}/board/{path}", cookies=cookies) == 403
+        assert await status(client, f"{base}/board/order", "POST", json={"action": "notice"}, cookies=cookies) == 403
+    async with client.get(f"{base}/board/") as answer:
+        assert "Run `pghalab class`, press b" in await answer.text()
+    assert made.orders == []
+
+
+async def test_other_sites_cannot_use_the_cookie_of_the_board(served, client):
+    made, base = served
+    assert await status(client, f"{base}/{BOARD}/") == 200
+    # Another port of the same host is the same site, so a browser sends the cookie from there.
+    for origin in ("http://example.org", "http://127.0.0.1:1", "null"):
+        options = {"json": {"action": "notice"}, "headers": {"Origin": origin}}
+        assert await status(client, f"{base}/board/order", "POST", **options) == 403
+        with pytest.raises(aiohttp.WSServerHandshakeError, match="403"):
+            await client.ws_connect(f"{base}/board/terminal?number=2&width=80&height=24", origin=origin)
+    assert await status(client, f"{base}/board/order", "POST", data='{"action": "notice"}') == 400, "as from a form"
+    assert made.orders == []
+
+
 async def test_last_event_of_a_board_reports_the_end(served, client):
     made, base = served
-    async with client.get(f"{base}/{BOARD}/events") as received:
+    await status(client, f"{base}/{BOARD}/")
+    async with client.get(f"{base}/board/events") as received:
         assert b'"ended": false' in await received.content.readline()
         made.board = Board(ended=True)
         await made.server.stop()

@@ -106,7 +106,7 @@ async def test_first_machine_sends_participants_to_the_emptiest(plan, browser):
         async with browser.get(f"{base}/{joined['Ben']}/") as page:
             assert page.url.host == OWN
         async with browser.get(f"{base}/{BOARD}/watch?number=2") as page:
-            assert page.url.host == OTHER and page.status == 200
+            assert str(page.url) == f"http://{OTHER}:{first.port}/board/watch?number=2" and page.status == 200
 
         assert {row.name: row.lab for row in own.build_board().rows} == {"Ada": "class-a2", "Ben": "class-a1"}
         assert (await own.run_command(BoardCommand("address", (2,)))).startswith(f"{base}/{joined['Ada']}/\n")
@@ -138,7 +138,8 @@ async def test_machine_without_connection_stays_on_the_board(plan):
 async def test_machine_pages_need_their_own_code(plan, browser):
     _, second = plan
     async with serving(second, ClassService):
-        for code, expected in ((MACHINE, 200), (BOARD, 400), (JOIN, 404)):
+        await browser.get(f"http://{OTHER}:{second.port}/{BOARD}/")
+        for code, expected in ((MACHINE, 200), ("board", 400), (JOIN, 404)):
             url = f"http://{OTHER}:{second.port}/{code}/order"
             async with browser.post(url, json={"action": "add", "text": "1"}) as answer:
                 assert answer.status == expected
