@@ -3,12 +3,23 @@
 from __future__ import annotations
 
 import ssl
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
+from ipaddress import ip_address
 from pathlib import Path
 
 from pghalab.classroom.models import Classroom, SwarmMachine
+from pghalab.classroom.store import certificate_file
+from pghalab.lab.host.files import unusable_file, write_atomic
 from pghalab.lab.types import LabError
 from pghalab.presenter.audience.address import is_loopback, reachable_addresses
+
+CERTIFICATE_DAYS = 730
+"""The validity of a generated certificate. Apple's systems refuse one of more than 825 days."""
+SELF_SIGNED_NOTE = (
+    "Type the whole address. The browser warns that the connection is not private, because the class signs its own "
+    "certificate. Click “Advanced” or “Show Details”, then continue."
+)
+UNENCRYPTED_NOTE = "The connection is not encrypted."
 
 
 def list_addresses(classroom: Classroom) -> list[str]:
@@ -36,11 +47,18 @@ def machine_address(classroom: Classroom, machine: SwarmMachine, code: str) -> s
     return f"http://{host}:{classroom.port}/{code}/"
 
 
-def is_encrypted(classroom: Classroom) -> bool:
-    """Whether other machines reach the class only over HTTPS, or not at all."""
+def describe_connection(classroom: Classroom) -> str:
+    """Return the note that is shown with the class's URL; empty if the connection is safe and no browser warns."""
+    if is_self_signed(classroom):
+        return SELF_SIGNED_NOTE
     if classroom.public_url:
-        return classroom.public_url.startswith("https:")
-    return bool(classroom.cert) or is_loopback(classroom.listen)
+        return "" if classroom.public_url.startswith("https:") else UNENCRYPTED_NOTE
+    return "" if classroom.cert or is_loopback(classroom.listen) else UNENCRYPTED_NOTE
+
+
+def is_self_signed(classroom: Classroom) -> bool:
+    """Whether the class uses the certificate that its server generates."""
+    return classroom.cert == str(certificate_file())
 
 
 def require_public_url(url: str) -> str:
@@ -50,6 +68,34 @@ def require_public_url(url: str) -> str:
             f"{url!r} is not a URL.", fix="For example: --public-url https://class.example.com/", kind="bad-value"
         )
     return url
+
+
+def generate_certificate(path: Path, listen: str) -> None:
+    """Write a new key and a self-signed certificate for a server that listens on this address; raises LabError."""
+    from cryptography import x509
+    from cryptography.hazmat.primitives.asymmetric import ec
+    from cryptography.hazmat.primitives.hashes import SHA256
+    from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+    from cryptography.x509.oid import ExtendedKeyUsageOID
+
+    key = ec.generate_private_key(ec.SECP256R1())
+    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "pghalab class")])
+    hosts = [x509.IPAddress(ip_address(address)) for address in reachable_addresses(listen)]
+    # A participant's clock may be behind.
+    start = datetime.now(UTC) - timedelta(days=1)
+    certificate = (
+        x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
+        .not_valid_before(start)
+        .not_valid_after(start + timedelta(days=CERTIFICATE_DAYS))
+        .add_extension(x509.SubjectAlternativeName(hosts), critical=False)
+        .add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
+        .sign(key, SHA256())
+    )
+    private_key = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
+    try:
+        write_atomic(path, (certificate.public_bytes(Encoding.PEM), private_key))
+    except OSError as error:
+        raise unusable_file(path, error) from error
 
 
 def load_certificate(cert: str, key: str) -> ssl.SSLContext | None:

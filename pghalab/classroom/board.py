@@ -131,6 +131,8 @@ class Board:
     """A sentence that predicts the lesson in which the group will be at lunch; empty if that is unknown."""
     ended: bool = False
     """The class has ended, so this is the last board."""
+    address_note: str = ""
+    """The note that is shown with `address`, such as how to get past the browser's warning; empty without one."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,14 +6,20 @@ import asyncio
 import signal
 from contextlib import suppress
 
-from pghalab.classroom.address import board_address, join_address, load_certificate
+from pghalab.classroom.address import (
+    board_address,
+    generate_certificate,
+    is_self_signed,
+    join_address,
+    load_certificate,
+)
 from pghalab.classroom.audience import ClassAudience
 from pghalab.classroom.board_server import BoardCommand, BoardServer
 from pghalab.classroom.consoles.console_pool import ParticipantConsoles
 from pghalab.classroom.labs.engine_labs import EngineLabs
 from pghalab.classroom.models import Classroom
 from pghalab.classroom.service import HANDOUT_SECONDS, ClassService
-from pghalab.classroom.store import class_folder
+from pghalab.classroom.store import certificate_file, class_folder
 from pghalab.classroom.swarm.swarm_service import SwarmService
 from pghalab.classroom.web_server import ClassServer
 from pghalab.course.models import Course
@@ -37,6 +43,9 @@ async def serve_class(
     for code in (*codes, *(participant.code for participant in (*classroom.participants, *remote))):
         if code:
             hide_in_log(code)
+    # Browsers remember the certificate that their user has accepted, and would warn again about another one.
+    if is_self_signed(classroom) and not certificate_file().exists():
+        generate_certificate(certificate_file(), classroom.listen)
     context = load_certificate(classroom.cert, classroom.key)
     listening = open_socket(classroom.listen, classroom.port)
     loop = asyncio.get_running_loop()

@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import replace
 from urllib.parse import urljoin
 
+from pghalab.classroom.address import describe_connection
 from pghalab.classroom.board import (
     Board,
     ClassSnapshot,
@@ -192,6 +193,7 @@ class ClassService:
         answers = collect_answers(state.statuses.values(), self._course)
         return Board(
             address=self._address,
+            address_note=describe_connection(classroom),
             page=self._page,
             free=sum(participant.free for participant in state.participants),
             ready=sum(participant.ready for participant in state.participants),

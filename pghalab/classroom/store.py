@@ -61,6 +61,11 @@ def class_file() -> Path:
     return class_folder() / "class.json"
 
 
+def certificate_file() -> Path:
+    """Return the path of the class's self-signed certificate. The file has the private key, too."""
+    return class_folder().absolute() / "certificate.pem"
+
+
 def load_classroom() -> Classroom | None:
     """Return the saved class, or None if there is none.
 
@@ -124,7 +129,7 @@ def save_classroom(classroom: Classroom) -> None:
 
 def delete_classroom() -> None:
     """Delete the saved class, but not its answers; raises LabError."""
-    for path in (_status_file(), _results_file(), class_file()):
+    for path in (_status_file(), _results_file(), certificate_file(), class_file()):
         try:
             with contextlib.suppress(FileNotFoundError):
                 path.unlink()

@@ -8,6 +8,7 @@ from __future__ import annotations
 import argparse
 import asyncio
 import sys
+import textwrap
 import time
 from collections.abc import Mapping
 from contextlib import closing
@@ -17,7 +18,7 @@ from typing import Any
 
 from pghalab.classroom.address import (
     board_address,
-    is_encrypted,
+    describe_connection,
     join_address,
     list_addresses,
     load_certificate,
@@ -31,13 +32,14 @@ from pghalab.classroom.handouts import handouts_folder, save_handouts
 from pghalab.classroom.labs.capacity import Capacity, measure_capacity
 from pghalab.classroom.labs.clones import create_instructor_lab
 from pghalab.classroom.labs.engine_labs import EngineLabs, choose_group, list_class_labs, list_other_labs
-from pghalab.classroom.labs.isolation import describe_missing_isolation
+from pghalab.classroom.labs.isolation import require_isolation
 from pghalab.classroom.labs.lesson_snapshots import prepare_lesson
 from pghalab.classroom.models import MAX_PARTICIPANTS, Classroom, create_participant
 from pghalab.classroom.server import serve_class
 from pghalab.classroom.server_process import end_server, ensure_server, lock_server, send_command
 from pghalab.classroom.store import (
     DamagedClass,
+    certificate_file,
     class_folder,
     copy_course,
     delete_classroom,
@@ -82,7 +84,8 @@ from pghalab.qr_code import draw_qr_code
 from pghalab.session.connection import connect
 from pghalab.suggested_commands import complete_commands
 
-_OPTIONS = ("lesson", "listen", "port", "cert", "key", "public_url", "swarm")
+NOTE_COLUMNS = 79
+_OPTIONS = ("lesson", "listen", "port", "cert", "key", "public_url", "http", "swarm", "allow_no_isolation")
 """The options of `class start`."""
 _PLAN_OPTIONS = ("start", "route", "no_optional")
 """The options that only `class plan` has."""
@@ -93,8 +96,8 @@ def add_arguments(parser: CommandParser) -> None:
         "Without an action, it shows the board: who needs help, who is stuck, and keys to move all labs to a lesson. "
         "Press `b` there for the secret address of the board as a web page. "
         "The server runs in the background. You can prepare lessons before the class or during it. Anyone on the "
-        "network who has the address can take a free place. Without `--cert` or a proxy, the connection is not "
-        "encrypted.",
+        "network who has the address can take a free place. Without `--cert` or a proxy, the class uses HTTPS with a "
+        "self-signed certificate, about which browsers warn once.",
         example="pghalab class start 15 --lesson 8",
     )
     # Only `plan` and `prepare` have lessons instead of a number, which argparse cannot check.
@@ -126,10 +129,14 @@ def add_arguments(parser: CommandParser) -> None:
         "--listen", metavar="ADDRESS", help="address to listen on (default: all, or 127.0.0.1 behind a proxy)"
     )
     parser.add_argument("--port", type=int, metavar="NUMBER", help="port (default: any free port)")
-    parser.add_argument("--cert", metavar="FILE", help="certificate for HTTPS")
+    parser.add_argument("--cert", metavar="FILE", help="certificate for HTTPS (default: a self-signed one)")
     parser.add_argument("--key", metavar="FILE", help="private key of the certificate")
     parser.add_argument("--public-url", metavar="URL", help="address of a proxy that participants use")
-    parser.add_argument("--swarm", action="store_true", help="use all machines of Docker's Swarm")
+    parser.add_argument("--http", action="store_true", help="do not encrypt, for a trusted network or iPads")
+    parser.add_argument("--swarm", action="store_true", help="use all machines of Docker's Swarm; needs --http")
+    parser.add_argument(
+        "--allow-no-isolation", action="store_true", help="start even if the labs can reach your network"
+    )
     parser.add_argument("--json", action="store_true", help="print the board as JSON")
     parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
     parser.add_argument("--force", action="store_true", help="continue despite low disk space or missing handouts")
@@ -204,6 +211,8 @@ async def _start(arguments: argparse.Namespace) -> int:
         raise LabError("There is a class already.", fix="Show it: pghalab class\nEnd it: pghalab class stop")
     classroom = _plan_classroom(arguments)
     info = await _fetch_engine_info()
+    if not arguments.allow_no_isolation:
+        require_isolation(info)
     if not arguments.swarm:
         print_capacity(measure_capacity(info), arguments.number, arguments.force)
     classroom = classroom.with_group(await choose_group())
@@ -220,9 +229,6 @@ async def _start(arguments: argparse.Namespace) -> int:
         save_classroom(copy_course(classroom))
     await ensure_server()
     _print_addresses(classroom)
-    # Above the QR code, the warning would scroll off a small terminal.
-    if warning := describe_missing_isolation(info):
-        say_error(f"{warning}\n")
     status = await _follow_start(arguments.number)
     if not status:
         await _set_up_instructor_lab(classroom)
@@ -251,9 +257,17 @@ def _plan_classroom(arguments: argparse.Namespace) -> Classroom:
         option = "--cert" if arguments.cert else "--public-url"
         raise LabError(
             f"{option} does not work with `--swarm`: it is for one machine.",
-            fix=f"Omit it: pghalab class start {arguments.number} --swarm",
+            fix=f"Omit it: pghalab class start {arguments.number} --swarm --http",
             kind="bad-value",
         )
+    if arguments.swarm and not arguments.http:
+        raise LabError(
+            "A class on several machines cannot be encrypted.",
+            fix="If you trust the network, add `--http`.",
+            kind="bad-value",
+        )
+    if arguments.http and arguments.cert:
+        raise LabError("`--http` does not use the certificate of `--cert`.", fix="Omit one of them.", kind="bad-value")
     course = open_course()
     lesson = find_lesson(course, arguments.lesson) if arguments.lesson else course.lessons[0]
     # The server runs in another folder.
@@ -263,6 +277,10 @@ def _plan_classroom(arguments: argparse.Namespace) -> Classroom:
     listen = arguments.listen or ("127.0.0.1" if public_url else "0.0.0.0")
     with open_socket(listen, arguments.port or 0) as listening:
         port = listening.getsockname()[1]
+    public_url = public_url or read_certificate_url(cert, port)
+    if not (cert or public_url or arguments.http):
+        # The server generates this file.
+        cert = key = str(certificate_file())
     folder = find_chosen_course()
     return Classroom(
         participants=tuple(map(create_participant, range(1, arguments.number + 1))),
@@ -271,7 +289,7 @@ def _plan_classroom(arguments: argparse.Namespace) -> Classroom:
         listen=listen,
         join_code=new_code(),
         board_code=new_code(),
-        public_url=public_url or read_certificate_url(cert, port),
+        public_url=public_url,
         started=time.time(),
         cert=cert,
         key=key,
@@ -309,21 +327,21 @@ def print_capacity(capacity: Capacity, count: int, force: bool) -> None:
 def _print_addresses(classroom: Classroom) -> None:
     """Print the participants' URL. The board's secret URL is printed only to a pipe: a terminal may be projected."""
     address = join_address(classroom)
-    say(f"\nParticipants open\n  {address}")
+    if supports_utf8():
+        if can_draw():
+            say_black_on_white(draw_qr_code(address))
+        else:
+            say("\n".join(draw_qr_code(address, light_on_dark=True)))
+    # Above the QR code, the URL and its note would scroll off a small terminal.
+    say(f"Participants open\n  {address}")
+    if note := describe_connection(classroom):
+        say(textwrap.fill(note, NOTE_COLUMNS))
     if not is_terminal():
         say(f"Your board\n  {board_address(classroom)}")
         say("Do not project the address of the board: it controls the class.")
     if others := list_addresses(classroom)[1:]:
         say("In other networks of this machine, the address begins with")
         say("\n".join(f"  {url}" for url in others))
-    if not is_encrypted(classroom):
-        say("The connection is not encrypted. For HTTPS, see `--cert` and `--public-url`.")
-    if supports_utf8():
-        say("The participants' address as a QR code:")
-        if can_draw():
-            say_black_on_white(draw_qr_code(address))
-        else:
-            say("\n".join(draw_qr_code(address, light_on_dark=True)))
     say()
 
 
@@ -409,7 +427,7 @@ def _print_board(board: Board) -> None:
     for row in board.rows:
         if row.undone:
             say(f"{row.name}, {describe_incomplete_steps(row)}")
-    for line in filter(None, (board.forecast, board.activity, board.problem)):
+    for line in filter(None, (board.address_note, board.forecast, board.activity, board.problem)):
         say(line)
 
 

@@ -50,7 +50,7 @@ def measure_class(instructor_lab):
         # The figures are those of the participants alone.
         instructor_lab.pghalab("down")
         _, seconds = run_class("add", str(PLACES - 1), "--force")
-        address = re.search(r"http://\S+", printed)[0]
+        address = re.search(r"https://\S+", printed)[0]
         return seconds / (PLACES - 1), asyncio.run(_measure_consoles(address))
     finally:
         run_class("stop", "--yes")
@@ -78,7 +78,8 @@ async def _measure_consoles(address):
 
 async def _join(browser, address, name):
     """Join, and run the first step of the lesson."""
-    page, shown = await Browser(await browser.new_context(viewport={"width": 1280, "height": 800}), []).open(address)
+    context = await browser.new_context(viewport={"width": 1280, "height": 800}, ignore_https_errors=True)
+    page, shown = await Browser(context, []).open(address)
     await page.get_by_label("Your name").fill(name)
     await page.get_by_role("button", name="Join").click()
     await shown.until(lambda: shows_empty_nodes(shown.text))

@@ -10,6 +10,7 @@ import json
 import os
 import re
 import signal
+import ssl
 from pathlib import Path
 
 import aiohttp
@@ -19,7 +20,7 @@ from yarl import URL
 from pghalab.classroom.board_server import BoardCommand, read_board
 from pghalab.classroom.labs.engine_labs import list_class_labs
 from pghalab.classroom.server_process import send_command
-from pghalab.classroom.store import class_folder, load_classroom
+from pghalab.classroom.store import certificate_file, class_folder, load_classroom
 from tests.support.live.course_lab import PGHALAB, run_class
 from tests.support.paths import ROOT
 from tests.support.terminal.program import Terminal
@@ -47,7 +48,7 @@ async def address(make_settings, places):
     instructor = (await make_settings(5)).name
     words = ("start", str(places), "--lesson", "replication", "--listen", "127.0.0.1", "--lab", instructor, "--force")
     try:
-        yield URL(re.search(r"http://\S+", await asyncio.to_thread(run_class, *words))[0].rstrip("/") + "/")
+        yield URL(re.search(r"https://\S+", await asyncio.to_thread(run_class, *words))[0].rstrip("/") + "/")
     finally:
         if await list_class_labs(None):
             await asyncio.to_thread(run_class, "stop", "--yes", "--force")
@@ -58,7 +59,10 @@ async def join(address, name, code=""):
     """Join as the page does, or return with a code, and yield the console's screen and a function that types."""
     cookies = aiohttp.CookieJar(unsafe=True)
     headers = {"Origin": str(address.origin())}
-    async with aiohttp.ClientSession(cookie_jar=cookies, headers=headers, raise_for_status=True) as session:
+    connector = aiohttp.TCPConnector(ssl=ssl.create_default_context(cafile=certificate_file()))
+    async with aiohttp.ClientSession(
+        connector=connector, cookie_jar=cookies, headers=headers, raise_for_status=True
+    ) as session:
         await (await session.get(address)).read()
         if not code:
             code = (await (await session.post(address / "join", json={"name": name})).json())["code"]

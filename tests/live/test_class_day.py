@@ -41,13 +41,13 @@ async def class_addresses(instructor_lab):
     """The participants' address and that of the board; the class and its labs are removed afterwards."""
     words = ("start", str(len(TEAMS)), "--lesson", "8", "--listen", "127.0.0.1", "--lab", instructor_lab, "--force")
     printed = await asyncio.to_thread(run_class, *words)
-    yield re.findall(r"http://\S+", printed)[:2]
+    yield re.findall(r"https://\S+", printed)[:2]
     await asyncio.to_thread(run_class, "stop", "--yes", "--force")
 
 
 async def join(browser, errors, address, name, **options):
     """Join, and open the first lesson."""
-    participant = Browser(await browser.new_context(**options), errors)
+    participant = Browser(await browser.new_context(ignore_https_errors=True, **options), errors)
     page, shown = await participant.open(address)
     await page.get_by_label("Your name").fill(name)
     await page.get_by_role("button", name="Join").click()
@@ -168,7 +168,7 @@ async def test_class_from_morning_to_handouts(class_addresses, instructor_lab, e
     errors = []
     async with async_playwright() as playwright:
         browser = await playwright.chromium.launch(executable_path=chromium(), args=["--no-sandbox"])
-        instructor = await browser.new_page()
+        instructor = await browser.new_page(ignore_https_errors=True)
         await instructor.goto(board)
         *typing, touching = [{"viewport": {"width": 1280, "height": 800}}] * 3 + [PHONE]
         options = dict(zip(TEAMS, (*typing, touching), strict=True))

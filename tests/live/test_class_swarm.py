@@ -57,7 +57,7 @@ async def test_class_on_two_machines(engine, image, machines, tmp_path):
     await build_class_image(engine, image, COURSE, print)
     await asyncio.to_thread(copy_images, image, one)
     course = ("--course", str(COURSE))
-    started = await asyncio.to_thread(one.pghalab, *course, "class", "start", "2", "--swarm", "--force")
+    started = await asyncio.to_thread(one.pghalab, *course, "class", "start", "2", "--swarm", "--http", "--force")
     assert f"docker save {IMAGE} {DEFAULT_IMAGE} | ssh two docker load" in started.stderr
     await asyncio.to_thread(copy_images, image, two)
     async with asyncio.timeout(600):

@@ -129,14 +129,18 @@ def test_printed_command_removes_a_lock_that_cannot_be_checked(laptop):
     laptop.run("pghalab up -n 1")
 
 
-def test_class_is_cut_off_unless_its_start_warns(laptop):
+def test_class_is_cut_off_unless_its_start_needs_an_option(laptop):
     laptop.run_as_root(START_NEIGHBOUR)
     fetch = f"curl --silent --fail --max-time 5 http://{NEIGHBOUR}/"
     laptop.run("pghalab up -n 1")
     # An ordinary lab shows that the neighbour answers.
     laptop.wait_until(f"{ON_NODE} {fetch}")
-    printed = laptop.run("pghalab class start 1 --lesson names --listen 127.0.0.1")
-    has_warned = "reach your local network" in printed
+    start = "pghalab class start 1 --lesson names --listen 127.0.0.1"
+    is_podman = laptop.engine == "podman"
+    if is_podman:
+        assert "Podman cannot cut off the labs" in laptop.run(start, status=1)
+        start += " --allow-no-isolation"
+    laptop.run(start)
     node = laptop.run("docker ps -q -f label=pghalab.lab=class-a1").split()[0]
-    laptop.run(f"docker exec {node} {fetch}", status=0 if has_warned else CURL_TIMED_OUT)
+    laptop.run(f"docker exec {node} {fetch}", status=0 if is_podman else CURL_TIMED_OUT)
     laptop.run("pghalab class stop --yes")

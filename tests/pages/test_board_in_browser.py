@@ -28,6 +28,24 @@ async def open_board(made):
             await made.stop()
 
 
+async def test_secret_is_neither_in_the_address_bar_nor_in_the_history_of_a_tab():
+    made = RecordedClass()
+    made.board = Board("https://class/", rows=(BoardRow(2, "Ada", "class-a2"),), address_note="The browser warns.")
+    async with open_board(made) as page:
+        base = page.url.removesuffix("/board/")
+        # As from a mail: after a link on another site, browsers withhold some cookies.
+        await page.context.clear_cookies()
+        await page.goto(f'data:text/html,<a href="{base}/{BOARD}">Board</a>')
+        await page.get_by_role("link").click()
+        await expect(page.locator("#address-note")).to_have_text("The browser warns.")
+        await page.get_by_role("button", name="Ada").click()
+        await expect(page.locator("#watch")).to_have_js_property("href", f"{base}/board/watch?number=2")
+        session = await page.context.new_cdp_session(page)
+        history = await session.send("Page.getNavigationHistory")
+        assert [entry["url"] for entry in history["entries"] if entry["url"].startswith(base)] == [f"{base}/board/"] * 2
+        assert BOARD not in await page.content() and await page.evaluate("document.cookie") == ""
+
+
 async def test_list_of_lessons_takes_numbers():
     made = RecordedClass()
     made.list_lessons = lambda: [(f"lesson-{number}", f"{number} Title") for number in (36, *range(1, 16))]

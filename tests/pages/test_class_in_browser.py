@@ -1,21 +1,17 @@
 """A class in a real browser. Most tests have a small app in place of the console."""
 
-import ssl
 import sys
 from contextlib import asynccontextmanager
-from datetime import UTC, datetime, timedelta
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 import pytest_asyncio
 from aiohttp import ClientSession, web
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes
-from cryptography.hazmat.primitives.asymmetric import ec
-from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
-from cryptography.x509.oid import NameOID
 from playwright.async_api import async_playwright, expect
 
+from pghalab.classroom.address import generate_certificate, load_certificate
+from pghalab.presenter.audience.secret_code_server import COOKIE
 from tests.support.paths import ROOT
 from tests.support.web.browser import LAPTOP, Browser, chromium
 from tests.support.web.recorded_class import BOARD, JOIN, RecordedClass
@@ -23,6 +19,7 @@ from tests.support.web.recorded_class import BOARD, JOIN, RecordedClass
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
 APP = (sys.executable, str(ROOT / "tests/support/fake_lab/browser_app.py"))
+HOST = "class.test"
 TABLET = {"width": 820, "height": 1180}
 
 
@@ -51,7 +48,10 @@ async def launched():
     """The browser program, which all tests share."""
     expect.set_options(timeout=20_000)
     async with async_playwright() as playwright:
-        browser = await playwright.chromium.launch(executable_path=chromium(), args=["--no-sandbox"])
+        browser = await playwright.chromium.launch(
+            executable_path=chromium(),
+            args=["--no-sandbox", f"--host-resolver-rules=MAP {HOST} 127.0.0.1", "--no-proxy-server"],
+        )
         yield browser
         await browser.close()
 
@@ -350,25 +350,25 @@ async def test_tap_continues_in_the_lesson(classes, browsers):
 
 def create_context(folder):
     """Return a TLS context with a new certificate."""
-    key = ec.generate_private_key(ec.SECP256R1())
-    name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "localhost")])
-    now = datetime.now(UTC)
-    certificate = (
-        x509.CertificateBuilder()
-        .subject_name(name)
-        .issuer_name(name)
-        .public_key(key.public_key())
-        .serial_number(1)
-        .not_valid_before(now)
-        .not_valid_after(now + timedelta(days=1))
-        .sign(key, hashes.SHA256())
-    )
-    file = folder / "server.pem"
-    private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
-    file.write_bytes(private + certificate.public_bytes(Encoding.PEM))
-    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-    context.load_cert_chain(file)
-    return context
+    path = folder / "certificate.pem"
+    generate_certificate(path, "127.0.0.1")
+    return load_certificate(str(path), str(path))
+
+
+async def test_https_class_does_not_lock_the_browser_out_of_http_servers(classes, browsers, tmp_path):
+    """Browsers treat 127.0.0.1 as secure, so this needs a host name."""
+    _, secure = await classes(command=APP, context=create_context(tmp_path))
+    later, plain = await classes(command=APP)
+    later.classroom = replace(later.classroom, started=1.0)
+    browser = await browsers(ignore_https_errors=True)
+    page = await browser.context.new_page()
+    for base in (secure.replace("127.0.0.1", HOST), plain.replace("127.0.0.1", HOST)):
+        await page.goto(f"{base}/{BOARD}/")
+        await expect(page.locator("#title")).to_contain_text("participant")
+        await page.goto(f"{base}/{JOIN}/")
+        await submit_name(page, "Ada")
+        await expect(page.locator("#who")).to_have_text("Ada")
+    assert COOKIE not in {cookie["name"] for cookie in await browser.context.cookies()}, "`pghalab serve` needs it"
 
 
 async def test_participant_follows_the_recorded_course_over_https(classes, browsers, tmp_path):

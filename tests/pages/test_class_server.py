@@ -20,7 +20,7 @@ from pghalab.classroom.address import board_address, join_address
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.server_process import end_server, ensure_server
 from pghalab.classroom.service import ENDED
-from pghalab.classroom.store import class_folder, load_classroom, save_classroom
+from pghalab.classroom.store import certificate_file, class_folder, load_classroom, save_classroom
 from pghalab.commands import classroom as verb
 from tests.support.web.browser import chromium
 
@@ -38,7 +38,10 @@ async def classroom(fake_server):
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     participants = Participant(2, "class-a2", "pppppp22"), Participant(3, "class-a3", "pppppp33", "<b>Ben</b>")
-    classroom = Classroom(participants, "welcome", port, "127.0.0.1", "jjjjjjjj", "bbbbbbbb", started=time.time())
+    cert = str(certificate_file())
+    classroom = Classroom(
+        participants, "welcome", port, "127.0.0.1", "jjjjjjjj", "bbbbbbbb", started=time.time(), cert=cert, key=cert
+    )
     save_classroom(classroom)
     yield classroom
     await end_server()
@@ -49,7 +52,7 @@ def server_pid():
 
 
 async def join(browser, classroom, name):
-    page = await (await browser.new_context()).new_page()
+    page = await (await browser.new_context(ignore_https_errors=True)).new_page()
     await page.goto(join_address(classroom))
     await page.get_by_label("Your name").fill(name)
     await page.get_by_role("button", name="Join").click()
@@ -70,7 +73,7 @@ def test_start_waits_for_the_labs_and_others_are_added(monkeypatch, capsys):
     monkeypatch.setattr(verb, "_fetch_engine_info", engine_info)
     monkeypatch.setattr(verb, "_set_up_instructor_lab", no_lab)
     try:
-        assert cli.main(["class", "start", "2", "--lesson", "8", "--listen", "127.0.0.1"]) == 0
+        assert cli.main(["class", "start", "2", "--lesson", "8", "--listen", "127.0.0.1", "--allow-no-isolation"]) == 0
         printed = capsys.readouterr().out
         assert join_address(load_classroom()) in printed and "2 labs are ready." in printed
         assert cli.main(["class", "add", "1"]) == 0
@@ -95,7 +98,7 @@ async def browser():
 async def instructor(classroom, browser):
     """The board's web page."""
     await ensure_server()
-    page = await browser.new_page()
+    page = await browser.new_page(ignore_https_errors=True)
     await page.goto(board_address(classroom))
     return page
 
@@ -136,7 +139,7 @@ async def test_class_continues_after_its_server_was_killed(classroom):
     async with async_playwright() as playwright:
         browser = await playwright.chromium.launch(executable_path=chromium(), args=["--no-sandbox"])
         errors = []
-        instructor = await browser.new_page()
+        instructor = await browser.new_page(ignore_https_errors=True)
         instructor.on("pageerror", lambda error: errors.append(str(error)))
         await instructor.goto(board_address(classroom))
         ada = await join(browser, classroom, "Ada")

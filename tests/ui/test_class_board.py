@@ -10,6 +10,7 @@ from rich.cells import cell_len
 from textual.events import Key
 from textual.widgets import Input
 
+from pghalab.classroom.address import SELF_SIGNED_NOTE
 from pghalab.classroom.board import BoardRow
 from pghalab.classroom.board_server import BoardCommand
 from pghalab.classroom.models import MAX_PARTICIPANTS
@@ -88,6 +89,18 @@ async def test_board_lists_participants_and_runs_commands(folder):
 
 def shown_on_app(app):
     return "\n".join(str(part.content) for part in app.screen.query("Static"))
+
+
+async def test_projected_address_says_what_the_browser_will_ask(folder):
+    app = board_app(folder)
+    async with served(folder) as server, app.run_test(size=(80, 24)) as pilot:
+        server.board = replace(BOARD, address_note=SELF_SIGNED_NOTE, free=8)
+        await until(pilot, lambda: "8 free places" in shown(app))
+        await pilot.press("c")
+        await until(pilot, lambda: SELF_SIGNED_NOTE in shown_on_app(app))
+        note = app.screen.query_one("#note")
+        await until(pilot, lambda: note.region.height > 3)
+        assert app.screen.region.contains_region(note.region)
 
 
 @pytest.mark.parametrize(("key", "secret"), [("b", PAGE), ("C", "address: done")])

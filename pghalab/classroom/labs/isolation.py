@@ -1,4 +1,4 @@
-"""Warn if the engine does not cut off a class from other networks.
+"""Refuse a class on an engine that cannot cut off its labs from other networks.
 
 A lab of a class has a network without NAT, so other machines cannot answer its nodes. Podman ignores that option, and
 its internal networks do not publish ssh. Rootless engines and virtual machines apply NAT again, outside the lab's
@@ -11,15 +11,22 @@ import sys
 from collections.abc import Mapping
 from typing import Any
 
-from pghalab.lab.docker.engine_kind import is_docker_desktop, is_podman, is_rootless
+from pghalab.lab.docker.engine_kind import is_podman, is_rootless, runs_in_virtual_machine
+from pghalab.lab.types import LabError
 
-ADVICE = "Share the address only with people you trust, or use Docker Engine on Linux."
 
-
-def describe_missing_isolation(info: Mapping[str, Any], platform: str = sys.platform) -> str:
-    """Return a warning, or an empty string if the engine isolates the labs. `info` is as from `docker info`."""
+def require_isolation(info: Mapping[str, Any], platform: str = sys.platform) -> None:
+    """Raise LabError unless the engine cuts off the labs. `info` is as from `docker info`."""
     if is_podman(info):
-        return f"On Podman, participants can reach your local network and the internet from their nodes.\n{ADVICE}"
-    if is_rootless(info) or is_docker_desktop(info) or platform != "linux":
-        return f"On this engine, participants may reach your local network and the internet from their nodes.\n{ADVICE}"
-    return ""
+        engine = "Podman"
+    elif is_rootless(info):
+        engine = "A rootless engine"
+    elif runs_in_virtual_machine(platform, info):
+        engine = "An engine in a virtual machine"
+    else:
+        return
+    raise LabError(
+        f"{engine} cannot cut off the labs, so participants could reach your local network and the internet.",
+        fix="Use Docker Engine on Linux. If you trust everyone who gets the address, add `--allow-no-isolation`.",
+        kind="differs",
+    )

@@ -31,6 +31,7 @@ function show(event) {
   board = event;
   byId("title").textContent = `Class · ${plural(board.rows.length, "participant")}, ${plural(board.free, "free place")}`;
   byId("address").textContent = board.address;
+  byId("address-note").textContent = board.address_note;
   byId("problem").textContent = [board.activity, board.problem].filter(Boolean).join("\n");
   if (board.ended) end();
   byId("not-joined").hidden = board.rows.length > 0;

@@ -307,7 +307,7 @@ class BoardScreen(Screen[None]):
     def action_address(self) -> None:
         """Show the URL for joining and its QR code."""
         if self._board is not None and self._board.address:
-            self.app.push_screen(JoinAddress(self._board.address))
+            self.app.push_screen(JoinAddress(self._board.address, self._board.address_note))
 
     @work(exit_on_error=False)
     async def action_personal_address(self) -> None:

@@ -99,13 +99,15 @@ class JoinAddress(ModalScreen[None]):
     JoinAddress .box { padding: 0 2; max-height: 100%; }
     JoinAddress Horizontal { height: auto; width: 1fr; }
     JoinAddress #code { width: auto; margin: 0 3 0 0; }
+    JoinAddress #note { width: 1fr; }
     """
     )
     BINDINGS: ClassVar[list[BindingType]] = bindings("class-text")
 
-    def __init__(self, address: str) -> None:
+    def __init__(self, address: str, note: str) -> None:
         super().__init__()
         self._address = address
+        self._note = note
 
     def compose(self) -> ComposeResult:
         """Create the URL at full width, then the QR code."""
@@ -113,7 +115,7 @@ class JoinAddress(ModalScreen[None]):
             yield Static(plain(self._address, f"bold {ACCENT}"))
             with Horizontal():
                 yield Static(render_qr_code(self._address), id="code")
-                yield Static("Open this address in your browser and type your name.")
+                yield Static(plain(f"Open this address in your browser and type your name.\n\n{self._note}"), id="note")
 
 
 class MessageDialog(FormDialog[str]):

@@ -6,6 +6,7 @@ import json
 import re
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
@@ -16,17 +17,26 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from pghalab import cli
 from pghalab.classroom import handouts, server_process
-from pghalab.classroom.address import board_address, is_encrypted, join_address, load_certificate, read_certificate_url
+from pghalab.classroom.address import (
+    SELF_SIGNED_NOTE,
+    UNENCRYPTED_NOTE,
+    board_address,
+    describe_connection,
+    join_address,
+    load_certificate,
+    read_certificate_url,
+)
 from pghalab.classroom.board import Board, BoardRow
 from pghalab.classroom.labs import engine_labs
 from pghalab.classroom.labs.capacity import Capacity, Resource
-from pghalab.classroom.labs.isolation import describe_missing_isolation
+from pghalab.classroom.labs.isolation import require_isolation
 from pghalab.classroom.labs.lesson_snapshots import find_earlier_snapshot
 from pghalab.classroom.models import Classroom, Participant, SwarmMachine
 from pghalab.classroom.store import class_file, class_folder, load_classroom, save_classroom
 from pghalab.commands import classroom as verb
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.types import LabError
+from pghalab.presenter.audience.address import open_socket
 from tests.support.course.shipped import shipped_course
 
 CLASSROOM = Classroom((Participant(1, "class-a1", "code", "Ada"),), "etcd-start", 8080, "127.0.0.1", "join", "board")
@@ -62,6 +72,9 @@ def run(*words):
         (("start", "3", "--cert", "a.pem"), "`--cert` and `--key` belong together."),
         (("start", "3", "--cert", "a.pem", "--key", "b.pem"), "a.pem is missing"),
         (("start", "3", "--public-url", "example.com"), "'example.com' is not a URL."),
+        (("start", "3", "--http", "--cert", "a.pem"), "`--http` does not use the certificate"),
+        (("start", "3", "--swarm"), "cannot be encrypted.\nIf you trust the network, add `--http`."),
+        (("--http",), "--http needs `start`."),
         (("--lesson", "8"), "--lesson needs `start`."),
         (("watch", "3"), "The class has no participant 3."),
     ],
@@ -130,6 +143,7 @@ def engine_info(monkeypatch):
         return "b"
 
     monkeypatch.setattr(verb, "choose_group", group)
+    monkeypatch.setattr(verb, "require_isolation", partial(require_isolation, platform="linux"))
     fits_four = Capacity((Resource("memory", 4 * 2**30, 2**30), Resource("processors", 8, 0.2)))
     monkeypatch.setattr(Engine, "connect", lambda: SimpleNamespace(info=info, close=lambda: None))
     monkeypatch.setattr(verb, "measure_capacity", lambda info: fits_four)
@@ -140,22 +154,54 @@ def engine_info(monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("fields", "warning"),
+    ("fields", "name"),
     [
-        ({"BuildahVersion": "1.43.2", "Rootless": False}, "On Podman, participants can reach your local network"),
-        ({"SecurityOptions": ["name=rootless"]}, "participants may reach your local network"),
-        ({"OperatingSystem": "Docker Desktop"}, "participants may reach your local network"),
+        ({"BuildahVersion": "1.43.2", "Rootless": False}, "Podman"),
+        ({"SecurityOptions": ["name=rootless"]}, "A rootless engine"),
+        ({"OperatingSystem": "Docker Desktop"}, "An engine in a virtual machine"),
     ],
 )
-def test_start_warns_if_the_labs_are_not_cut_off(engine_info, fields, warning, capsys):
+def test_class_that_is_not_cut_off_starts_only_with_its_option(engine_info, fields, name, capsys):
     engine_info.update(fields)
-    assert run("start", "1", "--listen", "127.0.0.1") == 0
-    assert warning in capsys.readouterr().err
+    assert run("start", "1", "--listen", "127.0.0.1", "--force") == 1
+    printed = capsys.readouterr()
+    assert f"{name} cannot cut off the labs" in printed.err and "add `--allow-no-isolation`" in printed.err
+    assert not printed.out and not class_folder().exists()
+    assert run("start", "1", "--listen", "127.0.0.1", "--allow-no-isolation") == 0
 
 
-def test_only_docker_engine_on_linux_has_no_warning():
-    assert describe_missing_isolation({"OperatingSystem": "Ubuntu 24.04"}, "linux") == ""
-    assert "may reach" in describe_missing_isolation({"OperatingSystem": "Ubuntu 24.04"}, "darwin")
+def test_only_docker_engine_on_linux_cuts_off_the_labs():
+    require_isolation({"OperatingSystem": "Ubuntu 24.04"}, "linux")
+    with pytest.raises(LabError, match="virtual machine"):
+        require_isolation({"OperatingSystem": "Ubuntu 24.04"}, "darwin")
+
+
+@pytest.mark.parametrize(
+    ("options", "address", "note"),
+    [
+        ((), "https://192.0.2.1:", SELF_SIGNED_NOTE),
+        (("--http",), "http://192.0.2.1:", UNENCRYPTED_NOTE),
+        (("--public-url", "https://class.example.com"), "https://class.example.com/", ""),
+    ],
+)
+def test_address_is_printed_with_its_note(engine_info, options, address, note, capsys, monkeypatch):
+    monkeypatch.setattr(verb, "open_socket", lambda host, port: open_socket("127.0.0.1", port))
+    assert run("start", "1", "--listen", "192.0.2.1", *options) == 0
+    saved = load_classroom()
+    assert join_address(saved).startswith(address)
+    assert bool(saved.cert) == (not options), "a proxy reaches the server over HTTP"
+    printed = capsys.readouterr().out.partition(join_address(saved))[2].partition("Your board")[0]
+    assert printed.split() == note.split()
+
+
+def test_own_certificate_is_used_without_a_note(engine_info, tmp_path):
+    key = ec.generate_private_key(ec.SECP256R1())
+    path = tmp_path / "class.pem"
+    path.write_bytes(certificate(key) + private_key(key))
+    assert run("start", "1", "--listen", "127.0.0.1", "--cert", str(path), "--key", str(path)) == 0
+    saved = load_classroom()
+    assert saved.cert == str(path) and describe_connection(saved) == ""
+    assert join_address(saved).startswith("https://class.example.com:")
 
 
 def test_more_labs_than_fit_are_refused_unless_forced(engine_info, capsys):
@@ -180,7 +226,7 @@ def test_terminal_does_not_get_the_address_of_the_board(engine_info, capsys, mon
     save_classroom(replace(saved, machines=(remote,)))
     assert run("watch", "2") == 1
     printed = "".join(capsys.readouterr())
-    assert f"{join_address(saved)}\nThe participants' address as a QR code:\n" in printed
+    assert f"█\nParticipants open\n  {join_address(saved)}\n" in printed, "below the QR code, which fills a screen"
     assert "participant 2 is on two" in printed
     assert saved.board_code not in printed
 
@@ -189,7 +235,8 @@ def test_script_gets_both_addresses(engine_info, capsys):
     assert run("start", "1", "--listen", "127.0.0.1") == 0
     saved = load_classroom()
     printed = capsys.readouterr().out
-    assert f"Participants open\n  {join_address(saved)}\nYour board\n  {board_address(saved)}\n" in printed
+    assert f"Participants open\n  {join_address(saved)}\n" in printed
+    assert f"Your board\n  {board_address(saved)}\n" in printed
     assert printed.count("http") == 2
 
 
@@ -278,12 +325,13 @@ def test_stop_deletes_labs_that_were_created_meanwhile(capsys, monkeypatch):
 
 
 def test_addresses_name_the_proxy_and_the_encryption():
-    assert join_address(CLASSROOM) == "http://127.0.0.1:8080/join/" and is_encrypted(CLASSROOM)
-    assert not is_encrypted(replace(CLASSROOM, listen="192.0.2.1"))
+    assert join_address(CLASSROOM) == "http://127.0.0.1:8080/join/" and not describe_connection(CLASSROOM)
+    assert describe_connection(replace(CLASSROOM, listen="192.0.2.1")) == UNENCRYPTED_NOTE
     secure = replace(CLASSROOM, listen="192.0.2.1", cert="cert.pem")
-    assert board_address(secure) == "https://192.0.2.1:8080/board/" and is_encrypted(secure)
+    assert board_address(secure) == "https://192.0.2.1:8080/board/" and not describe_connection(secure)
     proxied = replace(CLASSROOM, public_url="https://class.example.com")
-    assert join_address(proxied) == "https://class.example.com/join/" and is_encrypted(proxied)
+    assert join_address(proxied) == "https://class.example.com/join/" and not describe_connection(proxied)
+    assert describe_connection(replace(CLASSROOM, public_url="http://class.example.com")) == UNENCRYPTED_NOTE
 
 
 def certificate(key, *, names=("*.example.com", "class.example.com"), days=30):
