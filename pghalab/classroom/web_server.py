@@ -57,9 +57,6 @@ HEARTBEAT_SECONDS = 15.0
 """Seconds between two WebSocket pings."""
 BOARD_PATH = "board"
 """The start of the board's URL paths, in place of its code."""
-NO_BOARD_COOKIE = (
-    "This browser has no access to the board. Run `pghalab class`, press b, and open that address with cookies allowed."
-)
 CLASS_FULL = (
     "The class is full. Ask the instructor for a place, or for your personal address if you have joined before."
 )
@@ -153,7 +150,7 @@ class ClassServer(SecretCodeServer):
             return super()._refuse(request)
         if self._is_from_board(request):
             return None
-        return web.Response(status=403, text=NO_BOARD_COOKIE)
+        return web.Response(status=403, body=self._files["no_cookie.html"], content_type="text/html")
 
     def find_viewer(self, request: web.Request) -> str | None:
         """Return the browser's ID from the signed cookie that `remember_viewer` set; None without a valid one."""

@@ -98,7 +98,7 @@ async def test_board_is_refused_without_its_cookie(served, client):
             assert await status(client, f"{base}/board/{path}", cookies=cookies) == 403
         assert await status(client, f"{base}/board/order", "POST", json={"action": "notice"}, cookies=cookies) == 403
     async with client.get(f"{base}/board/") as answer:
-        assert "Run `pghalab class`, press b" in await answer.text()
+        assert "Run <code>pghalab class</code>, press" in await answer.text()
     assert made.orders == []
 
 
