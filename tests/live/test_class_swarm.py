@@ -78,6 +78,14 @@ async def test_class_on_two_machines(engine, image, machines, tmp_path):
         for name in ("Ada", "Ben"):
             await expect(instructor.get_by_role("button", name=name)).to_be_visible()
 
+        await instructor.get_by_role("button", name=joined[two.address]).click()
+        async with instructor.expect_popup() as opened:
+            await instructor.get_by_role("link", name="Watch the console").click()
+        watching = await opened.value
+        await expect(watching.locator("#who")).to_contain_text("you are watching")
+        assert re.fullmatch(rf"http://{two.address}:\d+/board/watch\?number=\d", watching.url)
+        await watching.close()
+
         (server,) = two.api.containers(filters={"label": "pghalab.class"})
         two.api.kill(server["Id"])
         await expect(instructor.locator("#problem")).to_contain_text("two")
@@ -91,6 +99,9 @@ async def test_class_on_two_machines(engine, image, machines, tmp_path):
 
     stopped = await asyncio.to_thread(one.pghalab, "class", "stop", "--yes")
     assert stopped.returncode == 0
+    folder = Path(re.search(r"\S*/handouts\S*", stopped.stdout)[0])
+    assert list(folder.glob(f"* {joined[two.address]}.html"))
+    assert f"{joined[two.address]}: The lab was on another machine, two." in (folder / "results.html").read_text()
     assert not one.api.services() and not one.api.secrets()
     until = time.monotonic() + 30
     while left := two.api.containers(all=True):
