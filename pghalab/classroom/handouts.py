@@ -19,7 +19,7 @@ from pghalab.course.journal import Journal
 from pghalab.course.journal.export import JournalExport, select_entries
 from pghalab.course.parsing.discovery import use_course
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.progress.progress import Progress
+from pghalab.course.progress.migration import load_progress
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.files import unusable_file, write_atomic
 from pghalab.lab.host.paths import lab_folder
@@ -49,14 +49,15 @@ def build_handout(lab: str, name: str = "") -> str:
 def _read_journal(lab: str) -> JournalExport:
     """Return the journal of a lab; raises LabError if it is empty."""
     settings = load_settings(lab, read_only=True)
+    course = load_course()
     export = select_entries(
         lab,
         LabNames.from_lab(settings),
-        load_course(),
+        course,
         Journal(lab_folder(lab) / "journal", read_only=True),
         settings.password,
         whole=True,
-        progress=Progress.load(lab_folder(lab) / "progress.json", read_only=True),
+        progress=load_progress(lab_folder(lab), course, read_only=True),
     )
     if not export.entries:
         raise LabError("There is nothing to download yet.", fix="Run a step first.", kind="not-found")
@@ -111,7 +112,7 @@ def save_participant_work(folder: Path, participant: Participant) -> str:
         raise
     text = "".join(to_class_handout(work, participant.name))
     save_handout(folder, participant, text)
-    progress = Progress.load(lab_folder(participant.lab) / "progress.json", read_only=True)
+    progress = load_progress(lab_folder(participant.lab), work.course, read_only=True)
     save_result(measure_result(participant, work, progress))
     return text
 

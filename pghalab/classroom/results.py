@@ -184,7 +184,8 @@ def _render_questions(course: Course, answers: Iterable[AudienceAnswers]) -> Ite
     """Yield the questions with wrong first answers, those with the largest share first."""
     questions = []
     for tally in answers:
-        kind = course.step(tally.step).kind
+        step = course.find_step(tally.step)
+        kind = None if step is None else step.kind
         if isinstance(kind, QuestionStep) and kind.right < len(tally.votes):
             wrong = sum(tally.votes) - tally.votes[kind.right]
             if wrong:

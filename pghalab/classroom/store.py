@@ -6,7 +6,6 @@ With these files, a killed server continues the class. The answers remain after 
 from __future__ import annotations
 
 import contextlib
-import json
 import logging
 import shutil
 import threading
@@ -15,7 +14,6 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from pghalab import __version__
 from pghalab.classroom.models import Classroom, ParticipantResult
 from pghalab.classroom.status.messages import ParticipantStatus
 from pghalab.codec import from_json, to_json
@@ -23,7 +21,15 @@ from pghalab.course import node_files
 from pghalab.course.audience_answers import AudienceAnswers
 from pghalab.course.definition import BUILTIN
 from pghalab.course.parsing import answer_file
-from pghalab.lab.host.files import UnusableFile, read_json, rename_damaged, unusable_file, write_atomic
+from pghalab.lab.host.files import (
+    NewerFile,
+    UnusableFile,
+    format_versioned,
+    read_versioned,
+    rename_damaged,
+    unusable_file,
+    write_atomic,
+)
 from pghalab.lab.host.paths import state_root
 from pghalab.lab.types import LabError
 
@@ -186,9 +192,8 @@ def load_results() -> tuple[ParticipantResult, ...]:
 
 
 def _save(path: Path, name: str, value: object) -> None:
-    data = {"version": VERSION, "pghalab": __version__, name: to_json(value)}
     try:
-        write_atomic(path, json.dumps(data, indent=1) + "\n")
+        write_atomic(path, format_versioned(VERSION, {name: to_json(value)}))
     except OSError as error:
         raise unusable_file(path, error) from error
 
@@ -206,19 +211,11 @@ def _load(path: Path, name: str, kind: Any) -> Any:
 
 def _read(path: Path, name: str, kind: Any) -> Any:
     """Return the value that `_save` has written; raises OSError, UnusableFile, and LabError if the file is newer."""
-    data = read_json(path)
-    if not isinstance(data, dict):
-        raise UnusableFile("it is not the file of a class")
-    version = data.get("version", 1)
-    if isinstance(version, int) and version > VERSION:
-        raise LabError(
-            f"Cannot use {path}: its version is {version}, but this pghalab reads version {VERSION}.",
-            fix="Update pghalab.",
-            kind="differs",
-        )
-    if version != VERSION:
-        raise UnusableFile("it has an invalid version")
     try:
-        return from_json(kind, data.get(name))
+        return from_json(kind, read_versioned(path, VERSION).get(name))
+    except NewerFile as error:
+        raise unusable_file(path, error) from error
+    except UnusableFile:
+        raise
     except ValueError as error:
         raise UnusableFile(f"it has an invalid value: {error}") from error

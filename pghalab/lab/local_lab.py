@@ -42,6 +42,9 @@ from pghalab.suggested_commands import complete_commands
 
 log = logging.getLogger(__name__)
 
+_updating_image = asyncio.Lock()
+"""The labs of a class start in parallel. The first builds their image, and the others find it up to date."""
+
 
 class LocalLab:
     """A lab on the local engine. It implements the `Lab` protocol.
@@ -385,7 +388,8 @@ class LocalLab:
     async def _update_image(self, report: Report) -> None:
         """Build the image again if it is of another release or architecture."""
         if await find_mismatch(await self.engine(), self._settings.image):
-            await self.build(report)
+            async with _updating_image:
+                await self.build(report)
 
     async def _create_nodes(self, auto: bool, report: Report) -> dict[str, FoundContainer]:
         engine = await self.engine()

@@ -91,7 +91,7 @@ def test_lab_and_snapshot_of_the_last_release_continue_on_new_nodes(course, tmp_
     course.run_on(0, "echo mine > ~/notes; echo dump > /tmp/dump")
     assert not has_current_programs()
 
-    assert "recreating with the data" in course.pghalab("run", "--lesson", "switchover")
+    assert "recreating with the data" in course.pghalab("goto", "failover")
     assert read_state() == "1000\nmine\ndump" and has_current_programs()
     assert done < set(Progress.load(path).done())
     assert "etcd --config-file" in course.pghalab("journal", "export")

@@ -13,7 +13,7 @@ from pghalab.screens.home import HomeScreen
 from pghalab.screens.input_parser import PasteDropped
 from pghalab.screens.lesson import search as lesson_search
 from pghalab.screens.lesson.screen import LessonScreen
-from tests.support.ui.console import Console, open_first_hit, opened, shown, until
+from tests.support.ui.console import Console, open_first_hit, opened, painted, shown, until
 
 
 async def type_question(console, pilot, question):
@@ -71,11 +71,11 @@ async def test_unknown_word_is_named_if_nothing_matches(folder):
 
 async def test_dropped_paste_is_reported_in_the_search(folder):
     console = Console(folder)
-    async with console.app.run_test(size=(80, 24)) as pilot:
+    async with console.app.run_test(size=(80, 24), notifications=True) as pilot:
         await opened(console, pilot)
         await type_question(console, pilot, "")
         console.app.post_message(PasteDropped())
-        await until(pilot, lambda: "Nothing was pasted" in shown(console))
+        await until(pilot, lambda: "Nothing was pasted" in painted(console))
 
 
 async def test_whole_pasted_log_is_searched(folder):

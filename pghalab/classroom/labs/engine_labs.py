@@ -19,7 +19,8 @@ from pghalab.classroom.models import FIRST_GROUP, Classroom, find_group
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy import lifecycle
-from pghalab.lab.deploy.planning import survey_engine
+from pghalab.lab.deploy.create import find_outdated
+from pghalab.lab.deploy.planning import by_number, survey_engine
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host.paths import lab_folder, state_dir, state_root
 from pghalab.lab.snapshots.store import SnapshotInfo, find_unfinished_restore, list_finished, unused_name
@@ -96,20 +97,24 @@ class EngineLabs:
             )
 
     async def resume(self, lab: str, report: Report) -> None:
-        """Resume the nodes of a lab. If some had stopped, start them with etcd and Patroni."""
+        """Resume the nodes of a lab. If some had stopped or are recreated, start them with etcd and Patroni."""
         async with open_lab(lab) as opened:
             # What a lesson has stopped on purpose must not start after a mere pause.
-            had_stopped = any(container.state not in ("running", "paused") for container in await opened.containers())
+            had_stopped = any(
+                container.outdated or container.state not in ("running", "paused")
+                for container in await opened.containers()
+            )
             await opened.start(report)
         if had_stopped:
             await _start_services(lab, report)
 
     async def find_stopped(self, names: Sequence[str]) -> set[str]:
-        """Return the labs in which no node runs or a node is paused."""
+        """Return the labs in which no node runs, or a node is paused or of another release."""
         with closing(await asyncio.to_thread(Engine.connect)) as engine:
             containers = (await survey_engine(engine)).containers
         lab_states = {name: {container.state for container in containers if container.lab == name} for name in names}
-        return {name for name, states in lab_states.items() if "running" not in states or "paused" in states}
+        stopped = {name for name, states in lab_states.items() if "running" not in states or "paused" in states}
+        return stopped | {name for name in names if find_outdated(by_number(containers, name))}
 
     async def pause_large(self, names: Sequence[str]) -> set[str]:
         """If the disk is almost full, pause the labs that take too much of it, and return their names."""

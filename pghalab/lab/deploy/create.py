@@ -6,7 +6,7 @@ import asyncio
 import logging
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, TypeVar
 
 from pghalab.lab.deploy import lifecycle, node_dns
 from pghalab.lab.deploy.access_control import open_filter
@@ -27,6 +27,7 @@ from pghalab.lab.types import LabError, ProgressReporter, Report
 
 log = logging.getLogger(__name__)
 
+Key = TypeVar("Key")
 PING_SYSCTLS = {"net.ipv4.ping_group_range": "0 65534"}
 """Lets every user run `ping`, as rootful Docker does. The range stays within the group IDs of a rootless engine."""
 MAX_OPEN_FILES = 16384
@@ -152,7 +153,7 @@ def make_network(engine: Engine, spec: NetworkSpec) -> str:
         labels=dict(spec.labels),
         check_duplicate=True,
         # Without it, other machines have no route for their answers. Ports that are published on loopback still work.
-        # Podman ignores this option, so `pghalab class start` warns there.
+        # Podman ignores this option, so a class needs `--allow-no-isolation` there.
         options={"com.docker.network.bridge.enable_ip_masquerade": str(spec.outside).lower()},
     )
     return str(raw["Id"])
@@ -275,6 +276,6 @@ async def _undo(engine: Engine, created: _Created, report: Report) -> None:
         raise LabError(failures[0].what, fix="Remove the rest: pghalab down -f", kind=failures[0].kind)
 
 
-def find_outdated(nodes: Mapping[str, FoundContainer]) -> list[str]:
-    """Return the names of nodes that were created from an image of another release."""
+def find_outdated(nodes: Mapping[Key, FoundContainer]) -> list[Key]:
+    """Return the names or numbers of nodes that were created from an image of another release."""
     return [name for name, container in nodes.items() if not is_current(container.release)]

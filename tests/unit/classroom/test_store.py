@@ -69,10 +69,10 @@ def test_class_keeps_a_copy_of_its_course(tmp_path):
 @pytest.mark.parametrize(
     ("content", "reason"),
     [
-        ("", "it is empty"),
-        ('{"version": 1, "cla', "its end is missing"),
-        ("[]", "it is not the file of a class"),
-        ('{"version": "one"}', "it has an invalid version"),
+        ("", "it is not valid JSON"),
+        ('{"version": 1, "cla', "Unterminated string"),
+        ("[]", "it is not a JSON object"),
+        ('{"version": "one"}', "its version is invalid"),
         ('{"version": 1}', "it has an invalid value"),
         ('{"version": 1, "class": {"participants": 3}}', "it has an invalid value"),
     ],

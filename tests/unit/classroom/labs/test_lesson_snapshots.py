@@ -19,6 +19,7 @@ from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.store import class_folder, load_classroom, save_classroom
 from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import Answered
+from pghalab.lab.docker.resources import RELEASE_LABEL
 from pghalab.lab.host.paths import lab_folder, require_name
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.node_pool import NodePool
@@ -79,6 +80,9 @@ async def test_lesson_is_prepared_once_and_is_the_start_of_later_ones(docker, di
     await labs.move("class-a1", later, collect_text(said))
     await labs.move_back("class-a1", 0.0, collect_text(said))
     assert await labs.find_stopped(["class-a1", "class-a2"]) == {"class-a2"}
+    for container in docker.held.values():
+        container.labels[RELEASE_LABEL] = "0.9.0+000000000000"
+    assert await labs.find_stopped(["class-a1"]) == {"class-a1"}, "its nodes are recreated when it is started"
 
     everything = await list_class_labs(None)
     assert everything == ["class-a1", "class-lesson-etcd-start", "class-lesson-replication"]
@@ -150,13 +154,13 @@ def test_end_of_the_class_removes_every_lab(docker, capsys):
     save_classroom(Classroom(participants, "etcd-start", 8080, "127.0.0.1", "join", "board"))
     asyncio.run(create_labs(["class-a1", "class-a2"], None, lambda _: None))
     Journal(lab_folder("class-a1") / "journal").append(Answered("quorum-five", 0, False))
-    assert cli.main(["class", "stop"]) == 0
+    assert cli.main(["class", "stop", "--yes"]) == 0
     assert "its labs are deleted" in capsys.readouterr().out
     assert load_classroom() is None and not nodes(docker, "class-a1") and not lab_folder("class-a2").exists()
     assert nodes(docker, "pgha"), "other labs remain"
     (handout,) = class_folder().glob("handouts-*/01 Ada.html")
     assert "PostgreSQL high availability" in handout.read_text()
-    assert cli.main(["class", "stop"]) == 0
+    assert cli.main(["class", "stop", "--yes"]) == 0
     assert "There is no class." in capsys.readouterr().out
 
 
