@@ -5,6 +5,7 @@ A second container, the holder, owns the network namespace. It lists the applica
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
@@ -22,6 +23,16 @@ from pghalab.lab.settings import FIRST_HOST, LabSettings
 from pghalab.lab.types import LabError
 
 LOG_LINES = 200
+MAX_ENGINE_LOG_BYTES = 100_000_000
+"""The size at which the engine rotates a container's log."""
+ENGINE_LINE_BYTES = 70
+"""What the engine adds to each line of that log: the stream's name and a timestamp, as JSON."""
+
+
+def may_be_rotated(log: bytes) -> bool:
+    """Return whether a container's output is so long that its beginning can be missing. No engine reports that."""
+    # The factor allows for JSON's escapes.
+    return 2 * len(log) + ENGINE_LINE_BYTES * log.count(b"\n") >= MAX_ENGINE_LOG_BYTES
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,7 +132,11 @@ class ContainerProgram:
                 await drill_containers.stop(self._engine, self._run.container, STOP_SECONDS)
                 await self.fetch_exit_status()
                 await self.read_output()
-                self._file.add(await drill_containers.read_log(self._engine, self._run.container))
+                log = await drill_containers.read_log(self._engine, self._run.container)
+                if may_be_rotated(log):
+                    self._file.add(b"--- pghalab: the container engine may have dropped earlier output ---\n")
+                # Redacting a large log takes many seconds.
+                await asyncio.to_thread(self._file.add, log)
                 self._file.end()
         except LabError as error:
             # Removing or restoring the lab removes these containers, too.
