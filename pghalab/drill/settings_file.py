@@ -1,25 +1,23 @@
-"""Read Patroni's settings from YAML or JSON, as people save or paste them.
+"""Read Patroni's settings from YAML or JSON, as they are saved, or pasted from a terminal.
 
-The file can contain passwords, so no error quotes it. That includes the messages of the YAML parser.
+The file can contain passwords, so no error quotes its lines.
 """
 
 from __future__ import annotations
 
-import json
 import re
 import sys
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import yaml
 
-from pghalab.course.yaml_lines import normalize_spaces
 from pghalab.lab.host.files import UnusableFile, read_stream, read_text
 from pghalab.lab.types import LabError
-from pghalab.text import SEQUENCE, one_line, remove_control_characters
+from pghalab.redact import Secrets
+from pghalab.text import one_line
 
 MAX_FILE_BYTES = 1_000_000
 """The maximum size of the file."""
@@ -29,15 +27,10 @@ MAX_NESTING_LEVELS = 20
 """Levels of nested lists and mappings."""
 USE_SHOW_CONFIG = "Save the output of `patronictl show-config` to a file, and use that."
 
-_TOO_DEEP = f"the values are nested deeper than {MAX_NESTING_LEVELS} levels"
 _LOADER: Any = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
-_FENCE = re.compile(r" {0,3}(?:```|~~~)")
-_KEY = re.compile(r"""\s*["']?[\w.<-]+["']?\s*:(?:\s|$)""")
-_PROMPT = re.compile(
-    r"(?:\([\w.-]+\) )?"  # a virtual environment
-    r"(?:[$%>❯➜](?:\s|$)|\[?[\w.-]+@[\w.-]+[^$#%>]*[$#%>]|(?:PS )?[A-Z]:\\|PS /|-?\w*sh-[\d.]+[$#]"
-    r"|[\w.-]*:?[~/]\S* ?[$#]|(?:sudo|patronictl|curl|cat|kubectl|docker) )"
-)
+# A line with a key is never a prompt, so no setting is dropped.
+_COMMAND = re.compile(r"(?!.*:[\s\"]).*\bshow-config\b.*")
+_PROMPT = re.compile(r"(?!.*:\s)(?:\S.*)?[$#%>❯]|➜.*")
 _SURROGATE_ESCAPE = re.compile(r"\\u[dD][89a-fA-F]")
 
 
@@ -70,7 +63,10 @@ class SettingValue:
 
 def read_settings_file(name: str) -> Mapping[str, SettingValue]:
     """Return the top level of a file, or of standard input for `-`; raises SettingsError."""
-    text = _strip_fences_and_prompts(_read(name))
+    text = _remove_prompts(_read(name))
+    if text.lstrip().startswith("{"):
+        # JSON writes some characters as pairs of escapes, which YAML refuses. No applied setting has them.
+        text = _SURROGATE_ESCAPE.sub(r"\\u00", text)
     try:
         _check_size(text)
         documents = [_Builder().build(node, 0).content for node in yaml.compose_all(text, _LOADER)]
@@ -83,47 +79,26 @@ def read_settings_file(name: str) -> Mapping[str, SettingValue]:
 
 
 def _read(name: str) -> str:
-    # A comment in another encoding must not prevent the drill.
     try:
         if name != "-":
-            return read_text(Path(name), MAX_FILE_BYTES, errors="replace")
+            return read_text(Path(name), MAX_FILE_BYTES)
         if sys.stdin is None:
             raise SettingsError("it is closed")
-        return read_stream(sys.stdin.buffer, MAX_FILE_BYTES, errors="replace")
+        return read_stream(sys.stdin.buffer, MAX_FILE_BYTES)
     except OSError as error:
         raise SettingsError(f"it cannot be read: {error.strerror}") from error
     except UnusableFile as error:
-        raise SettingsError(str(error), fix=f"{USE_SHOW_CONFIG} To read a pipe, use `--config -`.") from error
+        fix = "Save the output of `patronictl show-config` as UTF-8, or pipe it to `--config -`."
+        raise SettingsError(str(error), fix=fix) from error
 
 
-def _strip_fences_and_prompts(text: str) -> str:
-    """Remove Markdown fences and shell prompts around pasted settings. All lines keep their numbers."""
-    lines = [remove_control_characters(line).rstrip() for line in normalize_spaces(SEQUENCE.sub("", text)).splitlines()]
-    if any(map(_FENCE.match, lines)):
-        inside = False
-        for index, line in enumerate(lines):
-            is_fence = _FENCE.match(line) is not None
-            if is_fence:
-                inside = not inside
-            if is_fence or not inside:
-                lines[index] = ""
-    # Any other stray line is an error, because it can be a mistyped setting.
-    for indexes in (range(len(lines)), reversed(range(len(lines)))):
-        for index in indexes:
-            line = lines[index].lstrip()[:200]
-            if line and not line.startswith("#") and (_KEY.match(line) or not _PROMPT.match(line)):
-                break
-            lines[index] = ""
-    text = "\n".join(lines)
-    if text.lstrip().startswith("{"):
-        # The REST API ends its answer without a newline, so the next prompt is on the same line.
-        with suppress(ValueError, RecursionError):
-            _, end = json.JSONDecoder().raw_decode(text, text.index("{"))
-            if _PROMPT.match(text[end:].lstrip()[:200]):
-                text = text[:end]
-        # JSON writes some characters as pairs of escapes, which YAML refuses. No applied setting has them.
-        text = _SURROGATE_ESCAPE.sub(r"\\u00", text)
-    return text
+def _remove_prompts(text: str) -> str:
+    """Remove the command above a pasted `patronictl show-config`, and the prompt below it. Lines keep their numbers."""
+    first = text.lstrip().partition("\n")[0]
+    if _COMMAND.fullmatch(first):
+        text = text.replace(first, "", 1)
+    rest, _, last = text.rstrip().rpartition("\n")
+    return rest if _PROMPT.fullmatch(last) else text
 
 
 def _check_size(text: str) -> None:
@@ -141,7 +116,7 @@ def _check_limits(count: int, depth: int, line: int) -> None:
     if count > MAX_VALUES:
         raise SettingsError(f"the file has more than {MAX_VALUES} values, including those of aliases", line)
     if depth > MAX_NESTING_LEVELS:
-        raise SettingsError(_TOO_DEEP, line)
+        raise SettingsError(f"the values are nested deeper than {MAX_NESTING_LEVELS} levels", line)
 
 
 def _explain(error: yaml.YAMLError, text: str) -> SettingsError:
@@ -152,16 +127,11 @@ def _explain(error: yaml.YAMLError, text: str) -> SettingsError:
         mark = getattr(error, "context_mark", None) or mark
     lines = text.split("\n")
     number = min(mark.line + 1, len(lines)) if mark else 0
-    if "undefined alias" in str(error):
-        problem = "this alias has no anchor"
-    elif "maximum nesting depth" in str(error):
-        # Newer releases of libyaml have their own limit. They read ahead, so they can reach it before ours.
-        problem = _TOO_DEEP
-    elif number and lines[number - 1].lstrip(" ").startswith("\t"):
-        problem = "this line is indented with a tab; use spaces"
-    else:
-        problem = "this is not valid YAML or JSON; check the indentation, colons, quotes and brackets up to here"
-    return SettingsError(problem, number)
+    if number and lines[number - 1].lstrip(" ").startswith("\t"):
+        return SettingsError("this line is indented with a tab", number, "Indent it with spaces.")
+    # Without libyaml, the parser quotes an unknown alias, which can be a password that begins with `*`.
+    problem = Secrets().redact(getattr(error, "problem", None) or getattr(error, "reason", ""))
+    return SettingsError(f"this is not valid YAML or JSON: {problem}", number)
 
 
 class _Builder:

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from pghalab.drill import settings_file
 from pghalab.drill.models import SettingsResult
 from pghalab.drill.report import _format_settings
 from pghalab.drill.setting_names import is_mistake
@@ -77,13 +78,13 @@ def test_known_settings_are_applied_and_others_named() -> None:
 
 
 FORMS: dict[str, str | bytes] = {
-    "windows": SHOWN.replace("\n", "\r\n").encode("utf-16"),
+    "windows": SHOWN.replace("\n", "\r\n"),
     "bom": SHOWN.encode("utf-8-sig"),
-    "latin-1": f"# für uns\n{SHOWN}".encode("latin-1"),
     "prompts": f"postgres@db1:~$ patronictl show-config\n{SHOWN}\n[root@db1 ~]# \n",
-    "powershell": f"PS C:\\> ssh db1 patronictl show-config\n{SHOWN}PS C:\\>",
-    "markdown": f"Ours: see below\n```yaml\n$ patronictl show-config\n{SHOWN}```\nThanks",
-    "json": f"$ curl -s db1:8008/config\n{JSON}postgres@db1:~$ ",
+    "powershell": f"PS C:\\> ssh db1 patronictl show-config\n{SHOWN}PS C:\\>".replace("\n", "\r\n"),
+    "zsh": f"\n➜  ~ sudo patronictl -c /etc/patroni.yml show-config shop\n{SHOWN}\n➜  ~ ",
+    "comments like prompts": "ttl: 25 # from show-config\n" + SHOWN.replace("\nttl: 25", " # 100%"),
+    "json": JSON,
     "json with tabs": json.dumps(json.loads(JSON), indent="\t"),
     "strings": SHOWN.replace("25", '"25"')
     .replace("true", "'On'")
@@ -100,7 +101,7 @@ def test_form_of_the_file_does_not_matter(form: str) -> None:
 
 
 def test_dash_reads_standard_input(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(SHOWN.encode("utf-16"))))
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(SHOWN.encode())))
     assert read_user_settings("-") == read(SHOWN)
 
 
@@ -177,16 +178,20 @@ def test_new_name_overrides_old_name() -> None:
 
 
 BOMB = "a0: &a0 {x: 1}\n" + "".join(f"a{n + 1}: &a{n + 1} {{<<: [{f'*a{n}, ' * 9}]}}\n" for n in range(12))
-ERRORS = {
+ERRORS: dict[str, str | bytes] = {
     "s.yaml, line 2: ttl must be a whole number from 0 to 600": "loop_wait: 1\nttl: hunter2",
     "line 1: ttl must be": "ttl: 601",
     "without a unit": "maximum_lag_on_failover: 1MB",
     "leading zero": "ttl: 030",
     "must be true, false or quorum": "synchronous_mode: [hunter2]",
-    "line 2: this alias has no anchor": "ttl: 30\npassword: *hunter2",
+    "line 2: this is not valid YAML or JSON: found undefined alias": "ttl: 30\npassword: *hunter2",
     "line 2: this is not valid": 'ttl: 30\npassword: "hunter2\na: 1\n',
     "not valid YAML": "ttl=20\nloop_wait: 5\n",
-    "line 2: this line is indented with a tab": "postgresql:\n\tuse_slots: true",
+    "s.yaml: it is not UTF-8": f"# für uns\n{SHOWN}".encode("latin-1"),
+    "s.yaml, line 1: this is not valid YAML or JSON: found character": f"```yaml\n{SHOWN}```\n",
+    "line 12: this is not valid YAML or JSON: could not find expected ':'": f"$ patronictl show-config\n{SHOWN}ttl=9\n",
+    "characters are not allowed": f"\x1b[1m{SHOWN}",
+    "s.yaml, line 2: this line is indented with a tab": "postgresql:\n\tuse_slots: true",
     "postgresql must have": "ttl: 30\npostgresql: hunter2",
     "several YAML documents": "ttl: 30\n---\nttl: 40",
     "no setting of Patroni": "services: {db: hunter2}",
@@ -195,7 +200,7 @@ ERRORS = {
     "larger than 1 MB": "#" * 1_000_001,
     "including those of aliases": BOMB,
     "more than 20000 values": "- a\n" * 200_000,
-    "nested deeper": "[" * 500_000,
+    "nested deeper|nesting depth": "[" * 500_000,
     "deeper than 20": "ttl: &a {b: *a}",
 }
 
@@ -207,6 +212,13 @@ def test_unusable_file_is_refused_quickly_and_not_quoted(message: str) -> None:
         read(ERRORS[message])
     assert "hunter" not in str(caught.value)
     assert time.process_time() - start < 5
+
+
+def test_parser_without_libyaml_does_not_quote_a_password(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(settings_file, "_LOADER", yaml.BaseLoader)
+    with pytest.raises(LabError, match="found undefined alias") as caught:
+        read("ttl: 30\npassword: *hunter2")
+    assert "hunter" not in str(caught.value)
 
 
 def test_missing_file_is_named() -> None:
