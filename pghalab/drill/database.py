@@ -13,6 +13,7 @@ from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
 
 from pghalab.drill.cluster import NAME, DrillCluster, run
+from pghalab.lab.ssh.node import MAX_CAPTURED_CHARACTERS
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words, one_line
 
@@ -65,6 +66,9 @@ async def run_check(leader: Node, script: str) -> list[str]:
     if output.exit_status:
         fix = "It needs queries that only read, and that return no row if the data is right."
         raise LabError(f"The file of --check failed: {_find_error(output.stderr)}", fix=fix, kind="bad-value")
+    if len(output.stdout) >= MAX_CAPTURED_CHARACTERS:
+        fix = "Select fewer columns, or add LIMIT. One row is enough to fail."
+        raise LabError("The file of --check returned more than 1 MB.", fix=fix, kind="bad-value")
     return [one_line(row) for row in output.stdout.split("\0")[:-1]]
 
 
