@@ -49,8 +49,6 @@ class FailureKind(NamedTuple):
     is_silent: bool = False
     """Whether the server stops answering without closing its TCP connections, so that clients hang."""
     in_drill: bool = False
-    is_default: bool = False
-    """Whether `pghalab drill` injects the failure if `--only` is not given."""
 
     def format_command(self, node: str, others: Sequence[str] = ()) -> str:
         """Return the command for a node."""
@@ -64,7 +62,6 @@ FAILURES: dict[Failure, FailureKind] = {
         runs_on_other_node=True,
         success="Successfully switched over",
         in_drill=True,
-        is_default=True,
     ),
     # The machine keeps running, and closes the connections.
     "crash": FailureKind(
@@ -72,7 +69,6 @@ FAILURES: dict[Failure, FailureKind] = {
         undo=(START_PATRONI,),
         kills_leader=True,
         in_drill=True,
-        is_default=True,
     ),
     # Patroni starts PostgreSQL again.
     "kill-postgres": FailureKind("pkill -9 -x postgres"),
@@ -84,7 +80,6 @@ FAILURES: dict[Failure, FailureKind] = {
         kills_leader=True,
         is_silent=True,
         in_drill=True,
-        is_default=True,
     ),
     # The kernel still answers for the connections.
     "freeze": FailureKind(
@@ -93,21 +88,19 @@ FAILURES: dict[Failure, FailureKind] = {
         kills_leader=True,
         is_silent=True,
         in_drill=True,
-        is_default=True,
     ),
     # The node's etcd member keeps working. The cluster map queries it on 127.0.0.1, which Patroni does not use.
     "cut-etcd": FailureKind("sudo iptables -I OUTPUT -p tcp --dport 2379 ! -d 127.0.0.1 -j DROP", undo=(RECONNECT,)),
     "cut-replicas": FailureKind("sudo iptables -I OUTPUT -p tcp --sport 5432 -d {others} -j DROP", undo=(RECONNECT,)),
     "stop-etcd": FailureKind("pkill -9 -x etcd", undo=(START_ETCD,)),
     # `stop-etcd` on a majority of the members.
-    "etcd-loss": FailureKind(in_drill=True, is_default=True),
+    "etcd-loss": FailureKind(in_drill=True),
     # `cut-replicas`, then `power-cut`. With asynchronous replication, every application loses commits.
     "replica-lag": FailureKind(kills_leader=True, is_silent=True, in_drill=True),
 }
 """All failures by name, in the order in which a drill injects them."""
 
 DRILL_FAILURES = tuple(name for name, kind in FAILURES.items() if kind.in_drill)
-DEFAULT_DRILL_FAILURES = tuple(name for name, kind in FAILURES.items() if kind.is_default)
 
 
 def list_undo_commands(failures: Iterable[Failure]) -> list[str]:

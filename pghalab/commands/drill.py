@@ -22,7 +22,7 @@ from pghalab.drill.report import describe_output_file, format_report, to_json, w
 from pghalab.drill.settings import PatroniSettings, read_user_settings
 from pghalab.drill.sql_file import read_schema, read_sql
 from pghalab.drill.verdict import passes_all
-from pghalab.failures import DEFAULT_DRILL_FAILURES, DRILL_FAILURES
+from pghalab.failures import DRILL_FAILURES
 from pghalab.lab.host.files import unusable_file, write_atomic
 from pghalab.lab.host.paths import lab_folder, state_dir
 from pghalab.lab.lab_lock import LabLock
@@ -40,8 +40,9 @@ def add_arguments(parser: CommandParser) -> None:
     parser.usage = "pghalab drill [OPTION ...] [--image IMAGE] [-- COMMAND ...]"
     parser.describe(
         "Runs your program, unchanged, against a real Patroni cluster, and causes a switchover, a crash, a power cut, "
-        "a freeze and the loss of etcd. After each failure, the program has to resume its work. The report shows the "
-        "outage and the lost transactions, with cause and remedy. The program finds its database in PGHOST, PGPORT, "
+        "a freeze, the loss of etcd, and a power cut while the replicas lag. After each failure, the program has to "
+        "resume its work, and no confirmed commit may be lost. Replication is synchronous, unless --config gives your "
+        "own settings. The report shows cause and remedy. The program finds its database in PGHOST, PGPORT, "
         "PGDATABASE, PGUSER and PGPASSWORD, or in DATABASE_URL. Commands and --env can contain {hosts}, {hostports}, "
         "{host}, {port}, {database}, {user}, {password}, {url} and {jdbc_url}. Without a program, only the cluster is "
         f"measured. Drills have a lab of their own, `{DRILL_LAB}`, unless --lab names another.",
@@ -84,7 +85,7 @@ def add_arguments(parser: CommandParser) -> None:
         help=f"test only this: {', '.join(failures)}",
     )
     add("--max-outage", type=_parse_limit, metavar="SECONDS", help="fail if an outage is longer")
-    add("--max-lost", type=_parse_limit, metavar="N", help="fail if more transactions are lost")
+    add("--max-lost", type=_parse_limit, default=0, metavar="N", help="allow this many lost commits (default: 0)")
     add("--check", metavar="FILE", help="fail if this SQL file returns a row")
     add("--json", action="store_true", help="print JSON")
     add("--junit", metavar="FILE", help="also write a JUnit report")
@@ -230,7 +231,7 @@ def _read_plan(arguments: argparse.Namespace) -> Plan:
     if arguments.check and not check.strip():
         raise LabError(f"{arguments.check} is empty.", fix="--check needs a file with a query.", kind="bad-value")
     return Plan(
-        failures=tuple(failure for failure in DRILL_FAILURES if failure in (arguments.only or DEFAULT_DRILL_FAILURES)),
+        failures=tuple(failure for failure in DRILL_FAILURES if failure in (arguments.only or DRILL_FAILURES)),
         via=arguments.via,
         probe=probe if probe.url or probe.command else None,
         schema=read_schema(arguments.init),

@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Any
 
+from pghalab.drill.models import Replication
 from pghalab.failures import DRILL_FAILURES, build_undo_script
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.polling import poll
@@ -33,6 +34,17 @@ MAX_SERVER_ERRORS = 3
 _REPLICAS = """
 select count(*), count(*) filter (where sync_state in ('sync', 'quorum')) from pg_stat_replication
 where state = 'streaming' and pg_current_wal_lsn() - replay_lsn < 1048576"""
+_WAITS_FOR_REPLICA = """
+select count(*) > 0 and current_setting('synchronous_commit') not in ('off', 'local') from pg_stat_replication
+where sync_state in ('sync', 'quorum')"""
+# The fifth field is the process ID. A crash logs no end of its sessions, and a refused login only logs its error.
+_COUNT_SESSIONS = """
+$1 " " $2 > failed && /terminating connection due to (admin|unexpected)/ { until = "" }
+$1 " " $2 > until { next }
+/LOG:  starting PostgreSQL/ { split("", sessions) }
+/LOG:  connection authorized:/ { sessions[$5] }
+/LOG:  disconnection:|FATAL:/ { delete sessions[$5] }
+END { for (pid in sessions) count++; print count + 0 }"""
 KILL = "while pkill -9 -x 'patroni|postgres'; do sleep 0.05; done"
 
 
@@ -48,6 +60,10 @@ async def run(node: Node, command: str, *, user: User = "postgres", stdin: str =
 def _omit_times(config: Mapping[str, Any]) -> dict[str, Any]:
     """Return a configuration without `ttl`, `loop_wait` and `retry_timeout`, which Patroni may adjust itself."""
     return {key: value for key, value in config.items() if key not in ("ttl", "loop_wait", "retry_timeout")}
+
+
+def _format_log_time(seconds: float) -> str:
+    return datetime.fromtimestamp(seconds, UTC).isoformat(" ", "milliseconds").removesuffix("+00:00")
 
 
 class DrillCluster:
@@ -103,10 +119,13 @@ class DrillCluster:
         """
         rules = json.loads(await self.ask(self.first, "config"))["postgresql"]["pg_hba"]
         rules = [*(f"host {NAME} {NAME} {address}/32 scram-sha-256" for address in clients), *rules]
-        patch = {**patch, "postgresql": {**patch.get("postgresql", {}), "pg_hba": rules}}
-        # The last server gets the highest failover priority, so that a program cannot find the new leader by luck.
-        prefer = "sed -i 's/nofailover: false/failover_priority: 2/' /pgha/config/patroni.yaml && pkill -HUP -x patroni"
-        await run(self.servers[-1], prefer)
+        postgresql = patch.get("postgresql", {})
+        # `count_sessions` reads these lines.
+        parameters = {**postgresql.get("parameters", {}), "log_connections": "on", "log_disconnections": "on"}
+        patch = {**patch, "postgresql": {**postgresql, "parameters": parameters, "pg_hba": rules}}
+        # The last server gets the highest priorities, so that a program cannot find the new leader by luck.
+        prefer = "s/nofailover: false/failover_priority: 2/; s/nosync: false/sync_priority: 2/"
+        await run(self.servers[-1], f"sed -i '{prefer}' /pgha/config/patroni.yaml && pkill -HUP -x patroni")
         self.config = json.loads(await self.ask(self.first, "config", patch, "PATCH"))
 
         async def is_applied() -> bool:
@@ -132,6 +151,24 @@ class DrillCluster:
         streaming, synchronous = (await run(leader, "psql -AtX", stdin=_REPLICAS, timeout=10)).split("|")
         return int(streaming), int(synchronous)
 
+    async def read_replication(self) -> Replication:
+        """Return whether the first server makes commits wait for a replica now."""
+        answer = await run(self.first, "psql -AtX", stdin=_WAITS_FOR_REPLICA)
+        return "synchronous" if answer.strip() == "t" else "asynchronous"
+
+    async def count_sessions(self, server: str, at: float, failed_at: float) -> int:
+        """Return how many sessions the program had on a server at some time, from that server's log.
+
+        Sessions that the server has terminated since `failed_at` still count. The program's sockets would show too
+        few: if it gives up on a commit and reconnects, its old session keeps waiting for the replica.
+        """
+        pattern = f"LOG:  starting PostgreSQL|user={NAME},.*(LOG:  (connection authorized|disconnection)|FATAL):"
+        command = (
+            f"set -o pipefail; grep -ahE '{pattern}' {PGDATA}/log/*.log | sort -s -k 1,2"
+            f" | awk -v until='{_format_log_time(at)}' -v failed='{_format_log_time(failed_at)}' '{_COUNT_SESSIONS}'"
+        )
+        return int(await run(self.node(server), command))
+
     async def restart_first_server(self, *, is_replaced: bool) -> None:
         """Start the first server after its failure. If another server has replaced it as leader, it is recloned."""
         # A copy works with any settings, and a lab's data is small.
@@ -141,7 +178,7 @@ class DrillCluster:
     async def make_healthy(self, *, synchronous: bool) -> None:
         """Wait until the first server is the leader with two replicas, and fail over to it if needed.
 
-        With `synchronous`, also wait for a synchronous replica.
+        With `synchronous`, also wait until the last server is a synchronous replica.
         """
 
         async def is_healthy() -> bool:
@@ -158,7 +195,8 @@ class DrillCluster:
             if not synchronous:
                 return True
             members = json.loads(await self.ask(leader, "cluster"))["members"]
-            return in_sync > 0 and any(member["role"] in ("sync_standby", "quorum_standby") for member in members)
+            roles_by_name = {member["name"]: member["role"] for member in members}
+            return in_sync > 0 and roles_by_name.get(self.servers[-1].name) in ("sync_standby", "quorum_standby")
 
         await self.wait_for(is_healthy, f"{self.first.name} to lead with two replicas")
 
@@ -172,7 +210,7 @@ class DrillCluster:
         return [name for name in refusals if name != leader]
 
     async def _search_logs(self, pattern: str, since: float) -> dict[str, list[str]]:
-        start = datetime.fromtimestamp(since, UTC).isoformat(" ", "milliseconds").removesuffix("+00:00")
+        start = _format_log_time(since)
         # Refused logins are left out, because the drill itself causes them when it checks the probe.
         command = (
             f"cat {PGDATA}/log/*.log /tmp/pgbouncer.log 2> /dev/null | grep -aE {shlex.quote(pattern)}"

@@ -87,9 +87,9 @@ class CommitLog:
         del self.heartbeats[:-1]
         self.commits.clear()
 
-    def count_missing(self, commits: Sequence[Commit]) -> int:
-        """Return how many of these commits the present leader lacks."""
-        return sum(commit.lsn >= self._fork_lsn_by_timeline.get(commit.timeline, math.inf) for commit in commits)
+    def list_missing(self, commits: Sequence[Commit]) -> list[Commit]:
+        """Return those of these commits that the present leader lacks."""
+        return [commit for commit in commits if commit.lsn >= self._fork_lsn_by_timeline.get(commit.timeline, math.inf)]
 
     def list_writes(self) -> list[Commit]:
         """Return the program's commits in time order, without those made during the cluster's outage.

@@ -23,6 +23,9 @@ from pghalab.failures import FAILURES
 from pghalab.lab.background import run_in_background
 from pghalab.lab.local_lab import LocalLab
 
+DEFAULT_PATCH = {"synchronous_mode": True}
+"""Applied if the user gives no settings, so that a lost commit is never the fault of the lab's own settings."""
+
 
 class Display(Protocol):
     """Shows a drill while it runs."""
@@ -64,12 +67,11 @@ async def run_drill(
         await allow_address(lab, program.address, ports)
     # While Patroni considers a server as starting, it does not apply a change of pg_hba.
     await cluster.make_healthy(synchronous=False)
-    await cluster.configure(settings.patch if settings else {}, clients)
+    await cluster.configure(settings.patch if settings else DEFAULT_PATCH, clients)
     warnings = await cluster.read_patroni_warnings()
     effective = find_effective(cluster.config, warnings)
     is_synchronous = bool(effective["synchronous_mode"])
-    waits = is_synchronous and effective["synchronous_commit"] not in ("off", "local")
-    context = DrillContext(plan, cluster, log, target, clients, waits_for_replica=waits)
+    context = DrillContext(plan, cluster, log, target, clients)
     result = replace(
         DrillResult.begin(plan, program.name if program else ""),
         settings=describe_settings(settings, warnings, plan.failures) if settings else None,

@@ -6,9 +6,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, Protocol
 
-from pghalab.failures import DEFAULT_DRILL_FAILURES, Failure
+from pghalab.failures import DRILL_FAILURES, Failure
 
 Via = Literal["direct", "haproxy", "pgbouncer"]
+Replication = Literal["synchronous", "asynchronous"]
 PROXY_NAMES: Mapping[Via, str] = {"haproxy": "HAProxy", "pgbouncer": "PgBouncer"}
 WRITES = "writes"
 ANSWERS = "answers"
@@ -203,14 +204,18 @@ class Outcome:
     waited: float
     """Seconds from the start of the outage to the end of the measurement."""
     lost: int | None
-    """The number of commits that only the old leader has; None if unknown.
+    """The number of confirmed commits that only the old leader has; None if unknown.
 
     These are the program's commits, or the drill's heartbeat commits if there is no program.
     """
     leader: str
     """The name of the leader afterwards; empty if there is none."""
+    replication: Replication
+    """Whether the old leader made commits wait for a replica, as it reported just before the failure."""
     unconfirmed: int = 0
-    """Commits that only the old leader has, but that probably waited for a synchronous replica. They are not lost."""
+    """Commits that only the old leader has, but that may have been in flight: up to one for each connection."""
+    lost_heartbeats: int = 0
+    """Like `lost`, for the drill's heartbeat commits."""
     cause: DelayCause | None = None
     """Set if the program was not back, was back much later than the cluster, or has connections that still wait."""
     work: WorkloadComparison | None = None
@@ -227,20 +232,18 @@ class Outcome:
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """The most outage seconds and lost commits that a failure may cost. None sets no limit.
-
-    Without any limit, a trial only requires that the program recovers.
-    """
+    """The most outage seconds and lost commits that a failure may cost."""
 
     outage: float | None = None
-    lost: int | None = None
+    """With None, the program only has to recover."""
+    lost: int = 0
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
     """The user's options for a drill, such as its failures and limits, except the program and Patroni's settings."""
 
-    failures: tuple[Failure, ...] = DEFAULT_DRILL_FAILURES
+    failures: tuple[Failure, ...] = DRILL_FAILURES
     via: Via = "direct"
     probe: Probe | None = None
     """If set, the program's outage is measured by the probe's answers instead of the writes."""
@@ -303,6 +306,12 @@ class DrillResult:
         """Whether the program came back, but had no regular writes to compare."""
         compared = [outcome.work for outcome in self.outcomes if outcome.work]
         return bool(compared) and all(work.reads_only for work in compared)
+
+    @property
+    def replication(self) -> str:
+        """The replication mode of all measured failures, or `mixed`; empty if none was measured."""
+        modes = {outcome.replication for outcome in self.outcomes}
+        return "mixed" if len(modes) > 1 else "".join(modes)
 
     @classmethod
     def begin(cls, plan: Plan, program: str) -> DrillResult:

@@ -52,15 +52,10 @@ async def measure_baseline(supervisor: ProgramSupervisor) -> Baseline:
     begin = context.log.now() - workload.window
     return Baseline(
         workload,
-        connections=await count_connections(supervisor),
+        connections=await _count_connections(supervisor),
         was_refused=bool(await context.cluster.list_refusing(context.clients, begin, context.log.leader)),
         failed_requests=_count_failed_requests(supervisor, begin),
     )
-
-
-async def count_connections(supervisor: ProgramSupervisor) -> int:
-    """Return how many connections the program has open; raises LabError."""
-    return sum(not socket.connecting for socket in await supervisor.program.list_sockets())
 
 
 async def wait_for_recovery(
@@ -135,7 +130,7 @@ async def _compare(
         # A program that writes rarely is still refused if no write has succeeded since.
         begin = min(lately, max([since, *activity.writes[-1:]]))
         refusing = await context.cluster.list_refusing(context.clients, begin, context.log.leader)
-    connections = await count_connections(supervisor)
+    connections = await _count_connections(supervisor)
     work = replace(work, refused_by=tuple(refusing), connections=(baseline.connections, connections))
     return work if work.is_back or is_final else None
 
@@ -147,6 +142,10 @@ async def _list_waiting_ports(supervisor: ProgramSupervisor) -> set[int]:
     if context.plan.via != "direct" or context.log.leader == failed.name:
         return set()
     return {socket.local_port for socket in await supervisor.program.list_sockets() if socket.address == failed.address}
+
+
+async def _count_connections(supervisor: ProgramSupervisor) -> int:
+    return sum(not socket.connecting for socket in await supervisor.program.list_sockets())
 
 
 def _count_failed_requests(supervisor: ProgramSupervisor, since: float) -> int:

@@ -62,6 +62,7 @@ def to_json(result: DrillResult) -> dict[str, Any]:
         "via": result.via,
         "probed": result.probed,
         "reads_only": result.reads_only,
+        "replication": result.replication or None,
         "limits": {"outage": result.limits.outage, "lost": result.limits.lost},
         "usual_pause": round_seconds(result.usual_pause) if result.program else None,
         "failures": [
@@ -104,6 +105,9 @@ def write_junit(path: str, result: DrillResult) -> None:
         failures=str(sum(not passes(outcome, result) for outcome in result.outcomes)),
         time=f"{sum(outcome.waited for outcome in result.outcomes):.3f}",
     )
+    if result.replication:
+        properties = ElementTree.SubElement(suite, "properties")
+        ElementTree.SubElement(properties, "property", name="replication", value=result.replication)
     for outcome in result.outcomes:
         case = ElementTree.SubElement(
             suite, "testcase", classname="drill", name=outcome.failure, time=f"{outcome.waited:.3f}"
@@ -125,7 +129,8 @@ def _summarize(result: DrillResult) -> str:
         return "nothing was measured"
     rest = f", {len(result.not_tested)} not tested" if result.not_tested else ""
     scope = ", reads only" if result.reads_only else ""
-    return f"{passed} of {len(result.outcomes) + len(result.not_tested)} passed{rest}{scope}"
+    planned = len(result.outcomes) + len(result.not_tested)
+    return f"{passed} of {planned} passed with {result.replication} replication{rest}{scope}"
 
 
 def _format_table(result: DrillResult) -> list[str]:

@@ -35,6 +35,8 @@ def list_notes(result: DrillResult) -> Iterator[str]:
     """Yield the paragraphs below the report's table of failures."""
     if result.not_tested:
         yield f"The drill has ended early. Not tested: {', '.join(result.not_tested).replace('-', ' ')}."
+    if result.outcomes:
+        yield from _list_notes_on_loss(result)
     if result.reads_only:
         yield "Reads only: your program did not write regularly, so its writes were not tested."
     else:
@@ -48,20 +50,20 @@ def list_notes(result: DrillResult) -> Iterator[str]:
         )
 
 
-def _list_notes_on_writes(result: DrillResult) -> Iterator[str]:
+def _list_notes_on_loss(result: DrillResult) -> Iterator[str]:
     outcomes = result.outcomes
-    comparisons = [outcome.work for outcome in outcomes if outcome.work]
-    if tables := _join_common([work.irregular_tables for work in comparisons], "other table"):
-        yield f"Not compared, because your program did not write to them regularly: {tables}."
-    if operations := _join_common([work.irregular_operations for work in comparisons], "other operation"):
-        yield f"Too rare to be compared separately: {operations}."
-    if any(outcome.lost for outcome in outcomes):
-        yield _explain_loss(result)
-    elif outcomes and all(outcome.failure != "replica-lag" for outcome in outcomes):
-        risk = "" if result.effective.get("synchronous_mode") else ", and without synchronous_mode it can"
+    if result.settings is None:
         yield (
-            f'No replica lagged in these failures. So "lost 0" does not show that the cluster cannot lose commits'
-            f"{risk}. Test that with --only replica-lag."
+            "The drill has turned synchronous_mode on. By default, Patroni has it off, and a failover can then lose "
+            "commits. Test your own settings with --config FILE."
+        )
+    if any(outcome.lost for outcome in outcomes):
+        scale = "" if result.program else " These are the drill's own commits, so a busier database loses more."
+        yield f"A lost commit was confirmed by the old leader, but had not reached the server that took over.{scale}"
+    elif all(outcome.failure != "replica-lag" for outcome in outcomes):
+        yield (
+            'No replica lagged in these failures. So "lost 0" does not show that the cluster cannot lose commits. '
+            "Test that with --only replica-lag."
         )
     if result.effective.get("synchronous_commit") == "off":
         yield (
@@ -69,11 +71,16 @@ def _list_notes_on_writes(result: DrillResult) -> Iterator[str]:
             "A crash can therefore lose more commits than the drill can count."
         )
     if rows := [f"{row.label}: {format_count(row.unconfirmed, 'commit')}" for row in outcomes if row.unconfirmed]:
-        yield (
-            f"Only the old leader has up to one commit of each connection that does not count as lost "
-            f"({', '.join(rows)}). The drill assumes that it waited for a synchronous replica, and was never "
-            "confirmed. That is wrong if your program lowers synchronous_commit."
-        )
+        yield f"One missing commit for each connection counts as in flight, and not as lost ({', '.join(rows)})."
+
+
+def _list_notes_on_writes(result: DrillResult) -> Iterator[str]:
+    outcomes = result.outcomes
+    comparisons = [outcome.work for outcome in outcomes if outcome.work]
+    if tables := _join_common([work.irregular_tables for work in comparisons], "other table"):
+        yield f"Not compared, because your program did not write to them regularly: {tables}."
+    if operations := _join_common([work.irregular_operations for work in comparisons], "other operation"):
+        yield f"Too rare to be compared separately: {operations}."
     if result.program and any(outcome.work and not outcome.check for outcome in outcomes):
         yield (
             "A commit that gets no answer may have succeeded, so a retry can write a row twice. "
@@ -92,28 +99,3 @@ def _join_common(names_by_trial: Sequence[Sequence[str]], noun: str) -> str:
     if rest := names[MAX_LISTED_NAMES:]:
         names[MAX_LISTED_NAMES:] = [format_count(len(rest), noun)]
     return join_words(names)
-
-
-def _explain_loss(result: DrillResult) -> str:
-    sentences = ["A lost commit was on the old leader, but had not reached the server that took over."]
-    level = result.effective.get("synchronous_commit")
-    if not result.effective.get("synchronous_mode"):
-        sentences.append("Patroni's synchronous_mode prevents this, but each commit then waits for a replica.")
-    elif level not in ("off", "local"):
-        if result.program:
-            sentences.append("Check whether your program lowers synchronous_commit.")
-        if not result.effective.get("synchronous_mode_strict"):
-            sentences.append(
-                "Without a synchronous replica, the leader confirms commits alone. "
-                "synchronous_mode_strict prevents this, but writes then wait until a replica is back."
-            )
-    if level in ("off", "local"):
-        sentences.append(f"With synchronous_commit={level}, no commit waits for a replica, so set it to on.")
-    if not result.program:
-        sentences.append("The count is that of the drill's own writes, so a busier database loses more.")
-    elif not any(outcome.unconfirmed for outcome in result.outcomes):
-        sentences.append(
-            "The last commit of each connection may never have been confirmed to your program, "
-            "so the count can be too high by one for each connection."
-        )
-    return " ".join(sentences)

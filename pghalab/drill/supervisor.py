@@ -31,8 +31,6 @@ class DrillContext:
     target: ConnectionTarget
     clients: tuple[str, ...]
     """The addresses from which the program's connections reach the servers."""
-    waits_for_replica: bool
-    """By the cluster's settings, a commit is confirmed only when a synchronous replica has it."""
 
 
 @dataclass(frozen=True, slots=True)

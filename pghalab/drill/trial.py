@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 from dataclasses import replace
 
 from pghalab.drill.cluster import POLL_EVERY
-from pghalab.drill.commits import find_longest_gap, measure_outage
+from pghalab.drill.commits import Commit, find_longest_gap, measure_outage
 from pghalab.drill.database import run_check
 from pghalab.drill.failures import TRIGGERS
-from pghalab.drill.models import Check, Outcome, Program
-from pghalab.drill.recovery import MAX_RECOVERY_SECONDS, count_connections, measure_baseline, wait_for_recovery
+from pghalab.drill.models import Check, Outcome, Program, Replication
+from pghalab.drill.recovery import MAX_RECOVERY_SECONDS, measure_baseline, wait_for_recovery
 from pghalab.drill.supervisor import DrillContext, ProgramSupervisor
 from pghalab.failures import Failure
 from pghalab.lab.types import LabError
@@ -49,9 +50,10 @@ class Trial:
     async def _try_cluster(self) -> Outcome:
         if await self._wait_for_cluster(self.started) is None:
             raise LabError("The cluster accepts no writes.", fix="Try again: pghalab drill")
+        replication = await self.context.cluster.read_replication()
         failed_at = await self._cause_failure()
         cluster_back = await self._wait_for_cluster(self.context.log.now())
-        return self._measure_cluster(failed_at, cluster_back)
+        return self._measure_cluster(failed_at, cluster_back, replication)
 
     async def _try_program(self, supervisor: ProgramSupervisor) -> Outcome:
         context = self.context
@@ -60,25 +62,22 @@ class Trial:
         self.usual_pause = baseline.workload.pause
         restarts = supervisor.restarts
         rows_before = await self._run_check()
+        replication = await context.cluster.read_replication()
         failed_at = await self._cause_failure()
-        since = log.now()
-        # A pool can have grown while its commits waited.
-        connections = max(1, baseline.connections, await count_connections(supervisor))
-        cluster_back = await self._wait_for_cluster(since)
-        outcome = self._measure_cluster(failed_at, cluster_back)
+        cluster_back = await self._wait_for_cluster(log.now())
+        outcome = self._measure_cluster(failed_at, cluster_back, replication)
         if cluster_back is None:
             return outcome
         began = self._find_begin(failed_at)
         recovery = await wait_for_recovery(supervisor, baseline, self.failure, began, cluster_back)
-        missing = log.count_missing(log.commits)
-        # A connection has at most one commit that waits for a replica. If heartbeats are lost, commits did not wait.
-        unconfirmed = min(missing, connections) if context.waits_for_replica and not outcome.lost else 0
+        missing = log.list_missing(log.commits)
+        unconfirmed = await self._count_in_flight(missing, failed_at)
         rows = await self._run_check()
         return replace(
             outcome,
             program_outage=measure_outage(supervisor.work_times, failed_at) if recovery.work else None,
             waited=recovery.ended - began,
-            lost=missing - unconfirmed,
+            lost=len(missing) - unconfirmed,
             unconfirmed=unconfirmed,
             cause=recovery.cause,
             work=recovery.work,
@@ -101,13 +100,25 @@ class Trial:
                 return None
             await asyncio.sleep(POLL_EVERY)
 
-    def _measure_cluster(self, failed_at: float, cluster_back: float | None) -> Outcome:
+    def _measure_cluster(self, failed_at: float, cluster_back: float | None, replication: Replication) -> Outcome:
         log = self.context.log
         if cluster_back is None:
-            return Outcome(self.failure, None, None, waited=log.now() - failed_at, lost=None, leader="")
+            waited = log.now() - failed_at
+            return Outcome(self.failure, None, None, waited, lost=None, leader="", replication=replication)
         outage = measure_outage(self.cluster_writes, failed_at)
         waited = log.now() - self._find_begin(failed_at)
-        return Outcome(self.failure, outage, None, waited, lost=log.count_missing(log.heartbeats), leader=log.leader)
+        missing = len(log.list_missing(log.heartbeats))
+        # The heartbeats have one connection. It is local, so it outlasts the network in a simulated power cut.
+        unconfirmed = min(missing, 1)
+        lost = missing - unconfirmed
+        return Outcome(self.failure, outage, None, waited, lost, log.leader, replication, unconfirmed, lost)
+
+    async def _count_in_flight(self, missing: Sequence[Commit], failed_at: float) -> int:
+        """Return how many of the program's missing commits may have had no answer: one for each connection."""
+        if not missing:
+            return 0
+        last = max(missing, key=lambda commit: commit.at)
+        return min(len(missing), await self.context.cluster.count_sessions(last.node, last.at, failed_at))
 
     def _find_begin(self, failed_at: float) -> float:
         """Return when the failure took effect: when the cluster stopped accepting writes, but not before `failed_at`.

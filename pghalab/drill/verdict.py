@@ -39,11 +39,10 @@ def list_faults(outcome: Outcome, result: DrillResult) -> list[str]:
     if outage is not None and limits.outage is not None and outage > limits.outage:
         subject = "Your program" if result.program else "The cluster"
         faults.append(f"{subject} was down for {outage:g} s, but the limit is {limits.outage:g} s.")
-    if limits.lost is not None:
-        if outcome.lost is None:
-            faults.append(f"The lost commits could not be counted, so the limit of {limits.lost} is not proven.")
-        elif outcome.lost > limits.lost:
-            faults.append(f"It lost {format_count(outcome.lost, 'commit')}, but the limit is {limits.lost}.")
+    if outcome.lost is None:
+        faults.append("The lost commits could not be counted.")
+    elif loss := _describe_loss(outcome, limits.lost):
+        faults += [loss, *_explain_prevention(outcome, result)]
     if outcome.check and outcome.check.rows:
         faults.append(_explain_check(outcome.check))
     return faults
@@ -75,6 +74,32 @@ def describe_connections(work: WorkloadComparison) -> list[str]:
 def round_seconds(seconds: float | None) -> float | None:
     """Round a time as the reports show it."""
     return None if seconds is None else round(seconds, 1)
+
+
+def _describe_loss(outcome: Outcome, limit: int) -> str:
+    """Return a sentence if more commits are lost than allowed."""
+    mode = f"With {outcome.replication} replication"
+    if outcome.lost and outcome.lost > limit:
+        return f"{mode}, it lost {format_count(outcome.lost, 'confirmed commit')}, but the limit is {limit}."
+    # A program that rarely writes, or has many idle connections, would pass by luck on a cluster that loses commits.
+    if outcome.failure == "replica-lag" and outcome.lost_heartbeats and not limit:
+        return f"{mode}, the cluster lost {format_count(outcome.lost_heartbeats, 'confirmed commit')} of the drill."
+    return ""
+
+
+def _explain_prevention(outcome: Outcome, result: DrillResult) -> Iterator[str]:
+    settings = []
+    if not result.effective.get("synchronous_mode"):
+        settings.append("synchronous_mode: true")
+    if result.effective.get("synchronous_commit") in ("off", "local"):
+        settings.append("synchronous_commit: on")
+    if settings:
+        yield f"To prevent this, set {join_words(settings)}. Each commit then waits for a replica."
+    elif outcome.replication == "synchronous" and not outcome.lost_heartbeats:
+        yield "Check that your program keeps synchronous_commit=on, and does not cancel a commit that is waiting."
+    elif not result.effective.get("synchronous_mode_strict"):
+        yield "Set synchronous_mode_strict: true, so that a leader without a replica confirms no commit."
+    yield "To accept a loss, use --max-lost N."
 
 
 def _explain_work(work: WorkloadComparison) -> Iterator[str]:

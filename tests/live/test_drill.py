@@ -12,7 +12,7 @@ from xml.etree import ElementTree
 import pytest
 import yaml
 
-from pghalab.failures import DEFAULT_DRILL_FAILURES
+from pghalab.failures import DRILL_FAILURES
 from pghalab.lab.settings import save_settings
 from pghalab.lab.snapshots.store import restore_volume
 from tests.support.live.course_lab import PGHALAB, wait
@@ -20,6 +20,7 @@ from tests.support.live.drill_cases import CLIENTS
 from tests.support.paths import ROOT
 
 EXAMPLES = ROOT / "examples/drill"
+ASYNCHRONOUS = "synchronous_mode: false\n"
 
 
 class Drills:
@@ -52,17 +53,35 @@ async def drills(make_settings, engine):
 
 def test_examples_pass_and_fail_as_the_manual_says(drills, tmp_path):
     passed = drills.run("--json", "--", sys.executable, EXAMPLES / "orders_with_deadline.py")
-    rows = json.loads(passed.stdout)["failures"]
-    assert passed.returncode == 0 and [row["failure"] for row in rows] == list(DEFAULT_DRILL_FAILURES)
-    assert all(row["program_outage"] and row["lost"] is not None for row in rows)
+    report = json.loads(passed.stdout)
+    rows = report["failures"]
+    assert passed.returncode == 0 and [row["failure"] for row in rows] == list(DRILL_FAILURES)
+    assert all(row["program_outage"] and row["lost"] == 0 for row in rows)
+    assert report["replication"] == "synchronous" and rows[-1]["unconfirmed"] == 1
     # The key of a dead leader lasts at least ttl minus loop_wait.
-    assert all(row["cluster_outage"] > 15 and not row["leader"].endswith("1") for row in rows[1:4])
+    assert all(row["cluster_outage"] > 15 and row["leader"].endswith("3") for row in rows[1:4])
 
     junit = tmp_path / "drill.xml"
-    options = ("--only", "power-cut", "--max-outage", "40", "--junit", junit)
-    failed = drills.run(*options, "--", sys.executable, EXAMPLES / "orders.py")
-    assert failed.returncode == 1 and "not after" in failed.stdout and "1 connection is still waiting" in failed.stdout
-    assert len(list(ElementTree.parse(junit).iter("failure"))) == 1
+    # This failure ends with a power cut, so one trial shows both the hanging client and the loss.
+    options = ("--only", "replica-lag", "--config", "-", "--max-outage", "40", "--junit", junit)
+    failed = drills.run(*options, "--", sys.executable, EXAMPLES / "orders.py", input=ASYNCHRONOUS)
+    printed = " ".join(failed.stdout.split())
+    assert failed.returncode == 1 and "not after" in printed and "1 connection is still waiting" in printed
+    (failure,) = ElementTree.parse(junit).iter("failure")
+    assert re.search("With asynchronous replication, it lost .* set synchronous_mode: true", failure.get("message"))
+
+
+@pytest.mark.soak
+def test_loss_fails_unless_it_is_prevented_or_allowed(drills):
+    def run(settings, *options):
+        program = ("--", sys.executable, EXAMPLES / "orders_with_deadline.py")
+        done = drills.run("--only", "replica-lag", "--config", "-", "--json", *options, *program, input=settings)
+        report = json.loads(done.stdout)
+        return done.returncode, report["replication"], report["failures"][0]["lost"] > 0
+
+    assert run(ASYNCHRONOUS) == (1, "asynchronous", True)
+    assert run("synchronous_mode: true\n") == (0, "synchronous", False)
+    assert run(ASYNCHRONOUS, "--max-lost", "1000") == (0, "asynchronous", True)
 
 
 @pytest.mark.soak
@@ -96,7 +115,7 @@ def test_job_for_ci_as_in_the_manual(drills, image, tmp_path):
         subprocess.run(["sh", "-ec", script], cwd=project, env={**os.environ, "PGHALAB_SOURCE": str(ROOT)}, check=True)
     finally:
         drills.engine.api.remove_image(tag, force=True)
-    assert len(list(ElementTree.parse(project / "drill.xml").iter("testcase"))) == len(DEFAULT_DRILL_FAILURES)
+    assert len(list(ElementTree.parse(project / "drill.xml").iter("testcase"))) == len(DRILL_FAILURES)
     assert "--- pghalab: freeze ---" in (project / "drill-output.log").read_text()
 
 
@@ -138,7 +157,7 @@ def test_interrupted_drill_leaves_nothing_running(drills, tmp_path):
             assert runs(orphan)
         else:
             assert drill.returncode == 128 + number and not runs(pid) and drills.list_running() == []
-            assert len(list(ElementTree.parse(junit).iter("error"))) == len(DEFAULT_DRILL_FAILURES)
+            assert len(list(ElementTree.parse(junit).iter("error"))) == len(DRILL_FAILURES)
 
     def is_restoring():
         return drills.engine.api.volumes(filters={"name": restore_volume(drills.name)})["Volumes"]

@@ -16,11 +16,10 @@ import pytest
 from pghalab.drill.cluster import NAME, run
 from pghalab.drill.models import Limits, Outcome, Plan
 from pghalab.drill.program_spec import ProgramSpec
-from pghalab.drill.settings import read_user_settings
 from pghalab.lab.image.base_image import LABEL
 from pghalab.lab.image.builder import build
 from tests.support.live.drill_cases import BACK, CASES, CLIENTS, ENDED
-from tests.support.live.drill_run import Recorder, drill_on
+from tests.support.live.drill_run import Recorder, drill_on, write_asynchronous
 
 pytestmark = pytest.mark.soak
 
@@ -119,7 +118,7 @@ def check_agreement(row):
     else:
         assert outcome.waited <= row.pause + TOLERANCE, row
         assert outcome.waited >= LIMITS.outage or outcome.cause.code == ENDED, row
-    assert row.missing <= outcome.lost <= row.missing + UNCONFIRMED, row
+    assert outcome.lost <= row.missing <= outcome.lost + outcome.unconfirmed <= row.missing + UNCONFIRMED, row
 
 
 @pytest.mark.parametrize("name", CASES)
@@ -136,26 +135,19 @@ async def test_drill_agrees_with_the_client_and_finds_the_cause(name, clients_im
 
 
 async def test_lost_commits_are_the_missing_rows(runner, tmp_path):
-    (row,) = await drill(runner, CASES["psycopg-deadline"], ("replica-lag",), tmp_path)
+    (row,) = await drill(runner, CASES["psycopg-deadline"], ("replica-lag",), tmp_path, write_asynchronous(tmp_path))
     check_agreement(row)
-    assert row.is_writing and row.missing > UNCONFIRMED and row.outcome.unconfirmed == 0
+    assert row.is_writing and row.missing > UNCONFIRMED and row.outcome.unconfirmed == 1
 
 
-@pytest.fixture
-def synchronous(tmp_path):
-    file = tmp_path / "settings.yaml"
-    file.write_text("synchronous_mode: true\n")
-    return read_user_settings(str(file))
-
-
-async def test_synchronous_mode_loses_no_confirmed_row(runner, synchronous, tmp_path):
-    (row,) = await drill(runner, CASES["psycopg-deadline"], ("replica-lag",), tmp_path, synchronous)
+async def test_synchronous_mode_loses_no_confirmed_row(runner, tmp_path):
+    (row,) = await drill(runner, CASES["psycopg-deadline"], ("replica-lag",), tmp_path)
     check_agreement(row)
     assert row.is_writing and (row.missing, row.outcome.lost, row.outcome.unconfirmed) == (0, 0, 1)
 
 
-async def test_session_that_does_not_wait_loses_rows_in_synchronous_mode(runner, synchronous, tmp_path):
+async def test_session_that_does_not_wait_loses_rows_in_synchronous_mode(runner, tmp_path):
     case = CASES["psycopg-timeouts"]
     case = replace(case, url=f"{case.url}&options=-csynchronous_commit%3Dlocal")
-    (row,) = await drill(runner, case, ("replica-lag",), tmp_path, synchronous)
+    (row,) = await drill(runner, case, ("replica-lag",), tmp_path)
     assert row.missing > UNCONFIRMED and row.outcome.lost == pytest.approx(row.missing, abs=UNCONFIRMED)

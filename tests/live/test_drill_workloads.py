@@ -11,7 +11,7 @@ from pghalab.drill.program_spec import ProgramSpec
 from pghalab.drill.verdict import list_faults, passes_all
 from pghalab.lab.types import LabError
 from tests.support.live.drill_cases import CLIENTS
-from tests.support.live.drill_run import drill_on
+from tests.support.live.drill_run import drill_on, write_asynchronous
 
 SCHEMA = "create table orders (id serial); create table jobs (id serial);"
 
@@ -24,19 +24,20 @@ def port():
 
 @pytest.fixture
 def drill(runner, tmp_path, port):
-    async def drill(workload, *failures, schema=SCHEMA, **plan):
+    async def drill(workload, *failures, schema=SCHEMA, settings=None, **plan):
         spec = ProgramSpec(command=(sys.executable, str(CLIENTS / "workloads.py"), workload), env=(f"PORT={port}",))
-        return await drill_on(runner, spec, Plan(failures, schema=schema, **plan), tmp_path / "output")
+        return await drill_on(runner, spec, Plan(failures, schema=schema, **plan), tmp_path / "output", settings)
 
     return drill
 
 
-async def test_dead_writers_and_a_real_loss_are_found(drill):
+async def test_dead_writers_and_a_real_loss_are_found(drill, tmp_path):
     # The first failure lets nine of ten writers die. In the second, they also lose commits.
-    result = await drill("lose_writers", "switchover", "replica-lag", limits=Limits(outage=60, lost=0))
+    settings = write_asynchronous(tmp_path)
+    result = await drill("lose_writers", "switchover", "replica-lag", settings=settings, limits=Limits(outage=60))
     switchover, lag = (" ".join(list_faults(outcome, result)) for outcome in result.outcomes)
     assert "Its writes to orders fell" in switchover and "It has 1 connection, and had 10." in switchover
-    assert "It lost" not in switchover and "It lost" in lag
+    assert "it lost" not in switchover and "it lost" in lag
     assert result.outcomes[0].program_outage is not None and result.outcomes[1].lost > 10
 
 
@@ -48,6 +49,19 @@ async def test_correct_program_passes(drill, workload, port):
     probe = Probe(f"http://127.0.0.1:{port}/orders") if workload == "serve_reads" else None
     result = await drill(workload, "switchover", "power-cut", "etcd-loss", probe=probe)
     assert passes_all(result) and result.reads_only == bool(probe)
+
+
+@pytest.mark.soak
+async def test_commits_that_a_program_gives_up_are_not_lost(drill):
+    result = await drill("give_up_quickly", "replica-lag")
+    assert passes_all(result) and result.outcomes[0].unconfirmed > 1
+
+
+@pytest.mark.soak
+async def test_idle_connections_do_not_hide_that_the_cluster_loses_commits(drill, tmp_path):
+    result = await drill("keep_idle_connections", "replica-lag", settings=write_asynchronous(tmp_path))
+    (outcome,) = result.outcomes
+    assert outcome.lost == 0 and "the cluster lost" in " ".join(list_faults(outcome, result))
 
 
 @pytest.mark.soak

@@ -3,13 +3,12 @@
 from typing import get_args
 
 from pghalab.drill.failures import TRIGGERS
-from pghalab.failures import DEFAULT_DRILL_FAILURES, DRILL_FAILURES, FAILURES, Failure, list_undo_commands
+from pghalab.failures import DRILL_FAILURES, FAILURES, Failure, list_undo_commands
 from pghalab.play.moves import BRING_BACK, MOVES
 
 
-def test_drill_keeps_its_released_names_and_defaults():
-    assert DEFAULT_DRILL_FAILURES == ("switchover", "crash", "power-cut", "freeze", "etcd-loss")
-    assert (*DEFAULT_DRILL_FAILURES, "replica-lag") == DRILL_FAILURES
+def test_drill_keeps_its_released_names():
+    assert DRILL_FAILURES == ("switchover", "crash", "power-cut", "freeze", "etcd-loss", "replica-lag")
 
 
 def test_each_failure_can_be_caused():

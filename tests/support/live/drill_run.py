@@ -8,6 +8,7 @@ from pghalab.drill.drill import run_drill
 from pghalab.drill.output_file import OutputFile
 from pghalab.drill.program import open_program
 from pghalab.drill.report import format_report
+from pghalab.drill.settings import read_user_settings
 
 
 class Recorder:
@@ -26,6 +27,13 @@ class Recorder:
     def show_outcome(self, outcome):
         self.ends.append(time.time())
         self.show_activity(outcome)
+
+
+def write_asynchronous(folder):
+    """Save Patroni's default settings in a folder, and return them as `--config` reads them."""
+    file = folder / "settings.yaml"
+    file.write_text("synchronous_mode: false\n")
+    return read_user_settings(str(file))
 
 
 async def drill_on(runner, spec, plan, output, settings=None, recorder=None):

@@ -24,7 +24,7 @@ OPTIONS = ("drill", "--only", "switchover", "--only", "power-cut")
 def end_with(monkeypatch, error, *, after_switchover):
     async def run(name, plan, spec, settings, on_result):
         if after_switchover:
-            outcome = Outcome("switchover", 3, None, 10, 0, "pgdr3")
+            outcome = Outcome("switchover", 3, None, 10, 0, "pgdr3", "synchronous")
             on_result(replace(DrillResult.begin(plan, ""), outcomes=(outcome,), not_tested=("power-cut",)))
         raise error
 
@@ -49,7 +49,8 @@ def test_text_has_the_finished_failures(monkeypatch, capsys):
     end_with(monkeypatch, ERROR, after_switchover=True)
     assert cli.main(list(OPTIONS)) == 1
     printed = capsys.readouterr()
-    assert "1 of 2 passed, 1 not tested" in printed.out and "Not tested: power cut." in printed.out
+    assert "1 of 2 passed with synchronous replication, 1 not tested" in " ".join(printed.out.split())
+    assert "Not tested: power cut." in printed.out
     assert "Not tested: shop" in printed.err
 
 
@@ -112,6 +113,11 @@ def test_output_of_a_running_drill_stays(monkeypatch):
     with LabLock("pgdr"):
         assert cli.main(["drill"]) == 1
     assert output.read_text() == "running"
+
+
+def test_default_plan_tests_for_loss_and_allows_none():
+    plan = drill._read_plan(cli.parse_arguments(["drill"]))
+    assert "replica-lag" in plan.failures and plan.limits.lost == 0
 
 
 def test_only_offers_the_failures_of_the_table(capsys):

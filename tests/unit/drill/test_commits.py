@@ -18,7 +18,7 @@ def read(*lines):
 def test_commits_after_the_fork_of_their_timeline_are_missing():
     old = ("a commit 1 4 99", "a commit 2 4 100", "a commit 3 4 180")
     log = read(*old, "c commit 30 5 120", "c fork 29 3 50", "c fork 29 4 100")
-    assert log.count_missing(log.commits) == 2
+    assert [commit.lsn for commit in log.list_missing(log.commits)] == [100, 180]
 
 
 @pytest.mark.parametrize(

@@ -29,8 +29,8 @@ CAUSE = DelayCause(
     ("\x1b[31m<b>\x00 postgresql://app:hunter2@db/app " + "x" * 500,),
     (("libpq, psycopg", "connect_timeout=2 " * 6), ("JDBC", "socketTimeout=10")),
 )
-GOOD = Outcome("crash", 26.04, 27.26, 40, 0, "pgha3")
-HUNG = Outcome("power-cut", 24, None, 90, 0, "pgha3", cause=CAUSE)
+GOOD = Outcome("crash", 26.04, 27.26, 40, 0, "pgha3", "synchronous")
+HUNG = Outcome("power-cut", 24, None, 90, 0, "pgha3", "synchronous", cause=CAUSE)
 WORK = WorkloadComparison((Rate("writes", 8, 8, True),))
 HALF = WorkloadComparison((Rate("writes", 8, 4, True),), connections=(10, 5))
 RESULT = DrillResult("shop:dev", "direct", False, Limits(), (GOOD, HUNG), 0.2, None, {"ttl": 30}, {"Patroni": "4.1.5"})
@@ -39,8 +39,9 @@ RESULT = DrillResult("shop:dev", "direct", False, Limits(), (GOOD, HUNG), 0.2, N
 @pytest.mark.parametrize(
     ("changes", "program", "limits", "fault"),
     [
-        ({"lost": 9}, "shop", Limits(), ""),
-        ({"lost": None}, "shop", Limits(outage=27.3), ""),
+        ({}, "shop", Limits(outage=27.3), ""),
+        ({"lost_heartbeats": 2}, "shop", Limits(), ""),
+        ({"failure": "replica-lag", "lost": 2, "lost_heartbeats": 20}, "shop", Limits(lost=2), ""),
         ({"lost": 2, "unconfirmed": 5}, "shop", Limits(lost=2), ""),
         ({"program_outage": None}, "", Limits(outage=26), ""),
         ({"program_outage": None}, "shop", Limits(), "Your program was not back after 40 s."),
@@ -54,8 +55,7 @@ RESULT = DrillResult("shop:dev", "direct", False, Limits(), (GOOD, HUNG), 0.2, N
             Limits(),
             "Your check returned 3 rows. It returned 1 before this failure.",
         ),
-        ({"lost": 1}, "shop", Limits(lost=0), "It lost 1 commit, but the limit is 0."),
-        ({"lost": None}, "", Limits(lost=0), "The lost commits could not be counted, so the limit of 0 is not proven."),
+        ({"lost": None}, "", Limits(lost=9), "The lost commits could not be counted."),
     ],
 )
 def test_verdict(changes: dict[str, Any], program: str, limits: Limits, fault: str) -> None:
@@ -63,6 +63,43 @@ def test_verdict(changes: dict[str, Any], program: str, limits: Limits, fault: s
     result = replace(RESULT, program=program, limits=limits)
     assert list_faults(outcome, result) == ([fault] if fault else [])
     assert passes(outcome, result) == (not fault)
+
+
+@pytest.mark.parametrize(
+    ("changes", "effective", "advice"),
+    [
+        ({"replication": "asynchronous"}, {}, "set synchronous_mode: true. Each"),
+        ({"replication": "asynchronous"}, {"synchronous_commit": "off"}, "true and synchronous_commit: on."),
+        (
+            {"replication": "asynchronous"},
+            {"synchronous_mode": True, "synchronous_commit": "local"},
+            "set synchronous_commit: on.",
+        ),
+        ({"replication": "asynchronous"}, {"synchronous_mode": True}, "Set synchronous_mode_strict: true"),
+        ({"lost_heartbeats": 4}, {"synchronous_mode": "quorum"}, "Set synchronous_mode_strict: true"),
+        ({}, {"synchronous_mode": True}, "your program keeps synchronous_commit=on"),
+    ],
+)
+def test_loss_fails_and_names_the_setting(changes: dict[str, Any], effective: dict[str, object], advice: str) -> None:
+    outcome = replace(GOOD, lost=1, **changes)
+    loss, prevention, acceptance = list_faults(outcome, replace(RESULT, effective=effective))
+    assert loss == f"With {outcome.replication} replication, it lost 1 confirmed commit, but the limit is 0."
+    assert advice in prevention and "--max-lost" in acceptance
+
+
+def test_idle_program_does_not_pass_on_a_cluster_that_loses_commits() -> None:
+    outcome = replace(GOOD, failure="replica-lag", replication="asynchronous", lost_heartbeats=17)
+    loss, prevention, _ = list_faults(outcome, RESULT)
+    assert "the cluster lost 17 confirmed commits" in loss and "synchronous_mode: true" in prevention
+
+
+@pytest.mark.parametrize(("second", "mode"), [("synchronous", "synchronous"), ("asynchronous", "mixed")])
+def test_each_report_names_the_observed_replication(tmp_path: Path, second: Any, mode: str) -> None:
+    result = replace(RESULT, outcomes=(GOOD, replace(GOOD, replication=second)))
+    write_junit(str(tmp_path / "drill.xml"), result)
+    assert f"2 of 2 passed with {mode} replication" in format_report(result)
+    assert to_json(result)["replication"] == mode
+    assert f'<property name="replication" value="{mode}"' in (tmp_path / "drill.xml").read_text()
 
 
 def test_drill_without_measurements_does_not_pass() -> None:
@@ -93,10 +130,8 @@ LOSS = {"outcomes": (replace(GOOD, lost=3),)}
 @pytest.mark.parametrize(
     ("changes", "words"),
     [
-        (LOSS, "synchronous_mode prevents this"),
-        (LOSS, "too high by one for each connection"),
-        ({**LOSS, "effective": {"synchronous_mode": "quorum"}}, "synchronous_mode_strict prevents this"),
-        ({**LOSS, "effective": {"synchronous_mode": True, "synchronous_commit": "local"}}, "set it to on"),
+        (LOSS, "was confirmed by the old leader"),
+        ({**LOSS, "program": ""}, "a busier database loses more"),
         ({"effective": {"synchronous_commit": "off"}}, "more commits than the drill can count"),
         ({"outcomes": (replace(GOOD, unconfirmed=2),)}, "(crash: 2 commits)"),
         ({"usual_pause": 5}, "up to 5.0 s"),
@@ -104,7 +139,7 @@ LOSS = {"outcomes": (replace(GOOD, lost=3),)}
         ({"outcomes": (replace(GOOD, work=replace(WORK, irregular_tables=("logs",))),)}, "regularly: logs."),
         (
             {"outcomes": (replace(GOOD, work=WorkloadComparison((Rate("answers", 3, 3, True),))),)},
-            "1 of 1 passed, reads only",
+            "1 of 1 passed with synchronous replication, reads only",
         ),
         ({"outcomes": (replace(GOOD, work=replace(WORK, answer_time=2.3)),)}, "slow: an answer takes 2.3 s"),
         ({"outcomes": (replace(GOOD, work=HALF),)}, "from 8 to 4 a second. It has 5 connections, and had 10."),
@@ -121,6 +156,11 @@ LOSS = {"outcomes": (replace(GOOD, lost=3),)}
 def test_note_appears_only_when_it_applies(changes: dict[str, Any], words: str) -> None:
     assert words in " ".join(format_report(replace(RESULT, **changes)).split())
     assert words not in " ".join(format_report(RESULT).split())
+
+
+def test_default_settings_are_not_taken_as_those_of_the_user() -> None:
+    assert "has turned synchronous_mode on" in format_report(RESULT)
+    assert "has turned" not in format_report(replace(RESULT, settings=SettingsResult()))
 
 
 def test_no_loss_without_lag_is_not_taken_as_safe() -> None:

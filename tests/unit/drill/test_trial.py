@@ -42,6 +42,8 @@ class World(CommitLog):
         self.faults = faults
         """What stays wrong after the failure."""
         self.errors = {}
+        self.sessions = 1
+        self.replication = "synchronous"
         self.requests = 0
 
     def is_down(self, who):
@@ -104,13 +106,20 @@ class World(CommitLog):
     async def read_errors(self, clients, since):
         return self.errors
 
+    async def read_replication(self):
+        return self.replication
+
+    async def count_sessions(self, server, at, failed_at):
+        assert (server, at) == ("pgha1", self.failed)
+        return self.sessions
+
     async def list_refusing(self, clients, since, leader):
         return ["pgha2"] if self.has("refused") else []
 
 
 @pytest.fixture
 def prepare(monkeypatch):
-    def prepare(world, *, synchronous=False, **plan):
+    def prepare(world, **plan):
         async def tick(seconds):
             world.tick()
             for _ in range(5):
@@ -132,7 +141,7 @@ def prepare(monkeypatch):
         monkeypatch.setattr(trial, "TRIGGERS", {"power-cut": world.fail})
         target = ConnectionTarget(tuple(node.address for node in NODES), 5432, "drill", "drill", "secret")
         world.tick()
-        return DrillContext(Plan(**plan), world, world, target, (), synchronous)
+        return DrillContext(Plan(**plan), world, world, target, ())
 
     return prepare
 
@@ -178,20 +187,22 @@ async def test_loss_is_unknown_without_a_leader(run):
     assert (outcome.cluster_outage, outcome.program_outage, outcome.lost, outcome.leader) == (None, None, None, "")
 
 
-@pytest.mark.parametrize(
-    ("behind", "synchronous", "counts"), [(3, False, (3, 0)), (1, True, (0, 1)), (6, True, (5, 1))]
-)
-async def test_only_one_commit_of_a_connection_can_have_waited_for_a_replica(run, behind, synchronous, counts):
-    outcome = await run(World(behind=behind), synchronous=synchronous)
-    assert (outcome.lost, outcome.unconfirmed) == counts
+@pytest.mark.parametrize("replication", ["synchronous", "asynchronous"])
+@pytest.mark.parametrize(("behind", "sessions", "counts"), [(1, 1, (0, 1)), (3, 8, (0, 3)), (6, 2, (4, 2))])
+async def test_one_commit_of_each_session_was_in_flight(run, replication, behind, sessions, counts):
+    world = World(behind=behind)
+    world.sessions = sessions
+    world.replication = replication
+    outcome = await run(world)
+    assert (outcome.lost, outcome.unconfirmed, outcome.replication) == (*counts, replication)
 
 
 @pytest.mark.parametrize("has_program", [True, False])
-async def test_no_commit_has_waited_if_those_of_the_drill_are_missing(run, has_program):
+async def test_lost_heartbeats_are_counted(run, has_program):
     world = World(behind=3)
     world.has = lambda fault: fault == "no_replica"
-    outcome = await run(world, has_program=has_program, synchronous=True)
-    assert (outcome.lost, outcome.unconfirmed) == (3, 0)
+    outcome = await run(world, has_program=has_program)
+    assert (outcome.lost, outcome.unconfirmed, outcome.lost_heartbeats) == (2, 1, 2)
 
 
 async def test_probe_measures_answers(run):

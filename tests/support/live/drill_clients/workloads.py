@@ -2,6 +2,7 @@
 
 import http.server
 import os
+import select
 import sys
 import threading
 import time
@@ -67,6 +68,24 @@ def shrink_pool():
     pool = [Session() for _ in range(8)]
     while True:
         pool = [*pool[1:], pool[0]] if pool[0].insert("orders") else [Session()]
+        time.sleep(0.2)
+
+
+def keep_idle_connections():
+    pool = [Session() for _ in range(40)]
+    for session in pool:
+        session.execute("select")
+    write_steadily()
+
+
+def give_up_quickly():
+    """Open a connection for each order, and close it if the commit takes half a second."""
+    while True:
+        session = Session()
+        if session.execute("select"):
+            session.connection.pgconn.send_query(b"insert into orders default values")
+            select.select([session.connection], [], [], 0.5)
+            session.connection.close()
         time.sleep(0.2)
 
 
