@@ -130,7 +130,7 @@ FILE_FORMS = {
     "xz": lambda text: lzma.compress(text.encode(), preset=0),
     "CRLF and BOM": lambda text: text.replace("\n", "\r\n").encode("utf-8-sig"),
     "UTF-16": lambda text: text.encode("utf-16"),
-    "UTF-16 without BOM": lambda text: text.encode("utf-16-be"),
+    "UTF-16, big-endian": lambda text: f"\ufeff{text}".encode("utf-16-be"),
     "Markdown": lambda text: f"Our log:\n```\n{text}```\n".encode(),
     "JSON array": lambda text: json.dumps([{"message": line} for line in text.splitlines()]).encode(),
 }

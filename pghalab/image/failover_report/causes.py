@@ -108,8 +108,21 @@ class Evidence:
         return any(event.when < first.when for event in stops)
 
     @property
+    def has_kept_running(self) -> bool:
+        """Whether Patroni on the old leader logged each HA loop into the outage, without a sign of a restart."""
+        healthy = self.outage.healthy
+        last = next((event for event in self.pulse if event.when >= self.start and event.kind != "other"), None)
+        if healthy is None or last is None:
+            return False
+        own = [event for event in self.events[: self.events.index(last) + 1] if event.node == self.outage.old]
+        if any(event.kind in ("started", "down", "shutdown", "ordered", "killed", "booted") for event in own):
+            return False
+        times = [healthy.when, *(event.when for event in own if event.program == PATRONI)]
+        return all(later - earlier <= CYCLE + 2 for earlier, later in zip(times, times[1:]))
+
+    @property
     def has_postgres_survived(self) -> bool:
-        """Whether Patroni returned to a PostgreSQL that still ran as the primary. A reboot would have ended it."""
+        """Whether Patroni found PostgreSQL still running as the primary. A reboot or a normal stop ends it."""
         demotion = next((event for event in self.outage.reasons if event.kind == "lost"), None)
         starts = self.find_trouble("down", "unclean", "booting", "spawned", "booted")
         # The demotion itself restarts PostgreSQL, so only the lines before its first one count.
@@ -160,8 +173,8 @@ def _find_system_causes(evidence: Evidence) -> Iterator[RootCause]:
     """
     old = evidence.old
     reasons = evidence.outage.reasons
-    memory = evidence.find_own("memory")
     until = reasons[0].when + 1 if reasons else float("inf")
+    memory = [event for event in evidence.find_own("memory") if event.when <= until]
     ordered = [event for event in evidence.find_own("ordered") if event.when <= until]
     killed = [event for event in evidence.find_own("killed") if event.when <= until]
     if memory:
@@ -339,34 +352,40 @@ def _find_silent_leader_causes(evidence: Evidence) -> Iterator[RootCause]:
     old = evidence.old
     outage = evidence.outage
     journal = _JOURNAL.format(old=old)
+    chosen = evidence.find("chosen")
+    # A manual failover can also be the repair of an outage.
+    request = RootCause(FAULT, _STATED["requested"], chosen, evidence.suggest_log(PATRONI), is_proven=False)
+    # Each other cause claims that Patroni was absent, so its own log overrules them.
+    if evidence.has_kept_running:
+        if chosen and not outage.reasons:
+            yield request
+        return
     refused = evidence.find_requests("refused")
     hanging = evidence.find_requests("hanging")
     silent = evidence.find_requests("silent")
     shutdown = [event for event in evidence.find_own("shutdown") if event.when <= evidence.start]
     booted = evidence.find_own("booted", late=AFTER)
-    chosen = evidence.find("chosen")
     delay = evidence.start - outage.healthy.when if outage.healthy and evidence.is_steady else None
     is_quiet = evidence.was_restarted or not any(event.when < evidence.start for event in evidence.pulse)
     # A key that is free before it could expire was probably given back.
     is_early = outage.healthy and evidence.start - outage.healthy.when < CYCLE + 2 and outage.new != outage.old
     normal_stop = f"Patroni on {old} was stopped in the normal way: for an update, a reboot, or by hand."
     yield from _find_freeze_causes(evidence)
-    if booted and not shutdown:
+    if booted and not shutdown and not evidence.has_postgres_survived:
         cause = f"The machine {old} went down, and started again."
         yield RootCause(FAULT, cause, booted + silent, f"On {old}: journalctl -b -1 -e")
     elif chosen and not (refused or hanging or silent or outage.reasons):
-        # A manual failover can also be the repair of an outage.
-        yield RootCause(FAULT, _STATED["requested"], chosen, evidence.suggest_log(PATRONI), is_proven=False)
+        yield request
     elif shutdown and is_quiet and not (silent or hanging):
         fix = journal if delay else evidence.suggest_log(PATRONI)
-        yield RootCause(FAULT, normal_stop, shutdown, fix, is_proven=delay is not None)
+        yield RootCause(FAULT, normal_stop, shutdown, fix, is_proven=outage.is_certain and delay is not None)
     elif refused and is_quiet and delay is not None and delay > SILENCE:
         if evidence.has_postgres_survived:
             yield RootCause(FAULT, f"Patroni on {old} died, but its machine kept running.", refused, journal)
         else:
             cause = f"Patroni on {old} died. A quick reboot of its machine looks the same."
             yield RootCause(FAULT, cause, refused, f"On {old}: journalctl --since {{since}}", is_proven=False)
-    elif is_quiet and is_early and not (silent or hanging):
+    elif is_quiet and is_early and not (silent or hanging or evidence.has_postgres_survived):
         yield RootCause(FAULT, normal_stop, [outage.start], evidence.suggest_log(POSTGRES, SYSTEM), is_proven=False)
     fix = evidence.suggest_log(PATRONI, SYSTEM)
     if silent:

@@ -173,12 +173,8 @@ def _convert(stream: "io.BufferedReader") -> Optional[Iterator[bytes]]:
     Return None if the log needs no conversion.
     """
     head = stream.peek(512)[:512]
-    # In UTF-16, every other byte of ASCII text is zero.
-    has_odd_zeros = head[1:8:2] == bytes(4)
-    has_even_zeros = head[0:8:2] == bytes(4)
-    if head.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) or has_odd_zeros != has_even_zeros:
-        encoding = "utf-16-le" if head.startswith(codecs.BOM_UTF16_LE) or has_odd_zeros else "utf-16-be"
-        reader = io.TextIOWrapper(stream, encoding, "replace")
+    if head.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        reader = io.TextIOWrapper(stream, "utf-16", "replace")
         return _join_lines(line.encode() for line in iter(lambda: reader.readline(BLOCK_BYTES), ""))
     if re.match(rb"(?:\xef\xbb\xbf)?\s*(?:\[\s*\{|\{\r?\n)", head):
         return _join_lines(_flatten_json(stream))

@@ -25,6 +25,8 @@ from .times import DAY, Stamp, has_year
 
 CYCLE = 10
 """By default, Patroni writes a line every 10 seconds."""
+MAX_CYCLE_SECONDS = 120
+"""Lines at longer intervals are taken for a sample of the log, and not for a long `loop_wait`."""
 SILENCE = 25
 """A gap in Patroni's log, in seconds, that puts the leader key at risk. The default `ttl` is 30."""
 MAX_QUOTE_CHARACTERS = 200
@@ -60,7 +62,8 @@ class Log:
         self.nodes: List[str] = []
         self.healthy_spans: List[Tuple[Stamp, Stamp]] = []
         self.cycle = 0.0
-        """The usual seconds between the leader's heartbeat lines; 0 if Patroni does not log each HA loop."""
+        """The usual seconds between the leader's heartbeat lines; 0 if they are irregular."""
+        self.has_zero_bytes = False
         self.is_foreign = False
         """Whether PostgreSQL's messages are in another language than English."""
 
@@ -98,6 +101,8 @@ def scan_logs(inputs: Iterable[Input], since: Optional[float]) -> List[Log]:
                     log.problem = str(error)
                 if not log.programs and not log.problem:
                     log.problem = "no line of Patroni, PostgreSQL, etcd or the system was recognized"
+                    if log.has_zero_bytes:
+                        log.problem += ". It has zero bytes; if it is UTF-16, convert it to UTF-8 with `iconv`"
     return logs
 
 
@@ -110,6 +115,8 @@ def _scan(log: Log, member: Member, since: Optional[float]) -> None:
         last = _find_last_stamp(data) or first
         block = Block(offset, first, last)
         log.blocks.append(block)
+        if not offset:
+            log.has_zero_bytes = b"\0" in data
         # The zone of the log is not known yet, so a day is added.
         if offset and since and has_year(last.wall) and last.wall < since - DAY:
             continue
@@ -137,9 +144,7 @@ def _index_heartbeats(log: Log, data: bytes) -> None:
     For speed, only the first and last line of each batch are parsed, unless they are so far apart that it has a gap.
     """
     rows = list(filter(_HEARTBEAT.search, data.splitlines()))
-    # With deduplicate_heartbeat_logs, Patroni writes a healthy line only after one that names the owner.
-    if len(rows) > data.count(b"Lock owner") + 2:
-        log.cycle = max(log.cycle, _measure_cycle(rows[:8]), _measure_cycle(rows[-8:]))
+    log.cycle = max(log.cycle, _measure_cycle(rows[:8]), _measure_cycle(rows[-8:]))
     for start in range(0, len(rows), 60):
         run = rows[start : start + 60]
         first = _find_stamp(run)
@@ -155,7 +160,7 @@ def _measure_cycle(rows: List[bytes]) -> float:
     times = sorted(line.stamp.wall for line in map(parse_line, rows) if line.stamp)
     pauses = [later - earlier for earlier, later in zip(times, times[1:])]
     regular = [pause for pause in pauses if abs(pause - statistics.median_low(pauses)) <= pause / 10]
-    return max(regular) if len(regular) > 1 else 0
+    return min(max(regular), MAX_CYCLE_SECONDS) if len(regular) > 1 else 0
 
 
 def _find_owners(data: bytes) -> FrozenSet[bytes]:

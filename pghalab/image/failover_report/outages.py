@@ -5,9 +5,12 @@ from typing import Dict, Iterator, List, Optional, Set, Tuple
 from .clocks import Clocks
 from .logs import CYCLE, Event, Log
 from .messages import PATRONI, REASON_KINDS, VACANT_KINDS
+from .times import has_time
 
 MAX_STALE_SECONDS = 30
 """For so many seconds after a change, a node can still report the state before it."""
+MAX_COPY_DELAY_SECONDS = 900
+"""Logs are copied one after the other, so another log can begin or end this far outside that of the leader."""
 START_TIMEOUT_SECONDS = 300
 """The default of `primary_start_timeout`: how long Patroni tries to start PostgreSQL before it releases the key."""
 STORE_TROUBLE = ("tried", "unreachable", "electing", "store_error", "denied")
@@ -67,6 +70,14 @@ class Outage:
     def ended(self) -> float:
         """When the outage ended; infinity if the logs show no end."""
         return self.end.when if self.end else float("inf")
+
+    def is_refuted_by(self, later: "Outage") -> bool:
+        """Return whether this change rests on one heartbeat line, after which the key still had its old owner.
+
+        That line was stale, or its clock was ahead.
+        """
+        has_one_line = self.first is self.end and self.first.kind == "leads" and not self.reasons
+        return has_one_line and later.new == self.old and later.ended - self.ended < MAX_STALE_SECONDS
 
     @property
     def demotion_time(self) -> float:
@@ -181,6 +192,8 @@ class _Tracker:
         outage.end = event
         outage.new = new
         outage.is_certain = True
+        if len(self.outages) > 1 and event.kind != "promoted" and self.outages[-2].is_refuted_by(outage):
+            del self.outages[-2]
         if outage.old != new:
             self.deposed[outage.old] = outage
         self.deposed.pop(new, None)
@@ -237,6 +250,8 @@ class _Tracker:
             owner in self.deposed
             and event.when - self.ended_at < MAX_STALE_SECONDS
             and self.deposed[owner] is self.outages[-1]
+            # A node that has already named the new leader cannot be behind.
+            and self.owners_by_node.get(event.node) != self.leader
         ):
             return
         if owner and owner != self.leader and (self.leader or (current and current.is_certain)):
@@ -284,14 +299,21 @@ def find_outages(events: List[Event]) -> List[Outage]:
 def find_gaps(logs: List[Log], events: List[Event], clocks: Clocks) -> Iterator[Tuple[Event, Event]]:
     """Yield the start and the end of each gap in which the leader's log lacks three or more heartbeat lines."""
     leader = next((event.node for event in reversed(events) if event.kind == "leads"), "")
-    cycle = max((log.cycle for log in logs), default=0)
-    if not leader or not cycle:
-        return
-    last = next(event for event in reversed(events) if (event.node, event.program) == (leader, PATRONI))
     spans = sorted(sorted(clocks.place(stamp, leader) for stamp in span) for log in logs for span in log.healthy_spans)
+    if not leader or not spans:
+        return
+    cycle = max(CYCLE, *(log.cycle for log in logs))
+    first = next((event for event in events if event.program == PATRONI and has_time(event.when)), None)
+    last = next(event for event in reversed(events) if (event.node, event.program) == (leader, PATRONI))
+    latest = max(clocks.place(log.blocks[-1].last, log.nodes[0]) for log in logs if log.programs)
+    # The log can continue after its last healthy line, and other logs can cover more time.
+    spans.append([last.when, last.when])
+    if first and first.when < spans[0][0] - MAX_COPY_DELAY_SECONDS:
+        spans.insert(0, [first.when, first.when])
+    if latest > last.when + MAX_COPY_DELAY_SECONDS:
+        spans.append([latest, latest])
     covered = spans[0][1]
-    # The log can continue after its last healthy line.
-    for begin, end in [*spans, [last.when, last.when]]:
-        if begin - covered > 3 * max(cycle, CYCLE):
+    for begin, end in spans:
+        if begin - covered > 3 * cycle:
             yield last._replace(when=covered), last._replace(when=begin)
         covered = max(covered, end)

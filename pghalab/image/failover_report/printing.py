@@ -166,19 +166,22 @@ class Printer:
     def describe_calm(self, events: List[Event], gaps: List[Tuple[Event, Event]]) -> Iterator[str]:
         """Yield the report for logs that show no outage, including whether they are complete enough to rule one out."""
         # A node can own the key while its PostgreSQL is down, so only a healthy cycle counts.
-        kinds = {event.kind for event in events}
-        if not kinds & {"leads", "follows"}:
-            yield "Cannot tell whether there was an outage: no line shows a working leader."
-            yield "Add Patroni's logs of all nodes, at the level INFO."
+        heartbeats = [event for event in events if event.kind == "leads"]
+        if not heartbeats:
+            yield "Cannot tell whether there was an outage: no line is from a working leader."
+            yield "Add the Patroni log of the leader, at the level INFO."
+        elif not any(has_time(event.when) for event in heartbeats):
+            yield "Cannot tell whether there was an outage: the leader's lines have no times."
         elif gaps:
             begin, end = max(gaps, key=lambda gap: gap[1].when - gap[0].when)
             yield "Cannot tell whether there was an outage: the leader's log has a gap."
-            yield from wrap("Gap", f"No healthy line from {self._format_time(begin)} to {self._format_time(end)}.")
+            yield from wrap(
+                "Gap",
+                f"No healthy line from {self._format_time(begin)} to {self._format_time(end)}.",
+                "Check for a missing file, a missing --tz, and deduplicate_heartbeat_logs.",
+            )
         elif any(log.problem for log in self.logs):
             yield "No outage in the lines that were read, but some files could not be read."
-        elif "leads" not in kinds:
-            yield "No change of the leader in these logs."
-            yield "Add the Patroni log of the leader: a replica does not log its restarts."
         else:
             yield "No outage in these logs."
         warnings = [event for event in events if event.kind in WARNINGS]

@@ -333,7 +333,7 @@ def test_owner_of_the_key_does_not_rule_out_an_outage(tmp_path, owner):
 
 def test_log_of_a_replica_does_not_rule_out_an_outage(tmp_path):
     report = explain(write_logs(tmp_path, elm=FOLLOWS))
-    assert report.startswith("No change of the leader in these logs.") and "Add the Patroni log of the leader" in report
+    assert report.startswith("Cannot tell whether") and "Add the Patroni log of the leader" in report
     assert explain(write_logs(tmp_path, oak=HEALTHY)).startswith("No outage in these logs.")
 
 
@@ -386,6 +386,16 @@ def test_unread_file_is_named_with_the_reason(tmp_path, content, reason):
     assert explain(tmp_path).startswith("Cannot tell whether there was an outage")
     report = explain(write_logs(tmp_path, oak=HEALTHY))
     assert "some files could not be read" in report and f"other: skipped, {reason}" in report
+
+
+def test_zero_bytes_are_named_only_if_no_line_can_be_read(tmp_path):
+    file = write_logs(tmp_path, oak=HEALTHY) / "oak.log"
+    text = file.read_text()
+    file.write_bytes(text.encode("utf-16-le"))
+    assert re.search(r"^Cannot tell .* oak.log: skipped, .* if it is UTF-16, convert it", explain(tmp_path))
+    # logrotate's copytruncate can leave such a start.
+    file.write_text("\0" * 999 + "\n" + text)
+    assert explain(tmp_path).startswith("No outage in these logs.")
 
 
 def test_log_cannot_control_the_terminal(tmp_path):
@@ -583,6 +593,7 @@ ORDERS = {
     "failed request without a demotion": ([(33, TIMEOUT)], "Possibly: oak alone could not reach etcd."),
     "expired token before the store fails": ([(40, TOKEN), (43, TIMEOUT), (50, OFFLINE)], "oak alone could not"),
     "stop after the demotion": ([(43, TIMEOUT), (50, OFFLINE), (55, STOPPING)], "oak alone could not reach etcd."),
+    "lack of memory after the demotion": ([(43, TIMEOUT), (50, OFFLINE), (55, NO_MEMORY)], "oak alone could not"),
     "stop after a lack of memory": ([(35, NO_MEMORY), (36, STOPPING)], "oak ran out of memory"),
     "kill after a stop": ([(35, STOPPING), (55, KILLED)], "systemd stopped Patroni on oak"),
     "kill before a stop": ([(35, KILLED), (55, STOPPING)], "Patroni on oak was killed"),
@@ -633,6 +644,47 @@ def test_first_unknown_error_is_quoted_if_no_cause_is_found(tmp_path):
     assert """10:00:36 local time: "ERROR: Unexpected exception" "KeyError: 'role'" Next""" in explain(tmp_path)
     write_logs(tmp_path, oak=[*HEALTHY[:2], *errors, (38, KILLED)])
     assert "Unexpected exception" not in explain(tmp_path)
+
+
+# The old leader's own log overrules a guess.
+
+ELM_OWNS = "INFO: Lock owner: elm; I am oak"
+DEPOSED = [(46, HEALTHY[0][1]), (49, ELM_OWNS), (49, LOST)]
+BOOTED = "oak kernel: Linux version 6.12"
+
+
+@pytest.mark.parametrize("seconds", [[], [-600], [20], [45], [47], [55], range(-53, 90, 10)])
+def test_new_owner_is_believed_whenever_its_own_lines_begin(tmp_path, seconds):
+    write_logs(tmp_path, oak=DEPOSED, elm=[(second, "INFO: Lock owner: elm; I am elm") for second in seconds])
+    assert conclude(tmp_path) == f"oak -> elm: {UNKNOWN}"
+    assert list_changes(tmp_path) == [("oak", "elm")]
+
+
+@pytest.mark.parametrize(
+    ("oak", "elm"),
+    [
+        pytest.param([(40, ELM_OWNS)], [], id="extract ends"),
+        pytest.param([(40, ELM_OWNS), (40, LOST)], [(37, REFUSED)], id="refused request"),
+        pytest.param([(40, ELM_OWNS), (40, LOST), (100, BOOTED)], [], id="later reboot"),
+        pytest.param([(40, ELM_OWNS), (40, LOST), (40, "LOG:  received fast shutdown request")], [], id="demotion"),
+        pytest.param([(50, ELM_OWNS), (50, LOST)], [], id="late, but still a primary"),
+        pytest.param([(50, ELM_OWNS), (50, LOST), (100, BOOTED)], [], id="late, and a later reboot"),
+    ],
+)
+def test_leader_that_kept_running_is_not_called_stopped(tmp_path, oak, elm):
+    write_logs(tmp_path, oak=HEALTHY + oak, elm=[*FOLLOWS, *elm, (38, PROMOTED)])
+    assert conclude(tmp_path) == f"oak -> elm: {UNKNOWN}"
+
+
+def test_quick_restart_is_not_taken_for_a_running_leader(tmp_path):
+    oak = [*HEALTHY, (40, "INFO: Selected new etcd server"), (41, DOWN), (41, ELM_OWNS)]
+    write_logs(tmp_path, oak=oak, elm=[*FOLLOWS, (36, PROMOTED)])
+    assert conclude(tmp_path) == f"oak -> elm: Possibly: Patroni on oak {NORMAL_STOP}"
+
+
+def test_stop_of_postgresql_at_the_end_of_the_logs_proves_no_stop_of_patroni(tmp_path):
+    write_logs(tmp_path, oak=[*HEALTHY, (35, "LOG:  received fast shutdown request")])
+    assert conclude(tmp_path) == f"oak -> possibly: Possibly: Patroni on oak {NORMAL_STOP}"
 
 
 # No outage
@@ -704,6 +756,11 @@ QUIET_LOGS = {
     "loop_wait that is raised": beat(0, 600) + beat(600, 9000, 60),
     "slow cycle": beat(0, 600) + beat(615, 1200),
     "failsafe mode": [*HEALTHY, *((second, FAILSAFE) for second in range(40, 600, 10)), *beat(600, 700)],
+}
+SILENT_HOURS = {
+    "two lines": beat(0, 7201, 7200),
+    "a line each hour": beat(0, 36000, 3600),
+    "log of PostgreSQL continues": [*HEALTHY, (7200, "LOG:  checkpoint starting: time")],
     "deduplicated, with some busy cycles": [
         (second, text) for second in (0, 10, 20, 30, 40, 9000) for text in (OWNER, "INFO: busy", HEALTHY[0][1])
     ],
@@ -717,6 +774,24 @@ QUIET_LOGS = {
 @pytest.mark.parametrize("name", QUIET_LOGS)
 def test_gaps_of_a_healthy_leader_are_no_outage(tmp_path, name):
     assert explain(write_logs(tmp_path, oak=QUIET_LOGS[name])).startswith("No outage in these logs.")
+
+
+@pytest.mark.parametrize("name", SILENT_HOURS)
+def test_hours_without_a_line_rule_out_nothing(tmp_path, name):
+    assert explain(write_logs(tmp_path, oak=SILENT_HOURS[name])).startswith("Cannot tell whether there was an outage")
+
+
+@pytest.mark.parametrize(
+    ("start", "end", "verdict"), [(0, 600, "Cannot tell"), (6600, 7200, "Cannot tell"), (120, 7080, "No outage")]
+)
+def test_log_of_the_leader_has_to_cover_those_of_the_replicas(tmp_path, start, end, verdict):
+    write_logs(tmp_path, oak=beat(start, end), elm=repeat_lines(1, 7200, FOLLOWS[0][1]))
+    assert explain(tmp_path).startswith(verdict)
+
+
+def test_lines_without_times_rule_out_nothing(tmp_path):
+    (tmp_path / "oak.log").write_text(f"{HEALTHY[0][1]}\n" * 4)
+    assert explain(tmp_path).startswith("Cannot tell whether there was an outage: the leader's lines have no times.")
 
 
 def test_few_lines_of_a_long_healthy_log_are_parsed(tmp_path, monkeypatch):
@@ -827,8 +902,9 @@ def test_extract_with_only_stale_lines_has_no_change(tmp_path):
     assert list_changes(write_logs(tmp_path, oak=oak, elm=repeat_lines(0, 240, ELM_LEADS))) == []
 
 
-def test_real_return_of_a_leader_is_seen_in_the_log_of_a_replica(tmp_path):
-    fir = [(100 * number, FIR_FOLLOWS.format(owner)) for number, owner in enumerate(("oak", "elm", "oak"))]
+@pytest.mark.parametrize("seconds", [10, 100])
+def test_real_return_of_a_leader_is_seen_in_the_log_of_a_replica(tmp_path, seconds):
+    fir = [(seconds * number, FIR_FOLLOWS.format(owner)) for number, owner in enumerate(("oak", "elm", "oak"))]
     assert list_changes(write_logs(tmp_path, fir=fir)) == [("oak", "elm"), ("elm", "oak")]
 
 
