@@ -104,7 +104,7 @@ COMMAND_GROUPS = {
         ),
     ),
     "Your application": (
-        Command("drill", "pghalab.commands.drill", "test your application against five failures", uses_lab=False),
+        Command("drill", "pghalab.commands.drill", "test your application against six failures", uses_lab=False),
     ),
 }
 """The commands by subject, as the help and the manual list them."""

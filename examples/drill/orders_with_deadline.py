@@ -1,4 +1,4 @@
-"""Stores five orders a second, and survives all five failures of the drill.
+"""Stores five orders a second, and survives all failures of the drill.
 
 pghalab drill -- python orders_with_deadline.py
 """

@@ -130,7 +130,7 @@ def _explain(error: yaml.YAMLError, text: str) -> SettingsError:
     if number and lines[number - 1].lstrip(" ").startswith("\t"):
         return SettingsError("this line is indented with a tab", number, "Indent it with spaces.")
     # Without libyaml, the parser quotes an unknown alias, which can be a password that begins with `*`.
-    problem = Secrets().redact(getattr(error, "problem", None) or getattr(error, "reason", ""))
+    problem = Secrets().redact(str(getattr(error, "problem", "") or getattr(error, "reason", "")))
     return SettingsError(f"this is not valid YAML or JSON: {problem}", number)
 
 

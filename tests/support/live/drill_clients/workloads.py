@@ -79,13 +79,18 @@ def keep_idle_connections():
 
 
 def give_up_quickly():
-    """Open a connection for each order, and close it if the commit takes half a second."""
+    """Close the connection and open another one whenever a commit takes half a second."""
+    session = Session()
     while True:
-        session = Session()
         if session.execute("select"):
-            session.connection.pgconn.send_query(b"insert into orders default values")
-            select.select([session.connection], [], [], 0.5)
-            session.connection.close()
+            wire = session.connection.pgconn
+            wire.send_query(b"insert into orders default values")
+            if select.select([wire.socket], [], [], 0.5)[0]:
+                while wire.get_result():
+                    pass
+            else:
+                session.connection.close()
+                session = Session()
         time.sleep(0.2)
 
 
