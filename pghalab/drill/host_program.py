@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import logging
 import os
 import secrets
@@ -27,6 +26,7 @@ from pghalab.lab.types import LabError
 
 log = logging.getLogger(__name__)
 
+RECORD_VERSION = 1
 RECORD_NAME = "drill-program.json"
 """The file in the lab's state directory that identifies the program's processes.
 
@@ -118,7 +118,7 @@ class HostProgram:
         tree = ProcessTree.from_child(process.pid, marker)
         self._running = process, tree, target
         try:
-            files.write_atomic(record, json.dumps(asdict(tree)))
+            files.write_atomic(record, files.format_versioned(RECORD_VERSION, asdict(tree)))
         except OSError as error:
             await self.stop()
             raise files.unusable_file(record, error) from error
@@ -176,7 +176,7 @@ async def end_leftover(lab: str) -> None:
     """End the program that an earlier drill left running when pghalab was killed; raises LabError."""
     record = paths.lab_folder(lab) / RECORD_NAME
     try:
-        tree: ProcessTree = codec.from_json(ProcessTree, files.read_json(record))
+        tree: ProcessTree = codec.from_json(ProcessTree, files.read_versioned(record, RECORD_VERSION))
     except FileNotFoundError:
         return
     except OSError as error:

@@ -70,4 +70,9 @@ def test_pins_are_stored_by_container(tmp_path):
     pins.set("b", "ssh-ed25519 BBBB")
     assert PinnedHostKeys(tmp_path).get("a") == "ssh-ed25519 AAAA"
     pins.keep_only(["b", "c"])
-    assert json.loads((tmp_path / PINS_NAME).read_text()) == {"b": "ssh-ed25519 BBBB"}
+    assert json.loads((tmp_path / PINS_NAME).read_text())["pins"] == {"b": "ssh-ed25519 BBBB"}
+
+
+def test_pins_of_version_1_are_read(tmp_path):
+    (tmp_path / PINS_NAME).write_text('{"a": "ssh-ed25519 AAAA"}')
+    assert PinnedHostKeys(tmp_path).get("a") == "ssh-ed25519 AAAA"
