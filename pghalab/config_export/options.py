@@ -22,15 +22,12 @@ class ExportOptions:
     applications: str
 
     @property
-    def store(self) -> Machine | None:
-        """The machine that stores the backups; None for an export by pghalab 0.2 that had no backups."""
-        return next((machine for machine in self.machines if machine.backups), None)
+    def store(self) -> Machine:
+        """The machine that stores the backups."""
+        return next(machine for machine in self.machines if machine.backups)
 
     def list_networks(self) -> list[str]:
         """Return the networks from which `pg_hba` admits applications; raises LabError."""
-        if self.store is None:
-            # All exports without backups have this rule.
-            return ["samenet"]
         return [str(network) for network in parse_networks(self.applications, self.machines)]
 
 
@@ -54,4 +51,6 @@ def decode_options(document: object) -> ExportOptions:
         options: ExportOptions = from_json(ExportOptions, document)
     except ValueError as error:
         raise UnusableFile("an option is missing or invalid") from error
+    if not any(machine.backups for machine in options.machines):
+        raise UnusableFile("it names no machine for the backups")
     return options

@@ -1,12 +1,11 @@
 """Recover the options of an earlier `pghalab export --real`, and compare them with those of a new export.
 
-The options come from the export's options file, or from the README of older releases. They are checked against the
-configuration files, which the user may have edited. The *store* is the machine that stores the backups.
+The options come from the export's options file. They are checked against the configuration files, which the user may
+have edited. The *store* is the machine that stores the backups.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -16,14 +15,12 @@ from pghalab.config_export.existing_config import (
     find_configured_etcd_hosts,
     find_configured_networks,
 )
-from pghalab.config_export.folder import MAX_FILE_BYTES, Digests, read_digests, read_versions
+from pghalab.config_export.folder import MAX_FILE_BYTES, Digests, read_digests
 from pghalab.config_export.machines import Machine, parse_hosts, parse_machines
 from pghalab.config_export.options import OPTIONS_FILE, ExportOptions, decode_options, format_document
 from pghalab.lab.host.files import UnusableFile, read_json
 from pghalab.lab.types import LabError
 
-_ROW = re.compile(r"(?m)^\| *([\w-]{1,63}) *\| *(\d+(?:\.\d+){3}) *\|(.*)\|")
-_APPLICATIONS = re.compile(r"--applications[\s\\]+(\d[\d./,]*)")
 _MACHINE_FILES = ("etcd.yaml", "patroni.yaml", "pgbackrest.conf", "pgha.nft")
 
 
@@ -64,7 +61,7 @@ class PreviousExport:
             )
         if self.options and applications is None:
             applications = self.options.applications
-        if self.options and self.options.store and not backup_host:
+        if self.options and not backup_host:
             backup_host = _find_backup_host(self.options.store, hosts)
         return ExportOptions(tuple(parse_machines(servers, etcd_hosts, backup_host)), applications or "")
 
@@ -84,14 +81,13 @@ class PreviousExport:
     def _find_contradiction(self, backup_host: str, applications: str | None) -> str:
         """Return a message if the configuration files contradict a stored option that would be reused; else "".
 
-        That happens after a manual edit or an export by pghalab 0.2, since neither updates the stored options or their
-        digest.
+        That happens after a manual edit, which updates neither the stored options nor their digest.
         """
         if self.options is None or self.interrupted:
             return ""
         store = self.options.store
         configured = self.configured_store
-        if not backup_host and store and configured and configured.pair != store.pair:
+        if not backup_host and configured and configured.pair != store.pair:
             return f"The earlier export has the backups on {store.pair}, but pgbackrest.conf has {configured.pair}."
         if applications is None and self.configured_networks:
             for network in self.options.list_networks():
@@ -121,7 +117,7 @@ class PreviousExport:
 
     def describe_changes(self, new: ExportOptions) -> Iterator[str]:
         """Yield a warning for each change that needs more than installing the new files on a running cluster."""
-        store = next(machine for machine in new.machines if machine.backups)
+        store = new.store
         networks = ", ".join(new.list_networks())
         result = f"The new files send the backups to {store.name}, and admit applications from {networks}."
         if self.problem:
@@ -132,9 +128,7 @@ class PreviousExport:
             return
         yield from _describe_machines(self.options.machines, new.machines)
         old_store = self.options.store
-        if old_store is None:
-            yield f"The earlier export had no backups. The new files send them to {store.name}."
-        elif old_store.name != store.name:
+        if old_store.name != store.name:
             yield (
                 f"The backups move from {old_store.name} to {store.name}, which has none yet. "
                 f"Keep those on {old_store.name}."
@@ -187,11 +181,11 @@ def read_earlier_export(folder: Path) -> PreviousExport:
     options = None
     problem = ""
     try:
-        options = _read_options_file(folder, digests) or _read_readme(folder, digests)
+        options = _read_options_file(folder, digests)
     except UnusableFile as error:
         problem = f"Cannot read the earlier options from {folder / OPTIONS_FILE}: {error}."
     if options is None and not problem and _has_export(folder, digests):
-        problem = f"Cannot read the earlier options of {folder}: its README.md or other files were changed or deleted."
+        problem = f"Cannot read the earlier options of {folder}: {OPTIONS_FILE} is missing, or contradicts the files."
     return PreviousExport(
         options,
         problem,
@@ -205,17 +199,11 @@ def read_earlier_export(folder: Path) -> PreviousExport:
 def _has_export(folder: Path, digests: Digests) -> bool:
     if digests.finished or (folder / OPTIONS_FILE).exists():
         return True
-    if any("pghalab export --real . --force" in text for text in read_versions(folder, "README.md", digests)):
-        return True
     return any(path for name in _MACHINE_FILES for path in folder.glob(f"*/{name}"))
 
 
 def _read_options_file(folder: Path, digests: Digests) -> ExportOptions | None:
     """Return the options in the options file; None if it is missing or may be outdated. Raises UnusableFile."""
-    is_listed = bool(digests.find(OPTIONS_FILE))
-    # An export by pghalab 0.3 to 0.5 leaves the file as it is, but drops it from the list.
-    if digests.finished and not is_listed:
-        return None
     try:
         document = read_json(folder / OPTIONS_FILE, MAX_FILE_BYTES)
     except FileNotFoundError:
@@ -223,26 +211,11 @@ def _read_options_file(folder: Path, digests: Digests) -> ExportOptions | None:
     except OSError as error:
         raise UnusableFile(error.strerror) from error
     options = decode_options(document)
-    if not is_listed:
+    if not digests.find(OPTIONS_FILE):
         return options if _matches_configuration(options, folder, digests) else None
     if not digests.is_exported(OPTIONS_FILE, format_document(document)):
         raise UnusableFile("it was changed after the export")
     return options
-
-
-def _read_readme(folder: Path, digests: Digests) -> ExportOptions | None:
-    """Return the options from the README, the only record of them up to pghalab 0.5; None if they may be wrong."""
-    for text in read_versions(folder, "README.md", digests):
-        machines = tuple(
-            Machine(name, address, etcd="etcd" in runs, database="PostgreSQL" in runs, backups="backups" in runs)
-            for name, address, runs in _ROW.findall(text)
-        )
-        applications = _APPLICATIONS.search(text)
-        options = ExportOptions(machines, applications[1] if applications else "")
-        is_unchanged = options.store is not None and digests.is_exported("README.md", text)
-        if is_unchanged or _matches_configuration(options, folder, digests):
-            return options
-    return None
 
 
 def _matches_configuration(options: ExportOptions, folder: Path, digests: Digests) -> bool:
@@ -251,8 +224,7 @@ def _matches_configuration(options: ExportOptions, folder: Path, digests: Digest
     if not members or not members <= {path.parent.name for path in folder.glob("*/etcd.yaml")}:
         return False
     store = find_configured_backup_host(folder, digests)
-    configured_pairs = [store.pair] if store else []
-    if [machine.pair for machine in options.machines if machine.backups] != configured_pairs:
+    if store is None or store.pair != options.store.pair:
         return False
     try:
         return set(options.list_networks()) == find_configured_networks(folder, digests)

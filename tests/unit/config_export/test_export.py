@@ -382,7 +382,6 @@ def test_edited_new_file_is_never_overwritten(tmp_path, capsys):
 
 
 def test_outdated_new_file_is_removed(tmp_path):
-    """pghalab 0.4 and 0.5 would read the cluster from it."""
     assert export(tmp_path, "--hosts", HOSTS) == 0
     (tmp_path / "README.md").write_text("mine")
     assert export(tmp_path, "--hosts", HOSTS, "--backup-host", "old=10.0.0.20") == 0

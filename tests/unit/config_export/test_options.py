@@ -5,7 +5,6 @@ import json
 import re
 import shlex
 import shutil
-import textwrap
 
 import pytest
 import yaml
@@ -25,37 +24,10 @@ def replace(old, new):
     return lambda path: path.write_text(path.read_text().replace(old, new))
 
 
-def save_on_windows(encoding):
-    return lambda path: path.write_text(path.read_text(), encoding=encoding, newline="\r\n")
-
-
-HARMLESS_EDITS = {
-    "BOM and CRLF": save_on_windows("utf-8-sig"),
-    "UTF-16": save_on_windows("utf-16"),
-    "wrapped command": replace(" --applications ", " \\\n  --applications "),
-    "own .new file": lambda path: path.with_name("README.md.new").write_text("mine"),
-}
-HARMFUL_EDITS = {
-    "replaced": lambda path: path.write_text("mine"),
-    "deleted": lambda path: path.unlink(),
-    "wrapped": lambda path: path.write_text(textwrap.fill(path.read_text())),
-    "no backup row": replace("| bk | 10.0.0.20 | backups |\n", ""),
-    "remark in the row": replace("| backups |", "| backups, no etcd |"),
-    "other address": replace("10.0.0.20", "10.0.0.99"),
-    "no networks": replace(" --applications 10.9.0.0/28", ""),
-    "other networks": replace("10.9.0.0/28", "10.0.0.0/8"),
-}
-EDITS = HARMLESS_EDITS | HARMFUL_EDITS
-
-
-def export_as_earlier_release(folder, *options):
-    """Export like pghalab 0.3 to 0.5, which neither write nor list the options file."""
-    stored = folder / STORED
-    before = read_all(folder)
+def export_without_options_file(folder, *options):
+    """Export, and leave a folder that neither has nor lists the options file."""
     assert export(folder, *options) == 0
-    stored.unlink(missing_ok=True)
-    if stored in before:
-        stored.write_bytes(before[stored])
+    (folder / STORED).unlink()
     sums = folder / "SHA256SUMS"
     sums.write_text(re.sub(rf".*  {STORED}\n", "", sums.read_text()))
 
@@ -83,39 +55,28 @@ def follow_refusal(folder, capsys):
     return message
 
 
-@pytest.mark.parametrize("edit", EDITS)
-def test_options_do_not_depend_on_the_readme(edit, tmp_path):
+def test_options_do_not_depend_on_the_readme(tmp_path):
     assert export(tmp_path, *NAMED) == 0
-    EDITS[edit](tmp_path / "README.md")
+    replace("10.9.0.0/28", "10.0.0.0/8")(tmp_path / "README.md")
     check_options_stay(tmp_path)
 
 
-@pytest.mark.parametrize("edit", HARMLESS_EDITS)
-def test_earlier_release_keeps_its_options(edit, tmp_path):
-    export_as_earlier_release(tmp_path, *NAMED)
-    EDITS[edit](tmp_path / "README.md")
-    check_options_stay(tmp_path)
-
-
-@pytest.mark.parametrize(("edit", "options"), [*((edit, NAMED) for edit in HARMFUL_EDITS), ("replaced", PLAIN)])
-def test_earlier_release_with_a_wrong_readme_asks(edit, options, tmp_path, capsys):
-    export_as_earlier_release(tmp_path, *options)
+@pytest.mark.parametrize("options", [NAMED, PLAIN])
+def test_folder_without_options_file_asks_once(options, tmp_path, capsys):
+    export_without_options_file(tmp_path, *options)
     before = read_servers(tmp_path)
-    EDITS[edit](tmp_path / "README.md")
-    follow_refusal(tmp_path, capsys)
+    assert f"{STORED} is missing" in follow_refusal(tmp_path, capsys)
     assert read_servers(tmp_path) == before
 
 
 @pytest.mark.parametrize("option", [NAMED[2:4], NAMED[4:]])
 def test_one_option_does_not_replace_both(option, tmp_path):
-    export_as_earlier_release(tmp_path, *NAMED)
-    (tmp_path / "README.md").unlink()
+    export_without_options_file(tmp_path, *NAMED)
     assert export(tmp_path, *PLAIN, *option) != 0
 
 
 def test_defaults_are_offered_without_configuration_files(tmp_path, capsys):
-    export_as_earlier_release(tmp_path, *PLAIN)
-    (tmp_path / "README.md").unlink()
+    export_without_options_file(tmp_path, *PLAIN)
     for server in tmp_path.glob("db*"):
         shutil.rmtree(server)
     assert "If you never named" in follow_refusal(tmp_path, capsys)
@@ -128,7 +89,8 @@ DAMAGED_TEXTS = {
     "missing or invalid": '{"format": 1}',
     "larger than 1 MB": " " * 1_000_001,
     "needs a newer pghalab": '{"format": 2}',
-    "was changed": '{"format": 1, "machines": [], "applications": "0.0.0.0/0"}',
+    "no machine for the backups": '{"format": 1, "machines": [], "applications": ""}',
+    "was changed": '{"format": 1, "machines": [{"name": "a", "address": "", "backups": true}], "applications": ""}',
 }
 
 
@@ -141,18 +103,16 @@ def test_unusable_options_file_asks(cause, tmp_path, capsys):
     assert read_all(tmp_path) == before
 
 
-@pytest.mark.parametrize("names", [[STORED], ["SHA256SUMS", "README.md"], ["SHA256SUMS", STORED]])
-def test_options_survive_deleted_files(names, tmp_path):
+def test_options_survive_deleted_digests(tmp_path):
     assert export(tmp_path, *NAMED) == 0
-    for name in names:
-        (tmp_path / name).unlink()
+    (tmp_path / "SHA256SUMS").unlink()
     check_options_stay(tmp_path)
 
 
 def test_options_file_can_be_reformatted(tmp_path):
     assert export(tmp_path, *NAMED) == 0
     stored = tmp_path / STORED
-    stored.write_text(json.dumps(json.loads(stored.read_text())), encoding="utf-16")
+    stored.write_text(json.dumps(json.loads(stored.read_text())), encoding="utf-8-sig")
     check_options_stay(tmp_path)
 
 
@@ -162,13 +122,12 @@ def test_options_file_has_no_password(tmp_path):
     assert [password in text for password in read_passwords(tmp_path).values()] == [False] * 4
 
 
-@pytest.mark.parametrize("deleted", [["README.md"], ["README.md", "SHA256SUMS"]])
-def test_outdated_options_file_is_not_used(deleted, tmp_path, capsys):
+def test_outdated_options_file_is_not_used(tmp_path, capsys):
     assert export(tmp_path, *OTHER) == 0
-    export_as_earlier_release(tmp_path, *NAMED)
+    outdated = (tmp_path / STORED).read_text()
+    export_without_options_file(tmp_path, *NAMED)
+    (tmp_path / STORED).write_text(outdated)
     before = read_servers(tmp_path)
-    for name in deleted:
-        (tmp_path / name).unlink()
     follow_refusal(tmp_path, capsys)
     assert read_servers(tmp_path) == before
 
@@ -262,11 +221,10 @@ def test_every_option_of_the_cluster_is_tested():
     assert {f"--{option.replace('_', '-')}" for option in options} == {"--hosts", *OPTIONAL}
 
 
-@pytest.mark.parametrize("first_export", [export, export_as_earlier_release])
 @pytest.mark.parametrize("given", [*([option] for option in OPTIONAL), list(OPTIONAL)], ids=" ".join)
-def test_option_that_is_left_out_changes_nothing(given, first_export, tmp_path):
+def test_option_that_is_left_out_changes_nothing(given, tmp_path):
     options = {"--hosts": HOSTS} | {option: OPTIONAL[option] for option in given}
-    first_export(tmp_path, *itertools.chain(*options.items()))
+    assert export(tmp_path, *itertools.chain(*options.items())) == 0
     before = read_servers(tmp_path)
     for missing in options:
         status = export(tmp_path, *itertools.chain(*(pair for pair in options.items() if pair[0] != missing)))
