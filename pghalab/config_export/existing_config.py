@@ -1,4 +1,4 @@
-"""Read machines and networks from the configuration files of an earlier `pghalab export --real`.
+"""Read machines, networks and names from the configuration files of an earlier `pghalab export --real`.
 
 A new export checks the saved options against these files, or suggests options if the saved ones cannot be read.
 `digests` are the checksums of the exported files, which show whether the user has edited a file.
@@ -12,8 +12,25 @@ from pathlib import Path
 
 from pghalab.config_export.folder import Digests, list_current_files, read_versions
 from pghalab.config_export.machines import Machine
+from pghalab.config_export.names import NAME_PATTERN
 
 _ADDRESS = r"\d+(?:\.\d+){3}"
+_NAME_PATTERNS_BY_OPTION = {
+    "cluster": rf"(?m)^scope: \W?({NAME_PATTERN})",
+    "stanza": rf"--stanza=({NAME_PATTERN})",
+    "database": rf"(?m)^ *- hostssl (?!all )({NAME_PATTERN}) \1 ",
+}
+
+
+def find_configured_names(folder: Path, digests: Digests) -> dict[str, str]:
+    """Return the names in the servers' patroni.yaml by option. The user's version of a file counts, not its `.new`."""
+    names: dict[str, str] = {}
+    for path in list_current_files(folder, "patroni.yaml", digests):
+        for text in reversed(read_versions(folder, f"{path.parent.name}/{path.name}", digests)):
+            for option, pattern in _NAME_PATTERNS_BY_OPTION.items():
+                if match := re.search(pattern, text):
+                    names.setdefault(option, match[1])
+    return names
 
 
 def find_configured_backup_host(folder: Path, digests: Digests) -> Machine | None:
@@ -34,13 +51,14 @@ def find_configured_backup_host(folder: Path, digests: Digests) -> Machine | Non
     return stores.pop() if len(stores) == 1 else None
 
 
-def find_configured_networks(folder: Path, digests: Digests) -> set[str]:
+def find_configured_networks(folder: Path, digests: Digests, database: str) -> set[str]:
     """Return the application networks that the `pg_hba` rules of every database server allow."""
+    name = re.escape(database)
     networks_of_servers = []
     for text in _read_all(folder, "patroni.yaml", digests):
-        clients = re.findall(rf"(?m)^ *- host(?:ssl)? shop shop ({_ADDRESS}/\d+|samenet) ", text)
+        clients = re.findall(rf"(?m)^ *- host(?:ssl)? {name} {name} ({_ADDRESS}/\d+|samenet) ", text)
         # Each server has such a rule too, for its HAProxy.
-        servers = re.findall(r"(?m)^ *- hostssl replication replicator (\S+) ", text)
+        servers = re.findall(r"(?m)^ *- hostssl \S*replication \S*replicator (\S+) ", text)
         networks_of_servers.append(set(Counter(clients) - Counter(servers)))
     return set.intersection(*networks_of_servers) if networks_of_servers else set()
 

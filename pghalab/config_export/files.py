@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from ipaddress import IPv4Network
+from dataclasses import asdict
 
-from pghalab.config_export.machines import Machine, parse_networks
+from pghalab.config_export.machines import Machine
 from pghalab.config_export.options import OPTIONS_FILE, ExportOptions, encode_options
 from pghalab.config_export.passwords import make_passwords, quote_passwords
 from pghalab.config_export.readme import make_readme
@@ -22,22 +22,15 @@ _YAML_WORDS = ("y", "n", "yes", "no", "on", "off", "true", "false", "null")
 _TLS = ("ca-file=/pgha/certs/ca.crt", "cert-file=/pgha/certs/node.crt", "key-file=/pgha/certs/node.key")
 
 
-def make_files(
-    machines: Sequence[Machine],
-    applications: Sequence[IPv4Network] = (),
-    passwords: Mapping[str, str] | None = None,
-) -> dict[str, str]:
+def make_files(options: ExportOptions, passwords: Mapping[str, str] | None = None) -> dict[str, str]:
     """Return the text of each file by its relative path. Passwords that are not in `passwords` are generated.
 
-    `applications` are the networks from which applications may connect. The default is the /24 network of each database
-    server; raises LabError if such a network is public.
+    Raises LabError if the networks of the applications are invalid, or public by default.
     """
-    networks = applications or parse_networks("", machines)
-    values = _cluster_values(machines, networks) | quote_passwords(make_passwords() | dict(passwords or {}))
+    machines = options.machines
+    values = _cluster_values(options) | quote_passwords(make_passwords() | dict(passwords or {}))
     patroni = _read_requirements()
-    readme = make_readme(machines, networks, patroni["requirements.txt"], named=bool(applications))
-    options = ExportOptions(tuple(machines), ",".join(map(str, applications)))
-    files = {"README.md": readme, OPTIONS_FILE: encode_options(options)}
+    files = {"README.md": make_readme(options, patroni["requirements.txt"]), OPTIONS_FILE: encode_options(options)}
     for machine in machines:
         machine_values = {
             **values,
@@ -58,16 +51,17 @@ def make_files(
             files |= {f"{machine.name}/{name}": text for name, text in patroni.items()}
         if machine.database or machine.backups:
             files[f"{machine.name}/pgbackrest.conf"] = render_template(
-                "pgbackrest.conf", machine_values | _backup_values(machine, machines)
+                "pgbackrest.conf", machine_values | _backup_values(machine, options)
             )
     first = next(machine.name for machine in machines if machine.database)
-    files |= {f"{first}/{name}": render_template(name, values) for name in ("shop.sql", "takeover.sql")}
+    files[f"{first}/{options.names.database}.sql"] = render_template("database.sql", values)
+    files[f"{first}/takeover.sql"] = render_template("takeover.sql", values)
     files["application/pg_service.conf"] = render_template("pg_service.conf", values)
     return files
 
 
 def _quote_name(name: str) -> str:
-    """Return a host name for YAML, in quotes if a parser could take it for a number, a date or a keyword."""
+    """Return a name for YAML, in quotes if a parser could take it for a number, a date or a keyword."""
     return f'"{name}"' if name[0].isdigit() or name.lower() in _YAML_WORDS else name
 
 
@@ -83,15 +77,19 @@ def _read_requirements() -> dict[str, str]:
     }
 
 
-def _cluster_values(machines: Sequence[Machine], networks: Sequence[IPv4Network]) -> dict[str, str]:
+def _cluster_values(options: ExportOptions) -> dict[str, str]:
     """Return the template variables that are the same on all machines."""
+    machines = options.machines
+    networks = options.list_networks()
     members = [machine for machine in machines if machine.etcd]
     servers = [machine for machine in machines if machine.database]
     return {
+        **asdict(options.names),
+        "cluster_yaml": _quote_name(options.names.cluster),
         "data_dir": PGDATA,
         "bin_dir": PG_BIN,
         "addresses": ", ".join(machine.address for machine in machines),
-        "networks": ", ".join(str(network) for network in networks),
+        "networks": ", ".join(networks),
         "initial_cluster": ",".join(f"{machine.name}=https://{machine.address}:2380" for machine in members),
         "etcd_endpoints": ",".join(f"https://{machine.address}:2379" for machine in members),
         "etcd_hosts": _lines("    - ", (f"{machine.address}:2379" for machine in members)),
@@ -99,34 +97,37 @@ def _cluster_values(machines: Sequence[Machine], networks: Sequence[IPv4Network]
         "replicas": str(len(servers) - 1),
         "database_addresses": ",".join(machine.address for machine in servers),
         "servers": _lines("  server ", (f"{machine.name} {machine.address}:5432" for machine in servers)),
-        "server_rules": _lines(
-            "        - hostssl ",
-            (
-                f"{access} {machine.address}/32 scram-sha-256"
-                for access in ("replication replicator", "all postgres", "shop shop")
-                for machine in servers
-            ),
-        ),
-        "application_rules": _lines(
-            "        - hostssl ", (f"shop shop {network} scram-sha-256" for network in networks)
-        ),
+        "rules": _lines("        - ", _list_rules(servers, networks, options.names.database)),
     }
 
 
-def _backup_values(machine: Machine, machines: Sequence[Machine]) -> dict[str, str]:
+def _list_rules(servers: Sequence[Machine], networks: Sequence[str], database: str) -> list[str]:
+    """Return the `pg_hba` rules for the database servers and the applications."""
+    addresses = [f"{server.address}/32" for server in servers]
+    privileged = "all,replication postgres,replicator"
+    return [
+        *(f"hostssl {privileged} {address} scram-sha-256 clientcert=verify-ca" for address in addresses),
+        # Without these, a later `host` rule of the user would admit both roles with a password alone.
+        *(f"hostnossl {privileged} {address} reject" for address in addresses),
+        *(f"hostssl {database} {database} {network} scram-sha-256" for network in (*addresses, *networks)),
+    ]
+
+
+def _backup_values(machine: Machine, options: ExportOptions) -> dict[str, str]:
     """Return the template variables for a machine's pgbackrest.conf.
 
     The machine with the backups connects to all database servers, and they connect to it. Addresses work without
     /etc/hosts, which cloud-init writes again at each boot.
     """
-    store = next(host for host in machines if host.backups)
-    others = [server for server in machines if server.database and server != machine]
+    store = options.store
+    stanza = options.names.stanza
+    others = [server for server in options.machines if server.database and server != machine]
     local = [f"pg1-path={PGDATA}"] if machine.database else []
     if machine != store:
         return {
             "purpose": f"the backups are on {store.name}.",
             "repository": _lines("repo1-host", (f"={store.address}", "-type=tls", *(f"-{option}" for option in _TLS))),
-            "clients": f"tls-server-auth={store.name}=pgha",
+            "clients": f"tls-server-auth={store.name}={stanza}",
             "servers": _lines("", local),
         }
     servers = list(local)
@@ -140,7 +141,7 @@ def _backup_values(machine: Machine, machines: Sequence[Machine]) -> dict[str, s
     return {
         "purpose": "it stores the backups of all database servers.",
         "repository": render_template("repository.conf", {}).rstrip(),
-        "clients": _lines("tls-server-auth=", (f"{server.name}=pgha" for server in others)),
+        "clients": _lines("tls-server-auth=", (f"{server.name}={stanza}" for server in others)),
         "servers": _lines("", servers),
     }
 

@@ -4,22 +4,26 @@ from __future__ import annotations
 
 import json
 from dataclasses import dataclass
+from typing import Any
 
 from pghalab import __version__
 from pghalab.codec import from_json, to_json
 from pghalab.config_export.machines import Machine, parse_networks
+from pghalab.config_export.names import Names
 from pghalab.lab.host.files import UnusableFile
+from pghalab.lab.types import LabError
 
 OPTIONS_FILE = "pghalab-export.json"
-_FORMAT = 1
+_FORMAT = 2
 
 
 @dataclass(frozen=True)
 class ExportOptions:
-    """The machines of an export and its `--applications`, which is empty for the default."""
+    """The machines of an export, its `--applications`, which is empty for the default, and its names."""
 
     machines: tuple[Machine, ...]
     applications: str
+    names: Names
 
     @property
     def store(self) -> Machine:
@@ -42,15 +46,26 @@ def format_document(document: object) -> str:
 
 
 def decode_options(document: object) -> ExportOptions:
-    """Return the options in the JSON of an options file; raises UnusableFile."""
-    if not isinstance(document, dict) or not isinstance(document.get("format"), int):
+    """Return the options in the JSON of an options file; raises UnusableFile, and LabError for a newer format."""
+    if not isinstance(document, dict):
         raise UnusableFile("it does not have the options of an export")
-    if document["format"] > _FORMAT:
-        raise UnusableFile("it needs a newer pghalab")
+    migrated = _migrate(document)
     try:
-        options: ExportOptions = from_json(ExportOptions, document)
+        options: ExportOptions = from_json(ExportOptions, migrated)
     except ValueError as error:
         raise UnusableFile("an option is missing or invalid") from error
     if not any(machine.backups for machine in options.machines):
         raise UnusableFile("it names no machine for the backups")
     return options
+
+
+def _migrate(document: dict[str, Any]) -> dict[str, Any]:
+    """Return the JSON of an options file in the current format; raises UnusableFile, and LabError for a newer one."""
+    version = document.get("format", 1)
+    if not isinstance(version, int):
+        raise UnusableFile("its format is not a number")
+    if version > _FORMAT:
+        raise LabError(f"{OPTIONS_FILE} was written by a newer pghalab.", fix="Update pghalab, and export again.")
+    if version == 1:
+        return {**document, "names": {"cluster": "pgha_patroni_cluster", "stanza": "pgha", "database": "shop"}}
+    return document

@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 import re
 import secrets
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
+from functools import partial
 from pathlib import Path
 
 import yaml
@@ -13,7 +14,7 @@ import yaml
 from pghalab.config_export.folder import list_current_files, read_digests
 from pghalab.lab.types import LabError
 
-NAMES = ("superuser", "replication", "restapi", "shop")
+NAMES = ("superuser", "replication", "restapi", "application")
 
 
 def make_passwords() -> dict[str, str]:
@@ -21,7 +22,7 @@ def make_passwords() -> dict[str, str]:
     return {name: secrets.token_hex(24) for name in NAMES}
 
 
-def read_passwords(folder: Path, servers: Collection[str] = ()) -> dict[str, str]:
+def read_passwords(folder: Path, database: str, servers: Collection[str] = ()) -> dict[str, str]:
     """Return the passwords of an earlier export in `folder` by account; empty for a new folder.
 
     `servers` names the database servers of the new export. If the folder has files for any of them, the files of other
@@ -29,7 +30,7 @@ def read_passwords(folder: Path, servers: Collection[str] = ()) -> dict[str, str
     """
     passwords: dict[str, str] = {}
     places: dict[str, Path] = {}
-    for path, name, password in _find_passwords(folder, servers):
+    for path, name, password in _find_passwords(folder, database, servers):
         if passwords.setdefault(name, password) != password:
             raise LabError(
                 f"{places[name]} and {path} have different passwords ({name}).",
@@ -39,10 +40,14 @@ def read_passwords(folder: Path, servers: Collection[str] = ()) -> dict[str, str
     return passwords
 
 
-def _find_passwords(folder: Path, servers: Collection[str]) -> Iterator[tuple[Path, str, str]]:
+def _find_passwords(folder: Path, database: str, servers: Collection[str]) -> Iterator[tuple[Path, str, str]]:
     """Yield (file, account, password) for each password in the exported files."""
     digests = read_digests(folder)
-    for file_name, read in (("patroni.yaml", _read_patroni), ("userlist.txt", _read_userlist)):
+    readers: dict[str, Callable[[str], dict[str, str]]] = {
+        "patroni.yaml": _read_patroni,
+        "userlist.txt": partial(_read_userlist, role=database),
+    }
+    for file_name, read in readers.items():
         # If the folders were renamed, their passwords are still those of the cluster.
         paths = list_current_files(folder, file_name, digests) or sorted(folder.glob(f"*/{file_name}"))
         staying = [path for path in paths if path.parent.name in servers]
@@ -64,9 +69,9 @@ def _read_patroni(text: str) -> dict[str, str]:
     return {name: str(places[name]["password"]) for name in ("superuser", "replication", "restapi")}
 
 
-def _read_userlist(text: str) -> dict[str, str]:
-    match = re.search(r'(?m)^"shop"\s+"((?:[^"]|"")*)"', text)
-    return {"shop": match[1].replace('""', '"')} if match else {}
+def _read_userlist(text: str, role: str) -> dict[str, str]:
+    match = re.search(rf'(?m)^"{role}"\s+"((?:[^"]|"")*)"', text)
+    return {"application": match[1].replace('""', '"')} if match else {}
 
 
 def quote_passwords(passwords: Mapping[str, str]) -> dict[str, str]:

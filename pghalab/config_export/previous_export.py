@@ -6,17 +6,19 @@ have edited. The *store* is the machine that stores the backups.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 from pghalab.config_export.existing_config import (
     find_configured_backup_host,
     find_configured_etcd_hosts,
+    find_configured_names,
     find_configured_networks,
 )
 from pghalab.config_export.folder import MAX_FILE_BYTES, Digests, read_digests
 from pghalab.config_export.machines import Machine, parse_hosts, parse_machines
+from pghalab.config_export.names import Names, parse_names
 from pghalab.config_export.options import OPTIONS_FILE, ExportOptions, decode_options, format_document
 from pghalab.lab.host.files import UnusableFile, read_json
 from pghalab.lab.types import LabError
@@ -38,13 +40,15 @@ class PreviousExport:
     configured_store: Machine | None = None
     configured_networks: Sequence[str] = ()
     configured_etcd_hosts: Sequence[Machine] = ()
+    configured_names: Mapping[str, str] = field(default_factory=dict)
 
     def complete_options(
-        self, servers: str, etcd_hosts: str | None, backup_host: str, applications: str | None
+        self, servers: str, etcd_hosts: str | None, backup_host: str, applications: str | None, names: Mapping[str, str]
     ) -> ExportOptions:
         """Return the command line's options, with the earlier export's value for each option that is omitted.
 
-        Raises LabError if an earlier value is needed but unknown, or if the configuration files contradict it.
+        `names` has the names on the command line by option. Raises LabError if an earlier value is needed but unknown,
+        if the configuration files contradict it, or if a name would change.
         """
         is_etcd_unsure = False
         if etcd_hosts is None:
@@ -63,7 +67,23 @@ class PreviousExport:
             applications = self.options.applications
         if self.options and not backup_host:
             backup_host = _find_backup_host(self.options.store, hosts)
-        return ExportOptions(tuple(parse_machines(servers, etcd_hosts, backup_host)), applications or "")
+        machines = parse_machines(servers, etcd_hosts, backup_host)
+        return ExportOptions(tuple(machines), applications or "", self._complete_names(names))
+
+    def _complete_names(self, given: Mapping[str, str]) -> Names:
+        """Return the given names and the earlier ones; raises LabError if a name would change.
+
+        With another scope, a server would leave the running cluster, and become a second leader. Another stanza has no
+        backups, and another database has no rows.
+        """
+        earlier = asdict(self.options.names) if self.options else self.configured_names
+        for option, name in given.items():
+            if option in earlier and name not in (earlier[option], self.configured_names.get(option)):
+                raise LabError(
+                    f"The earlier export has the {option} {earlier[option]}, and new files cannot rename it.",
+                    fix=f"Leave out `--{option}`. For a new cluster, export to another folder.",
+                )
+        return parse_names({**earlier, **given})
 
     def _find_etcd_hosts(self, servers: Sequence[Machine]) -> tuple[str, bool]:
         """Return the earlier `--etcd-hosts` without those now in `servers`, and whether that value is uncertain.
@@ -164,8 +184,8 @@ def _describe_machines(old_machines: Sequence[Machine], new_machines: Sequence[M
             yield f"{name} moves from {old.address} to {new.address}. Its certificate has the old address."
         if new.database and not (old and old.database):
             yield (
-                f"{name} is a new database server. A running cluster refuses it until you add its `pg_hba` rules "
-                "from patroni.yaml with `patronictl edit-config`."
+                f"{name} is a new database server. A running cluster refuses it until it has the `pg_hba` rules "
+                "of the other servers. Add them with `patronictl edit-config`."
             )
     for name, old in before.items():
         now = after.get(name)
@@ -176,7 +196,7 @@ def _describe_machines(old_machines: Sequence[Machine], new_machines: Sequence[M
 
 
 def read_earlier_export(folder: Path) -> PreviousExport:
-    """Return the export that a folder already has; raises LabError if its digests cannot be read."""
+    """Return the export that a folder already has; raises LabError for unreadable digests or a newer format."""
     digests = read_digests(folder)
     options = None
     problem = ""
@@ -186,13 +206,16 @@ def read_earlier_export(folder: Path) -> PreviousExport:
         problem = f"Cannot read the earlier options from {folder / OPTIONS_FILE}: {error}."
     if options is None and not problem and _has_export(folder, digests):
         problem = f"Cannot read the earlier options of {folder}: {OPTIONS_FILE} is missing, or contradicts the files."
+    names = find_configured_names(folder, digests)
+    database = options.names.database if options else Names(**names).database
     return PreviousExport(
         options,
         problem,
         interrupted=bool(digests.unfinished),
         configured_store=find_configured_backup_host(folder, digests),
-        configured_networks=sorted(find_configured_networks(folder, digests)),
+        configured_networks=sorted(find_configured_networks(folder, digests, database)),
         configured_etcd_hosts=find_configured_etcd_hosts(folder, digests),
+        configured_names=names,
     )
 
 
@@ -227,6 +250,6 @@ def _matches_configuration(options: ExportOptions, folder: Path, digests: Digest
     if store is None or store.pair != options.store.pair:
         return False
     try:
-        return set(options.list_networks()) == find_configured_networks(folder, digests)
+        return set(options.list_networks()) == find_configured_networks(folder, digests, options.names.database)
     except (LabError, ValueError):
         return False

@@ -4,25 +4,24 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from ipaddress import IPv4Network
+from dataclasses import asdict
 
 from pghalab.config_export.machines import Machine
+from pghalab.config_export.options import ExportOptions
 from pghalab.config_export.templates import render_template
 
 
-def make_readme(machines: Sequence[Machine], networks: Sequence[IPv4Network], requirements: str, *, named: bool) -> str:
-    """Return the README for these machines.
-
-    `networks` are the networks of the applications, and `named` is whether the user gave them with `--applications`.
-    `requirements` is the text of pip's requirements file, from which Patroni's version is read.
-    """
+def make_readme(options: ExportOptions, requirements: str) -> str:
+    """Return the README of an export. Patroni's version is read from `requirements`, the text of pip's file."""
+    machines = options.machines
     servers = [machine for machine in machines if machine.database]
     members = [machine for machine in machines if machine.etcd]
-    store = next(machine for machine in machines if machine.backups)
+    store = options.store
     shared = _SHARED_STORE if store.database else ""
     return render_template(
         "README.md",
         {
+            **asdict(options.names),
             "table": "\n".join(
                 f"| {machine.name} | {machine.address} | {', '.join(_programs(machine))} |" for machine in machines
             ),
@@ -40,11 +39,11 @@ def make_readme(machines: Sequence[Machine], networks: Sequence[IPv4Network], re
             "remaining": str(len(servers) - 2),
             "store": store.name,
             "store_address": store.address,
-            "networks": _join([str(network) for network in networks]),
+            "networks": _join(options.list_networks()),
             "patroni_version": re.findall(r"(?m)^patroni==(\S+)", requirements)[0],
             "install_patroni": _INSTALL_PATRONI,
             "other_machines": " " + _OTHERS if len(servers) < len(machines) else "",
-            "command": _command(machines, networks if named else ()),
+            "command": _command(options),
             "shared_store": shared.format(name=store.name),
             "addresses": ",".join(machine.address for machine in servers),
         },
@@ -68,19 +67,20 @@ _INSTALL_PATRONI = """\
 _OTHERS = "On machines\nwithout a database, `apt upgrade` is enough."
 
 
-def _command(machines: Sequence[Machine], applications: Sequence[IPv4Network]) -> str:
+def _command(options: ExportOptions) -> str:
     """Return the command that exports the same cluster again."""
 
     def pairs(hosts: Iterable[Machine]) -> str:
         return ",".join(machine.pair for machine in hosts)
 
-    options = {
-        "--hosts": pairs(machine for machine in machines if machine.database),
-        "--etcd-hosts": pairs(machine for machine in machines if machine.etcd and not machine.database),
-        "--backup-host": pairs(machine for machine in machines if machine.backups),
-        "--applications": ",".join(map(str, applications)),
+    values = {
+        "hosts": pairs(machine for machine in options.machines if machine.database),
+        "etcd-hosts": pairs(machine for machine in options.machines if machine.etcd and not machine.database),
+        "backup-host": options.store.pair,
+        **asdict(options.names),
+        "applications": ",".join(options.list_networks()) if options.applications else "",
     }
-    words = " ".join(f"{option} {value}" for option, value in options.items() if value)
+    words = " ".join(f"--{option} {value}" for option, value in values.items() if value)
     return f"pghalab export --real . --force {words}"
 
 

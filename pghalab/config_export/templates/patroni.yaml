@@ -1,6 +1,6 @@
 # /pgha/config/patroni.yaml on {{name}}. Patroni starts PostgreSQL, and makes one server the leader.
 namespace: pgha
-scope: pgha_patroni_cluster
+scope: {{cluster_yaml}}
 name: {{name_yaml}}
 
 restapi:
@@ -34,12 +34,14 @@ bootstrap:
     # Without etcd, the leader continues as long as it reaches all other servers.
     failsafe_mode: true
     # With `true`, no confirmed row is lost in a failover, but each write waits for a replica.
-    synchronous_mode: false
+    synchronous_mode: true
+    # An old leader that could not be rewound must not win a failover, or the others lose rows.
+    check_timeline: true
     postgresql:
       use_pg_rewind: true
       use_slots: true
       parameters:
-        archive_command: pgbackrest --stanza=pgha archive-push %p
+        archive_command: pgbackrest --stanza={{stanza}} archive-push %p
         archive_mode: true
         archive_timeout: 600s
         hot_standby: true
@@ -59,6 +61,7 @@ bootstrap:
         max_wal_senders: 10
         max_wal_size: 1GB
         ssl: 'on'
+        ssl_ca_file: /pgha/certs/ca.crt
         ssl_cert_file: /pgha/certs/node.crt
         ssl_key_file: /pgha/certs/node.key
         # Notice within 25 seconds that a client has lost power, and release its locks.
@@ -68,13 +71,14 @@ bootstrap:
         wal_keep_size: 4096
         wal_level: logical
         wal_log_hints: true
-      # `hostssl` refuses connections without TLS. HAProxy connects from the address of its server.
+      # `hostssl` refuses connections without TLS. HAProxy connects from the address of its server, so any client can
+      # appear to be a server. That is why postgres and replicator need a machine's certificate besides their password.
+      # The first matching rule decides, so add your own rules at the end.
       pg_hba:
         - local all all peer
         - host all all 127.0.0.1/32 scram-sha-256
         - host replication replicator 127.0.0.1/32 scram-sha-256
-{{server_rules}}
-{{application_rules}}
+{{rules}}
   initdb:
     - encoding: UTF8
     # Every machine has this locale, and it sorts the same on all of them.
@@ -95,11 +99,15 @@ postgresql:
       password: {{superuser_yaml}}
       sslmode: verify-full
       sslrootcert: /pgha/certs/ca.crt
+      sslcert: /pgha/certs/node.crt
+      sslkey: /pgha/certs/node.key
     replication:
       username: replicator
       password: {{replication_yaml}}
       sslmode: verify-full
       sslrootcert: /pgha/certs/ca.crt
+      sslcert: /pgha/certs/node.crt
+      sslkey: /pgha/certs/node.key
   # A new replica copies the leader. Set no `restore_command` here: if the machine with the backups is down, too, a
   # failover waits for it for minutes.
   create_replica_methods:

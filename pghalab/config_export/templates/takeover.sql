@@ -6,4 +6,6 @@ alter role postgres password '{{superuser_sql}}';
 alter system reset archive_command;
 alter system reset archive_library;
 alter system reset archive_mode;
+alter system reset ssl_ca_file;
+alter system reset synchronous_standby_names;
 alter system reset wal_level;

@@ -1,13 +1,12 @@
-"""The files of lesson 30's cluster, which are those of `pghalab export --real`.
+"""The files of lesson 30's cluster, which are those of `pghalab export --real`, but asynchronous.
 
 `python -m tests.support.course.inherited_files` writes them into the image again after a template was changed.
 """
 
 import re
 
-from pghalab.config_export.files import make_files
-from pghalab.config_export.machines import parse_machines
 from pghalab.lab.image.sources import IMAGE_FOLDER
+from tests.support.cluster.config_export import render_export
 
 FOLDER = IMAGE_FOLDER / "rootfs/usr/share/pghalab/inherited"
 SERVERS = "pgha4=192.168.50.13,pgha5=192.168.50.14"
@@ -24,10 +23,11 @@ NAMES = (
 
 def render():
     """Return the text of each file by its path. `inherited` replaces LAB_PASSWORD on the node."""
-    files = make_files(parse_machines(SERVERS, ONLY_ETCD, backups="pgha5=192.168.50.14"))
+    files = render_export(SERVERS, ONLY_ETCD, backups="pgha5=192.168.50.14")
     passwords = re.compile(r"\b[0-9a-f]{48}\b")
+    # The lesson's learner finds out that a failover can lose rows.
     return {
-        path: passwords.sub("LAB_PASSWORD", text)
+        path: passwords.sub("LAB_PASSWORD", text).replace("synchronous_mode: true", "synchronous_mode: false")
         for path, text in files.items()
         if path.startswith(("pgha4/", "pgha5/")) and path.partition("/")[2] in NAMES
     }

@@ -21,7 +21,7 @@ from tests.support.live.readme import Follower
 IMAGE = "pghalab-debian:trixie"
 PACKAGES = """\
 chrony curl etcd-client etcd-server haproxy jq nftables pgbackrest pgbouncer \\
-      postgresql-17 python3-venv ssl-cert"""
+      postgresql-17 python3-venv socat ssl-cert"""
 """The packages of the README."""
 # What a server has after its installation, and a key with which root of one machine may log in on the others.
 DOCKERFILE = f"""\

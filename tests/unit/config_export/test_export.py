@@ -10,14 +10,13 @@ import pytest
 import yaml
 
 from pghalab import cli
-from pghalab.config_export.files import make_files
 from pghalab.config_export.folder import write_folder
 from pghalab.config_export.machines import parse_machines, parse_networks, warn_about_even_members
 from pghalab.config_export.passwords import read_passwords as stored_passwords
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.image.sources import IMAGE_FOLDER
 from pghalab.lab.types import LabError
-from tests.support.cluster.config_export import HOSTS, export, read_all
+from tests.support.cluster.config_export import HOSTS, export, read_all, render_export
 from tests.support.course import inherited_files
 from tests.support.course.timeouts import HARMLESS, LIMIT, PRICES
 
@@ -30,6 +29,7 @@ OWN_SETTINGS = {
     "log_truncate_on_rotation": "the files of the last week are enough",
     "max_slot_wal_keep_size": "a missing replica must not fill the disk",
     "ssl": "it has TLS",
+    "ssl_ca_file": "it checks the certificates of the machines",
     "ssl_cert_file": "it has TLS",
     "ssl_key_file": "it has TLS",
     "tcp_keepalives_count": "a client can lose power",
@@ -57,7 +57,7 @@ def read_course_file(script):
 
 @pytest.fixture(scope="module")
 def files():
-    return make_files(parse_machines(HOSTS, ETCD_HOSTS))
+    return render_export(HOSTS, ETCD_HOSTS)
 
 
 def test_each_machine_has_the_files_of_its_programs(files):
@@ -166,6 +166,19 @@ def test_patroni_uses_the_settings_of_the_course(files):
     assert {name for name in here | there if here.get(name) != there.get(name)} == set(OWN_SETTINGS)
 
 
+def test_new_cluster_is_synchronous_but_not_strict(files):
+    dynamic = yaml.safe_load(files["db2/patroni.yaml"])["bootstrap"]["dcs"]
+    assert dynamic["synchronous_mode"] is True
+    assert dynamic["check_timeline"] is True
+    assert "synchronous_mode_strict" not in dynamic
+
+
+def test_file_imposes_no_setting_on_a_running_cluster(files):
+    """Outside `bootstrap`, a rule or a parameter would apply as soon as one server reads its new file."""
+    local = yaml.safe_load(files["db2/patroni.yaml"])["postgresql"]
+    assert local.keys().isdisjoint({"pg_hba", "parameters"})
+
+
 def test_cluster_of_lesson_30_has_the_exported_files():
     for path, text in inherited_files.render().items():
         found = (inherited_files.FOLDER / path).read_text(encoding="utf-8")
@@ -181,16 +194,16 @@ def test_patroni_admits_itself_and_replicas(files):
         "host replication replicator 127.0.0.1/32 scram-sha-256",
     ]
     for number in (1, 2, 3):
-        assert f"hostssl replication replicator 10.0.0.1{number}/32 scram-sha-256" in rules
-        assert f"hostssl all postgres 10.0.0.1{number}/32 scram-sha-256" in rules
+        privileged = f"all,replication postgres,replicator 10.0.0.1{number}/32"
+        assert f"hostssl {privileged} scram-sha-256 clientcert=verify-ca" in rules
+        assert f"hostnossl {privileged} reject" in rules
         # HAProxy connects from its server.
         assert f"hostssl shop shop 10.0.0.1{number}/32 scram-sha-256" in rules
     assert rules[-1] == "hostssl shop shop 10.0.0.0/24 scram-sha-256"
 
 
 def test_named_networks_replace_those_of_the_servers():
-    machines = parse_machines(HOSTS)
-    files = make_files(machines, parse_networks("172.20.1.7/16,172.20.3.0/24", machines))
+    files = render_export(applications="172.20.1.7/16,172.20.3.0/24")
     assert "elements = { 172.20.0.0/16 }" in files["db1/pgha.nft"]
     rules = yaml.safe_load(files["db2/patroni.yaml"])["bootstrap"]["dcs"]["postgresql"]["pg_hba"]
     assert "hostssl shop shop 172.20.0.0/16 scram-sha-256" in rules and "10.0.0.0/24" not in str(rules)
@@ -218,7 +231,7 @@ def test_passwords_are_random_and_the_same_on_all_machines(files):
     shop = re.search(r'"shop" "(\w{48})"', files["db1/userlist.txt"])[1]
     assert len({*passwords, shop}) == 4
     assert f"'{shop}'" in files["db1/shop.sql"] and f"password={shop}\n" in files["application/pg_service.conf"]
-    assert passwords != read_passwords(make_files(parse_machines(HOSTS))["db1/patroni.yaml"])
+    assert passwords != read_passwords(render_export()["db1/patroni.yaml"])
 
 
 @pytest.mark.parametrize(
@@ -231,7 +244,7 @@ def test_passwords_are_random_and_the_same_on_all_machines(files):
 )
 def test_backups_are_on_one_machine_that_knows_all_servers(backups, store, servers):
     machines = parse_machines(HOSTS, backups=backups)
-    files = make_files(machines)
+    files = render_export(backups=backups)
     configs = {}
     addresses = {machine.name: machine.address for machine in machines}
     for path, text in files.items():
@@ -418,22 +431,21 @@ def test_export_of_an_earlier_release_is_kept(tmp_path, capsys):
 
 
 def test_chosen_passwords_stay_valid_in_each_file(tmp_path):
-    chosen = {name: f'{name}: it\'s #1 "{name}" \\' for name in ("superuser", "replication", "restapi", "shop")}
-    machines = parse_machines(HOSTS)
-    write_folder(tmp_path, make_files(machines, passwords=chosen), force=False)
-    assert stored_passwords(tmp_path) == chosen
-    assert "password 'shop: it''s #1" in (tmp_path / "db1/shop.sql").read_text()
+    chosen = {name: f'{name}: it\'s #1 "{name}" \\' for name in ("superuser", "replication", "restapi", "application")}
+    write_folder(tmp_path, render_export(passwords=chosen), force=False)
+    assert stored_passwords(tmp_path, "shop") == chosen
+    assert "password 'application: it''s #1" in (tmp_path / "db1/shop.sql").read_text()
 
 
 def test_contradicting_passwords_are_refused(tmp_path):
-    write_folder(tmp_path, make_files(parse_machines(HOSTS)), force=False)
+    write_folder(tmp_path, render_export(), force=False)
     text = (tmp_path / "db2/userlist.txt").read_text()
     (tmp_path / "db2/userlist.txt").write_text(text.replace('" "', '" "x'))
     with pytest.raises(LabError, match="have different passwords"):
-        stored_passwords(tmp_path)
+        stored_passwords(tmp_path, "shop")
     (tmp_path / "db2/patroni.yaml").write_text("postgresql: [")
     with pytest.raises(LabError, match="Cannot read the passwords"):
-        stored_passwords(tmp_path)
+        stored_passwords(tmp_path, "shop")
 
 
 @pytest.mark.parametrize(
@@ -442,6 +454,7 @@ def test_contradicting_passwords_are_refused(tmp_path):
         ["--real", "-", "--hosts", HOSTS],
         ["--real", "cluster"],
         ["--hosts", HOSTS],
+        ["--database", "billing", "--compose", "lab.yaml"],
         ["--real", "cluster", "--hosts", HOSTS, "--compose", "lab.yaml"],
     ],
 )

@@ -1,10 +1,12 @@
 """A second `pghalab export --real` never changes the backups or `pg_hba` silently."""
 
+import hashlib
 import itertools
 import json
 import re
 import shlex
 import shutil
+from pathlib import Path
 
 import pytest
 import yaml
@@ -88,7 +90,7 @@ DAMAGED_TEXTS = {
     "does not have the options": "[]",
     "missing or invalid": '{"format": 1}',
     "larger than 1 MB": " " * 1_000_001,
-    "needs a newer pghalab": '{"format": 2}',
+    "not a number": '{"format": "2"}',
     "no machine for the backups": '{"format": 1, "machines": [], "applications": ""}',
     "was changed": '{"format": 1, "machines": [{"name": "a", "address": "", "backups": true}], "applications": ""}',
 }
@@ -100,6 +102,30 @@ def test_unusable_options_file_asks(cause, tmp_path, capsys):
     before = read_all(tmp_path)
     (tmp_path / STORED).write_text(DAMAGED_TEXTS[cause])
     assert cause in follow_refusal(tmp_path, capsys)
+    assert read_all(tmp_path) == before
+
+
+def test_newer_options_file_is_never_overwritten(tmp_path, capsys):
+    assert export(tmp_path, *NAMED) == 0
+    (tmp_path / STORED).write_text('{"format": 3}')
+    before = read_all(tmp_path)
+    assert export(tmp_path, *NAMED) != 0
+    assert "written by a newer pghalab" in capsys.readouterr().err
+    assert read_all(tmp_path) == before
+
+
+@pytest.mark.parametrize("removed", ["", '  "format": 1,\n'], ids=["as released", "without a format"])
+def test_options_file_of_format_1_opens_whole(removed, tmp_path, capsys):
+    released = (Path(__file__).parent / "options-0.9.0.json").read_text()
+    assert removed in released
+    assert export(tmp_path, *NAMED, "--etcd-hosts", "e1=10.0.0.31,e2=10.0.0.32") == 0
+    before = read_all(tmp_path)
+    stored = tmp_path / STORED
+    stored.write_text(released.replace(removed, ""))
+    digest = hashlib.sha256(stored.read_bytes()).hexdigest()
+    replace(hashlib.sha256(before[stored]).hexdigest(), digest)(tmp_path / "SHA256SUMS")
+    assert export(tmp_path, *PLAIN) == 0
+    assert capsys.readouterr().err == ""
     assert read_all(tmp_path) == before
 
 
@@ -119,7 +145,7 @@ def test_options_file_can_be_reformatted(tmp_path):
 def test_options_file_has_no_password(tmp_path):
     assert export(tmp_path, *NAMED) == 0
     text = (tmp_path / STORED).read_text()
-    assert [password in text for password in read_passwords(tmp_path).values()] == [False] * 4
+    assert [password in text for password in read_passwords(tmp_path, "shop").values()] == [False] * 4
 
 
 def test_outdated_options_file_is_not_used(tmp_path, capsys):
@@ -211,6 +237,9 @@ OPTIONAL = {
     "--etcd-hosts": "e1=10.0.0.31,e2=10.0.0.32",
     "--backup-host": "db2=10.0.0.12",
     "--applications": "10.9.0.0/28",
+    "--cluster": "Main-1",
+    "--stanza": "nightly",
+    "--database": "billing",
 }
 WITH_ETCD = (*PLAIN, "--etcd-hosts", OPTIONAL["--etcd-hosts"])
 
@@ -270,7 +299,7 @@ def test_password_of_a_removed_server_does_not_count(is_removed_first, tmp_path)
     assert export(tmp_path, "--hosts", f"old=10.0.0.10,{HOSTS}") == 0
     if is_removed_first:
         assert export(tmp_path, *PLAIN) == 0
-    password = read_passwords(tmp_path)["replication"]
+    password = read_passwords(tmp_path, "shop")["replication"]
     for path in tmp_path.glob("db*/patroni.yaml"):
         replace(password, "rotated")(path)
     assert export(tmp_path, "--hosts", f"{HOSTS},new=10.0.0.14") == 0
@@ -284,3 +313,63 @@ def test_name_stays_a_text_in_yaml(name, tmp_path):
         text = (tmp_path / name / file).read_text()
         assert yaml.safe_load(text)["name"] == name
         assert f'name: "{name}"' in text, "the parser of etcd knows more numbers and booleans"
+
+
+OWN_NAMES = ("--cluster", "main", "--stanza", "nightly", "--database", "billing")
+
+
+def test_chosen_names_replace_the_defaults_in_every_file(tmp_path):
+    assert export(tmp_path, *PLAIN, *OWN_NAMES) == 0
+    default = re.compile(rb"shop|pgha_patroni_cluster|=pgha\b(?! CA)|\[pgha\]")
+    assert [path for path, content in read_all(tmp_path).items() if default.search(content)] == []
+    assert yaml.safe_load((tmp_path / "db1/patroni.yaml").read_text())["scope"] == "main"
+    assert "tls-server-auth=db3=nightly\n" in (tmp_path / "db1/pgbackrest.conf").read_text()
+    assert 'create database "billing"' in (tmp_path / "db1/billing.sql").read_text()
+
+
+@pytest.mark.parametrize("option", ["--cluster", "--stanza", "--database"])
+@pytest.mark.parametrize("first_export", [export, export_without_options_file])
+def test_second_export_renames_nothing(first_export, option, tmp_path, capsys):
+    first_export(tmp_path, *NAMED)
+    before = read_all(tmp_path)
+    assert export(tmp_path, *NAMED, option, "other") != 0
+    assert f"Leave out `{option}`" in capsys.readouterr().err
+    assert read_all(tmp_path) == before
+
+
+def test_names_survive_the_options_file(tmp_path, capsys):
+    export_without_options_file(tmp_path, *NAMED, *OWN_NAMES)
+    before = read_servers(tmp_path)
+    follow_refusal(tmp_path, capsys)
+    assert read_servers(tmp_path) == before
+
+
+def test_name_that_was_edited_in_the_files_can_be_given(tmp_path):
+    assert export(tmp_path, *PLAIN) == 0
+    for path in tmp_path.glob("*/patroni.yaml"):
+        replace("scope: pgha_patroni_cluster", "scope: main")(path)
+    # This export writes the stored name into patroni.yaml.new.
+    assert export(tmp_path, *NAMED) == 0
+    assert export(tmp_path, *NAMED, "--cluster", "main") == 0
+    assert "scope: main\n" in (tmp_path / "db1/patroni.yaml.new").read_text()
+
+
+@pytest.mark.parametrize(
+    ("option", "name"),
+    [
+        ("--cluster", ""),
+        ("--cluster", "a/b"),
+        ("--stanza", "global"),
+        ("--stanza", "two words"),
+        ("--database", "it's"),
+        ("--database", "a" * 64),
+        ("--database", "all"),
+        ("--database", "postgres"),
+        ("--database", "pg_shop"),
+        ("--database", "Takeover"),
+    ],
+)
+def test_unusable_name_writes_nothing(option, name, tmp_path, capsys):
+    assert export(tmp_path, *PLAIN, option, name) != 0
+    assert option.removeprefix("--") in capsys.readouterr().err
+    assert read_all(tmp_path) == {}
