@@ -1,8 +1,9 @@
-"""The files of `pghalab export --real`: the programs accept them, and the README leads to a cluster."""
+"""The files of `pghalab export --real`: the programs accept them, and the README leads to a safe cluster."""
 
 import asyncio
 import base64
 import io
+import itertools
 import re
 import shlex
 import tarfile
@@ -13,13 +14,14 @@ import pytest
 import yaml
 
 from pghalab import cli
-from pghalab.config_export.files import make_files
-from pghalab.config_export.machines import parse_machines
+from tests.support.cluster.config_export import render_export
+from tests.support.live.answers.building import build_cluster
+from tests.support.live.answers.cluster import OFFICE, SERVERS, wait_until
 from tests.support.live.cluster import START_ETCD, START_PATRONI, wait_on_node
 from tests.support.live.debian_machines import Machines
 from tests.support.live.exported_production import OVERRIDDEN, RULE, ExportedProductionCluster
 from tests.support.live.production.parts import TABLESPACE_DIR, TUNED
-from tests.support.live.readme import APPLICATION, COMPUTER, TAKEOVER, Block, read_blocks
+from tests.support.live.readme import APPLICATION, COMPUTER, SWITCHOVER, TAKEOVER, Block, read_blocks
 from tests.support.live.recommended_commands import find_command
 
 FOLDER = "/tmp/cluster"
@@ -73,6 +75,9 @@ END
 """
 BOOKS = "psql -d shop -Atc 'select count(*) from books'"
 SLOTS = "psql -Atc 'select slot_name, confirmed_flush_lsn from pg_replication_slots order by 1'"
+# `order` is a keyword of SQL.
+OWN_NAMES = ("--cluster", "Main-1", "--stanza", "nightly", "--database", "order")
+WAITING_COMMITS = "select count(*) from pg_stat_activity where wait_event = 'SyncRep'"
 
 
 async def test_programs_accept_the_exported_files(lab):
@@ -123,7 +128,7 @@ async def _copy_files(lab):
     node = next(iter(lab.nodes.values()))
     subnet = lab.settings.subnet
     address = (await node.run("hostname -i")).stdout.split()[0]
-    files = make_files(parse_machines(f"db1={address},db2={subnet}.201,db3={subnet}.202"))
+    files = render_export(f"db1={address},db2={subnet}.201,db3={subnet}.202")
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w") as archive:
         for path, text in files.items():
@@ -141,7 +146,7 @@ async def _copy_files(lab):
 
 @pytest.mark.soak
 async def test_readme_leads_to_a_cluster_that_survives_its_leader(engine, make_settings, tmp_path):
-    await asyncio.to_thread(_check_readme, *_export(engine, await make_settings(), tmp_path / "cluster"))
+    await asyncio.to_thread(_check_readme, *_export(engine, await make_settings(), tmp_path / "cluster", *OWN_NAMES))
 
 
 @pytest.mark.soak
@@ -159,10 +164,10 @@ async def test_production_server_is_whole_after_the_takeover(engine, make_settin
     await _split_brain(production)
 
 
-def _export(engine, settings, folder):
+def _export(engine, settings, folder, *options):
     servers = {name: f"{settings.subnet}.{number}" for number, name in enumerate(("db1", "db2", "db3"), 11)}
     hosts = ",".join(f"{name}={address}" for name, address in servers.items())
-    assert cli.main(["export", "--real", str(folder), "--hosts", hosts]) == 0
+    assert cli.main(["export", "--real", str(folder), "--hosts", hosts, *options]) == 0
     return Machines(engine, settings, {**servers, "office": f"{settings.subnet}.20"}), folder, servers
 
 
@@ -270,7 +275,7 @@ def _check_readme(machines, folder, servers):
 def _write(machines, patience=90):
     """Write a row, and return the address of the server that accepted it."""
     began = time.monotonic()
-    command = "psql service=shop -qAtc 'insert into test default values returning host(inet_server_addr())'"
+    command = "psql service=order -qAtc 'insert into test default values returning host(inet_server_addr())'"
     while True:
         status, printed = machines.run("office", command)
         if status == 0:
@@ -281,4 +286,113 @@ def _write(machines, patience=90):
 
 
 def _count(machines):
-    return int(machines.must_run("office", "psql service=shop-pool -Atc 'select count(*) from test'"))
+    return int(machines.must_run("office", "psql service=order-pool -Atc 'select count(*) from test'"))
+
+
+@pytest.fixture(scope="module")
+def exported(engine, image, tmp_path_factory):
+    """The README's cluster with an application that is writing. Each test leaves it healthy and synchronous."""
+    with build_cluster(engine, image, tmp_path_factory.mktemp("export")) as cluster:
+        yield cluster
+
+
+@pytest.mark.xdist_group("export")
+class TestRunningCluster:
+    @pytest.mark.parametrize("role", ["superuser", "replication"])
+    def test_password_alone_is_refused_by_each_proxy(self, exported, role):
+        leader, *_ = exported.find_roles()
+        account = exported.read_config(leader)["postgresql"]["authentication"][role]
+        # A takeover can bring such rules, which would admit both roles.
+        rule = f"host all,replication {account['username']} all scram-sha-256"
+        exported.add_rule(leader, rule)
+        login = f"user={account['username']} password={account['password']} dbname=postgres"
+        for server, kind in itertools.product(SERVERS, ("replication=false", "replication=true")):
+            proxy = f"host={exported.addresses[server]} {login} {kind}"
+            for port in (5000, 5001):
+                assert "requires a valid client certificate" in _refuse(
+                    exported, f"{proxy} port={port} sslmode=require"
+                )
+                assert "pg_hba.conf rejects" in _refuse(exported, f"{proxy} port={port} sslmode=disable")
+                # The password is right: with a machine's certificate, the same login works.
+                assert "You are connected" in exported.run(server, _log_in(f"{proxy} port={port}"))
+            assert "authentication failed" in _refuse(exported, f"{proxy} port=6432 sslmode=require")
+
+    def test_leader_accepts_writes_without_replicas(self, exported):
+        leader, *replicas = exported.find_synchronous_roles()
+        began = time.monotonic()
+        for name in replicas:
+            exported.run_as_root(name, "systemctl stop patroni")
+        assert exported.query(leader, "select count(*) from pg_stat_replication") == "0"
+        exported.wait_for_order()
+        print(f"an order was confirmed {time.monotonic() - began:.0f} s after the first stop began")
+        for name in replicas:
+            exported.run_as_root(name, "systemctl start patroni")
+        assert exported.find_synchronous_roles()[0] == leader
+
+    def test_switchover_promotes_the_sync_standby(self, exported):
+        _, standby, _ = exported.find_synchronous_roles()
+        lost_earlier = _list_lost_orders(exported)
+        exported.follow_readme(SWITCHOVER)
+        assert exported.find_synchronous_roles()[0] == standby
+        assert _list_lost_orders(exported) == lost_earlier
+
+    def test_power_cut_loses_no_confirmed_row(self, exported):
+        leader, *_ = exported.find_synchronous_roles()
+        assert "check_timeline: true" in exported.run(leader, "patronictl show-config")
+        assert _cut_power_after_network(exported) == set()
+
+    def test_power_cut_loses_rows_if_synchronous_mode_is_turned_off(self, exported):
+        exported.turn_off_synchronous_mode()
+        assert _cut_power_after_network(exported)
+        exported.follow_readme("Turn it on again")
+
+
+def _log_in(connection):
+    # A replication connection runs no SQL.
+    return rf"psql -w '{connection}' -c '\conninfo'"
+
+
+def _refuse(cluster, connection):
+    """Return the error of a login from the application's machine, which has no certificate."""
+    status, printed = cluster.machines.run(OFFICE, _log_in(connection))
+    assert status != 0, f"the password alone was enough: {printed}"
+    return printed
+
+
+def _list_lost_orders(cluster):
+    confirmed = cluster.read_confirmed()
+    return confirmed - set(cluster.ask_shop("select number from orders").split())
+
+
+def _cut_power_after_network(cluster):
+    """Cut the leader's power while it has a commit that no replica has. Return the confirmed orders that are lost.
+
+    In a healthy network, even an asynchronous replica has almost every row, so the WAL is dropped first. Afterwards,
+    the old leader is rewound, and streams.
+    """
+    leader, *replicas = cluster.find_roles()
+    lost_earlier = _list_lost_orders(cluster)
+    addresses = ", ".join(cluster.addresses[name] for name in replicas)
+    rule = f"ip daddr {{ {addresses} }} tcp sport 5432 drop"
+    cluster.run_as_root(
+        leader, f"nft 'table inet test {{ chain out {{ type filter hook output priority 0; {rule}; }}; }}'"
+    )
+    dropping_since = time.time_ns()
+
+    def has_commit_of_its_own():
+        is_confirmed = max(map(int, cluster.read_confirmed())) > dropping_since
+        return is_confirmed or cluster.query(leader, WAITING_COMMITS) != "0"
+
+    wait_until(has_commit_of_its_own, "a commit that no replica has")
+    cluster.machines.cut_power(leader)
+    began = time.monotonic()
+    cluster.wait_for_order()
+    print(f"an order was confirmed {time.monotonic() - began:.0f} s after the power cut")
+    lost = _list_lost_orders(cluster) - lost_earlier
+    print(f"{len(lost)} of {len(cluster.read_confirmed())} confirmed orders are lost")
+
+    booted = int(time.time())
+    cluster.machines.restore_power(leader)
+    assert cluster.find_roles()[0] != leader
+    assert "pg_rewind exit code=0" in cluster.run_as_root(leader, f"journalctl -u patroni --since @{booted}")
+    return lost

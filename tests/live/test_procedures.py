@@ -70,9 +70,16 @@ def saved_cluster(engine, image, tmp_path_factory):
 
 
 @pytest.fixture
-def cluster(saved_cluster):
+def synchronous_cluster(saved_cluster):
     saved_cluster.reset()
     return saved_cluster
+
+
+@pytest.fixture
+def cluster(synchronous_cluster):
+    """An asynchronous cluster, because many pages deal with rows that a failover has lost."""
+    synchronous_cluster.turn_off_synchronous_mode()
+    return synchronous_cluster
 
 
 @pytest.fixture
@@ -200,6 +207,17 @@ def test_switchover(cluster, reader, features):
         reader.finish("switchover")
 
 
+def test_planned_work_in_synchronous_mode(synchronous_cluster):
+    cluster = synchronous_cluster
+    reader = Reader(cluster)
+    for name in ("switchover", "restart", "patch", "maintenance-mode", "stop-and-start"):
+        reader.take_roles(*cluster.find_synchronous_roles())
+        reader.follow(name)
+    reader.finish("stop-and-start")
+    cluster.find_synchronous_roles()
+    cluster.assert_failover_works(set())
+
+
 def test_unlogged_tables(cluster, reader):
     cluster.ask_shop(f"insert into carts select from generate_series(1, {CARTS})")
     assert_stops(reader, "unlogged-tables", at="relpersistence", UNLOGGED_TABLE="totals")
@@ -269,7 +287,6 @@ def test_failover_slot_is_checked_copied_and_dropped(cluster, reader):
     create = "select pg_create_logical_replication_slot('reports', 'test_decoding', failover => true)"
     cluster.query(old_leader, create, "-d shop")
     assert_stops(reader, "switchover", at=COPIED_SLOTS)
-    cluster.add_rule(old_leader, "hostssl postgres replicator samenet scram-sha-256")
     cluster.configure(old_leader, "-p sync_replication_slots=on -p hot_standby_feedback=on")
     wait_for_synced_slot(cluster, old_leader, reader.replica)
     reader.follow("switchover")

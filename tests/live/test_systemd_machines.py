@@ -12,7 +12,7 @@ from dataclasses import replace
 import pytest
 
 from tests.support.live.course_lab import PGHALAB, ROOT
-from tests.support.live.readme import APPLICATION, COMPUTER, read_blocks
+from tests.support.live.readme import APPLICATION, COMPUTER, SWITCHOVER, read_blocks
 from tests.support.live.recommended_commands import find_command, read_lesson
 from tests.support.live.systemd_machines import SystemdMachines
 
@@ -81,8 +81,7 @@ def _check(machines, folder, export):
     for block in (*sections["Copy the files"], *sections["Install Patroni"]):
         machines.follow(block, places)
     machines.must_run("db1", "patronictl reload pgha_patroni_cluster --force")
-    _switch_over(machines, "db2")
-    machines.follow(streaming, places)
+    _switch_over(machines, sections, places)
 
     for name in sorted(SERVERS, key=lambda name: name == machines.find_leader("db1")):
         machines.restart(name)
@@ -90,7 +89,7 @@ def _check(machines, folder, export):
     tables = machines.must_run("db1", "nft list tables")
     assert "table inet own" in tables and "table inet pgha" in tables
 
-    _cut_power(machines, streaming, places)
+    _cut_power(machines, sections, streaming, places)
     for block in sections["Test a restore"]:
         machines.follow(block, places)
     for name in SERVERS:
@@ -131,22 +130,23 @@ def _kill_patroni(machines):
     assert machines.must_run("db1", postgres) == before
 
 
-def _switch_over(machines, name):
-    """Make a server the leader."""
-    leader = machines.find_leader(name)
-    if leader != name:
-        machines.must_run(name, f"patronictl switchover --leader {leader} --candidate {name} --force")
+def _switch_over(machines, sections, places):
+    """Make the Sync Standby the leader."""
+    for block in sections[SWITCHOVER]:
+        machines.follow(block, places)
 
 
-def _cut_power(machines, streaming, places):
+def _cut_power(machines, sections, streaming, places):
     """Cut the power of the leader while it archives. The next leader archives, too."""
     # db3 has the backups, so it must stay on.
-    _switch_over(machines, "db1")
+    if machines.find_leader("db1") == "db3":
+        _switch_over(machines, sections, places)
     machines.follow(streaming, places)
-    machines.must_run("db1", WRITE_WAL)
-    machines.cut_power("db1")
+    old = machines.find_leader("db3")
+    machines.must_run(old, WRITE_WAL)
+    machines.cut_power(old)
     began = time.monotonic()
-    while (new := machines.find_leader("db2")) in ("db1", ""):
+    while (new := machines.find_leader("db3")) in (old, ""):
         assert time.monotonic() - began < machines.patience, "there is no new leader"
         time.sleep(1)
     print(f"{new} leads after {time.monotonic() - began:.0f} s")
@@ -156,5 +156,5 @@ def _cut_power(machines, streaming, places):
         assert time.monotonic() - began < machines.patience, "the new leader does not archive"
         time.sleep(1)
     print(f"{new} archives after {time.monotonic() - began:.0f} s")
-    machines.restore_power("db1")
+    machines.restore_power(old)
     machines.follow(streaming, places)

@@ -13,6 +13,7 @@ COMPUTER = "your computer"
 APPLICATION = "the application's machine"
 TAKEOVER = "Take over an existing server"
 """The section that only machines with such a server follow."""
+SWITCHOVER = "Switch over"
 
 
 @dataclass(frozen=True)
@@ -26,6 +27,8 @@ class Block:
     section: str = ""
     in_turn: bool = False
     """The places run it one after another, the leader last."""
+    before_leader: tuple[Block, ...] = ()
+    """The blocks that make the leader a replica before its turn."""
 
 
 def read_blocks(readme: str) -> list[Block]:
@@ -43,7 +46,10 @@ def read_blocks(readme: str) -> list[Block]:
         elif text.startswith("    "):
             if places:
                 commands = "\n".join(line.removeprefix("    ") for line in text.splitlines())
-                blocks.append(Block(places, commands, section=section, in_turn=in_turn))
+                block = Block(places, commands, section=section, in_turn=in_turn)
+                if in_turn and "systemctl stop patroni" in commands:
+                    block = replace(block, before_leader=tuple(one for one in blocks if one.section == SWITCHOVER))
+                blocks.append(block)
             places = ()
         elif text.startswith("Expected:"):
             found = re.findall(r"(?:(\d+) )?`([^`]+)`", text)
@@ -75,6 +81,10 @@ class Follower:
             return
         leader = self.find_leader(block.places[0])
         for place in sorted(block.places, key=lambda place: place == leader):
+            if place == leader and block.before_leader:
+                for earlier in block.before_leader:
+                    self.follow(earlier, folders)
+                assert self.find_leader(place) != place
             self._follow(block, *folders[place])
 
     def find_leader(self, name):

@@ -74,6 +74,9 @@ class ExportedCluster:
         self.machines = machines
         self.addresses = machines.addresses
         self._start_order = SERVERS
+        self._blocks = []
+        self._places = {name: (name, f"/root/{name}") for name in SERVERS}
+        self._places |= {COMPUTER: (OFFICE, "/root/cluster"), APPLICATION: (OFFICE, "/root/cluster/application")}
 
     def build(self, folder):
         """Follow the README of a new export, start the application, and make some backups."""
@@ -83,18 +86,39 @@ class ExportedCluster:
         for name in self.addresses:
             self.machines.wait_for_boot(name)
         self.machines.copy(OFFICE, folder, "cluster")
-        places = {name: (name, f"/root/{name}") for name in SERVERS}
-        places |= {COMPUTER: (OFFICE, "/root/cluster"), APPLICATION: (OFFICE, "/root/cluster/application")}
-        for block in read_blocks((folder / "README.md").read_text()):
+        self._blocks = read_blocks((folder / "README.md").read_text())
+        for block in self._blocks:
             if block.section == "Test a failover":
                 break
             if block.section != TAKEOVER:
-                self.machines.follow(block, places)
+                self.machines.follow(block, self._places)
         self.create_tablespace(SERVERS[0], "second_disk")
         self.ask_shop(SCHEMA)
         self.run_as_root(OFFICE, CLIENT)
         while len(self.list_backups()) < BACKUPS:
             self.run_as_root(BACKUP_MACHINE, "systemctl start pgbackrest-backup")
+
+    def follow_readme(self, section):
+        """Run the commands below a heading of the README, and wait for their expected output."""
+        blocks = [block for block in self._blocks if block.section == section]
+        assert blocks, f"the README has no commands below {section}"
+        for block in blocks:
+            self.machines.follow(block, self._places)
+
+    def turn_off_synchronous_mode(self):
+        """Follow the README, and wait until no commit waits for a replica."""
+        self.follow_readme("Turn it off")
+        leader, *_ = self.find_roles()
+        self.wait(leader, "psql -Atc 'show synchronous_standby_names' | grep -x ''")
+        self.wait(leader, "patronictl list | grep -c ' Replica ' | grep -x 2")
+
+    def find_synchronous_roles(self):
+        """Wait until a replica is synchronous; return the leader, that Sync Standby and the other replica."""
+        leader, *replicas = self.find_roles()
+        self.wait(leader, "patronictl list | grep 'Sync Standby .* streaming'")
+        (standby,) = [member["Member"] for member in self.list_members(leader) if member["Role"] == "Sync Standby"]
+        replicas.remove(standby)
+        return leader, standby, *replicas
 
     def create_tablespace(self, leader, name):
         """Create a tablespace for the application, with its directory on each server."""
