@@ -114,6 +114,9 @@ class ExportedProductionCluster(ProductionCluster):
         # Without its launcher, the copy cannot run a subscription later either.
         processes = await self.run("db1", "psql -p 5433 -Atc 'select backend_type from pg_stat_activity'")
         assert "archiver" not in processes and "logical replication" not in processes, processes
+        # The backup has the name of a Sync Standby, for which the copy must not wait.
+        await self.run("db1", "grep ^synchronous_standby_names /pgdata/restored/data/postgresql.conf")
+        await self.run("db1", "timeout 60 psql -p 5433 -c 'create table written_in_copy ()'")
         await self.follow(remove)
 
     async def assert_failover_works(self):
