@@ -93,7 +93,8 @@ def _check(machines, folder, export):
     for block in sections["Test a restore"]:
         machines.follow(block, places)
     for name in SERVERS:
-        machines.must_run(name, "echo 'deb [trusted=yes] file:/updates ./' >> /etc/apt/sources.list")
+        # Debian's nftables.conf deletes the rules of the engine's DNS, so only the local updates are in reach.
+        machines.must_run(name, "echo 'deb [trusted=yes] file:/updates ./' > /etc/apt/sources.list")
     for block in sections["Debian's packages"]:
         machines.follow(block, places)
     for name in SERVERS:
