@@ -39,6 +39,8 @@ bootstrap:
     failsafe_mode: true
     # With `true`, no confirmed row is lost in a failover, but each write waits for a replica.
     synchronous_mode: false
+    # An old leader that could not be rewound must not win a failover, or the others lose rows.
+    check_timeline: true
     postgresql:
       use_pg_rewind: true
       use_slots: true
@@ -63,6 +65,7 @@ bootstrap:
         max_wal_senders: 10
         max_wal_size: 1GB
         ssl: 'on'
+        ssl_ca_file: /pgha/certs/ca.crt
         ssl_cert_file: /pgha/certs/node.crt
         ssl_key_file: /pgha/certs/node.key
         # Notice within 25 seconds that a client has lost power, and release its locks.
@@ -72,15 +75,17 @@ bootstrap:
         wal_keep_size: 4096
         wal_level: logical
         wal_log_hints: true
-      # `hostssl` refuses connections without TLS. HAProxy connects from the address of its server.
+      # `hostssl` refuses connections without TLS. HAProxy connects from the address of its server, so any client can
+      # appear to be a server. That is why postgres and replicator need a machine's certificate besides their password.
+      # The first matching rule decides, so add your own rules at the end.
       pg_hba:
         - local all all peer
         - host all all 127.0.0.1/32 scram-sha-256
         - host replication replicator 127.0.0.1/32 scram-sha-256
-        - hostssl replication replicator 192.168.50.13/32 scram-sha-256
-        - hostssl replication replicator 192.168.50.14/32 scram-sha-256
-        - hostssl all postgres 192.168.50.13/32 scram-sha-256
-        - hostssl all postgres 192.168.50.14/32 scram-sha-256
+        - hostssl all,replication postgres,replicator 192.168.50.13/32 scram-sha-256 clientcert=verify-ca
+        - hostssl all,replication postgres,replicator 192.168.50.14/32 scram-sha-256 clientcert=verify-ca
+        - hostnossl all,replication postgres,replicator 192.168.50.13/32 reject
+        - hostnossl all,replication postgres,replicator 192.168.50.14/32 reject
         - hostssl shop shop 192.168.50.13/32 scram-sha-256
         - hostssl shop shop 192.168.50.14/32 scram-sha-256
         - hostssl shop shop 192.168.50.0/24 scram-sha-256
@@ -104,11 +109,15 @@ postgresql:
       password: LAB_PASSWORD
       sslmode: verify-full
       sslrootcert: /pgha/certs/ca.crt
+      sslcert: /pgha/certs/node.crt
+      sslkey: /pgha/certs/node.key
     replication:
       username: replicator
       password: LAB_PASSWORD
       sslmode: verify-full
       sslrootcert: /pgha/certs/ca.crt
+      sslcert: /pgha/certs/node.crt
+      sslkey: /pgha/certs/node.key
   # A new replica copies the leader. Set no `restore_command` here: if the machine with the backups is down, too, a
   # failover waits for it for minutes.
   create_replica_methods:
