@@ -85,8 +85,8 @@ def test_defaults_are_offered_without_configuration_files(tmp_path, capsys):
 
 
 DAMAGED_TEXTS = {
-    "it is empty": "",
-    "its end is missing": '{"format": 1, ',
+    "it is not valid JSON: Expecting value": "",
+    "it is not valid JSON: Expecting property name": '{"format": 1, ',
     "does not have the options": "[]",
     "missing or invalid": '{"format": 1}',
     "larger than 1 MB": " " * 1_000_001,
