@@ -67,11 +67,18 @@ async def course(make_settings, engine):
 
 
 def build_with_release(course, folder, commit):
-    """Build the tutorial's cluster with a release, and save the snapshot `old`."""
-    write_release(folder, commit)
-    for words in (("build",), ("up",), ("run", "--to", "switchover-pgha2"), ("snapshot", "old")):
+    """Build the tutorial's cluster with a release, and save the snapshot `old`, which has the table `saved`."""
+
+    def run_release(*words):
         command = [".venv/bin/pghalab", "--lab", course.name, *words]
         subprocess.run(command, cwd=folder, stdin=subprocess.DEVNULL, check=True)
+
+    write_release(folder, commit)
+    run_release("build")
+    run_release("up")
+    run_release("run", "--to", "switchover-pgha2")
+    course.run_on(1, "psql -Xc 'create table saved as select generate_series(1, 500)'")
+    run_release("snapshot", "old")
 
 
 def test_lab_and_snapshot_of_the_last_release_continue_on_new_nodes(course, tmp_path):
@@ -98,7 +105,8 @@ def test_lab_and_snapshot_of_the_last_release_continue_on_new_nodes(course, tmp_
 
     course.pghalab("restore", "old")
     assert set(Progress.load(path).done()) >= done and has_current_programs()
-    assert course.run_on(1, "psql -XAtc \"select pg_is_in_recovery(), to_regclass('kept')\"") == "f|"
+    query = "select pg_is_in_recovery(), to_regclass('kept'), count(*) from saved"
+    assert course.run_on(1, f'psql -XAtc "{query}"') == "f||500"
 
 
 @pytest.mark.soak
