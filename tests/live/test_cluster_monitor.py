@@ -10,9 +10,11 @@ import pytest
 
 from pghalab.cluster import etcd, patroni, postgres
 from pghalab.cluster.http import ServiceNotRunning
+from pghalab.cluster.intervals import POSTGRES_EVERY
 from pghalab.cluster.monitor import Monitor
 from pghalab.cluster.patroni import PREFIX
 from pghalab.lab.local_lab import LocalLab
+from pghalab.lab.polling import SLOW_POLL_FACTOR
 from tests.support.live.monitor_log import MonitorLog
 
 BOUND = 3.0
@@ -188,7 +190,9 @@ async def _report_read_only_leader(lab, log, since):
     event = await log.event(f"{leader} no longer accepts writes", since)
     await log.until(lambda: log.value("nodes")[row].writes is False)
     ((began,),) = await postgres.query(lab, leader, "select extract(epoch from pg_postmaster_start_time())::float8")
-    assert event.at - began < BOUND, f"told {event.at - began:.1f} s after the server began anew as a read-only one"
+    # Patroni logs the demotion while the server still accepts writes, so only the next regular poll sees the change.
+    bound = POSTGRES_EVERY * SLOW_POLL_FACTOR
+    assert event.at - began < bound, f"told {event.at - began:.1f} s after the server began anew as a read-only one"
     await log.until(lambda: "★" not in log.screen() and f"{leader} held the leader key" in log.screen())
     assert [one.text for one in log.alerts()] == ["etcd has no quorum: 2 of 5 members alive, 3 needed"]
     log.keep("read-only", "three of five etcd members were killed; the leader became read-only")
