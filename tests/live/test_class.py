@@ -24,6 +24,7 @@ from pghalab.classroom.store import certificate_file, class_folder, load_classro
 from tests.support.live.course_lab import PGHALAB, run_class
 from tests.support.paths import ROOT
 from tests.support.terminal.program import Terminal
+from tests.support.waiting import until
 from tests.support.web.console_view import ConsoleView
 
 # The labs of a class have fixed names, so an engine has only one class at a time.
@@ -191,4 +192,5 @@ async def test_class_stops_overnight_as_in_the_manual(address, engine):
             await shown.until_shown("accepts writes", MAX_WAIT_SECONDS)
             await shown.until_shown("Create a database  ✓ done", MAX_WAIT_SECONDS)
             await wait_for_board(lambda board: board.rows[0].health == "healthy")
-        assert "foobar" in list_databases(engine, participant.lab)
+        # The board can still have the health of the evening, while the first node is starting as a replica.
+        await until(lambda: "foobar" in list_databases(engine, participant.lab), MAX_WAIT_SECONDS)
