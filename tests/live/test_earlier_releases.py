@@ -100,7 +100,9 @@ def test_lab_and_snapshot_of_the_last_release_continue_on_new_nodes(course, tmp_
 
     assert "recreating with the data" in course.pghalab("goto", "failover")
     assert read_state() == "1000\nmine\ndump" and has_current_programs()
-    assert done < set(Progress.load(path).done())
+    # `goto` ends the unfinished lesson, whose steps are then open again.
+    reopened = done - set(Progress.load(path).done())
+    assert {load_course().lesson_of(step).id for step in reopened} == {"switchover"}
     assert "etcd --config-file" in course.pghalab("journal", "export")
 
     course.pghalab("restore", "old")

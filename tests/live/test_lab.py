@@ -91,7 +91,7 @@ async def test_two_commands_at_once_create_one_lab(make_settings, engine):
     assert set(await ids(engine, settings)) == set(settings.node_names)
     refused = await run(*pghalab, "up", "-n", "3")
     assert refused.returncode == 1 and "exists with other nodes" in refused.stderr
-    assert (await run(*pghalab, "down", "-f")).returncode == 0
+    assert (await run(*pghalab, "down", "-f", "--yes")).returncode == 0
     assert await objects(engine, settings.name) == set()
 
 
