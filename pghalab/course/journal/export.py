@@ -172,7 +172,7 @@ def select_entries(
     rehearsals: bool = False,
     progress: Progress | None = None,
 ) -> JournalExport:
-    """Select the journal's entries since the lab's nodes were last created, or all entries if `whole`.
+    """Select the journal's entries since the lab's nodes were last created without data, or all entries if `whole`.
 
     `since` and `until` are lessons or times and are included; raises LabError if they are neither. Commands from
     rehearsals are only included with `rehearsals`. `progress` provides the `read_lessons`.

@@ -101,7 +101,7 @@ class JournalContent:
     versions: Versions | None = None
     """The latest versions."""
     created: float = 0.0
-    """The last time at which the lab had no nodes; 0 if unknown."""
+    """When the lab last had no nodes before its current database was created; 0 if unknown."""
     gaps: list[JournalGap] = field(default_factory=list)
     """Lost entries."""
     verdicts: list[StepVerdict] = field(default_factory=list)
@@ -166,6 +166,7 @@ def _read_cluster_entries(
 ) -> tuple[Versions | None, float]:
     versions = None
     created = 0.0
+    created_by_system_id: dict[str, float] = {}
     states = ClusterStateReader()
     for entry in entries:
         at = get_time(entry)
@@ -178,8 +179,13 @@ def _read_cluster_entries(
                     events.append(from_json(ClusterEvent, entry, MAX_TEXT_CHARACTERS))
             elif entry.get("event") == "Versions":
                 versions = from_json(Versions, entry, MAX_TEXT_CHARACTERS)
-            elif states.apply(entry, at) and _has_no_nodes(states):
-                created = at
+            elif states.apply(entry, at):
+                # Nodes that are recreated with their data, as by an upgrade, continue the history of that data.
+                for row in states.get_reading("nodes").value or ():
+                    if row.system_id:
+                        created = min(created, created_by_system_id.setdefault(row.system_id, created))
+                if _has_no_nodes(states):
+                    created = at
         except ValueError:
             continue
     return versions, created

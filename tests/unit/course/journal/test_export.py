@@ -155,17 +155,26 @@ def test_middle_of_a_long_output_is_omitted(journal):
     assert len("".join(to_markdown(found))) < 3000 and "lines omitted" in "".join(to_markdown(found))
 
 
-def test_commands_on_earlier_nodes_are_left_out(journal, clock):
+def recreate_nodes(journal, clock, old_system_id, new_system_id):
+    """Record a command, the removal and creation of the nodes, and another command."""
     ran(journal, "a", "old command")
     clock.now += 10
-    there = moment("read-only").nodes
-    nobody = replace(there, value=tuple(replace(row, container="absent") for row in there.value))
-    for nodes in (there, nobody):
-        journal.record(*apply(("nodes", nodes)))
+    nodes = moment("read-only").nodes
+    for container, system_id in (("running", old_system_id), ("absent", old_system_id), ("running", new_system_id)):
+        rows = tuple(replace(row, container=container, system_id=system_id) for row in nodes.value)
+        journal.record(*apply(("nodes", replace(nodes, value=rows))))
         clock.now += 10
-    journal.record(*apply(("nodes", there)))
-    clock.now += 10
     ran(journal, "b", "new command")
+
+
+def test_commands_stay_if_nodes_are_recreated_with_their_data(journal, clock):
+    recreate_nodes(journal, clock, "7001", "7001")
+    assert [act.command for act in select(journal).commands] == ["old command", "new command"]
+
+
+@pytest.mark.parametrize("new_system_id", ["7002", ""])
+def test_commands_on_earlier_nodes_are_left_out(journal, clock, new_system_id):
+    recreate_nodes(journal, clock, "7001", new_system_id)
     found = select(journal)
     assert ([act.command for act in found.commands], found.before) == (["new command"], 1)
     assert "1 command on earlier nodes" in "".join(to_markdown(found))
