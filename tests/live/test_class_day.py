@@ -80,6 +80,8 @@ async def press(page, shown, choice):
     is_question = "skip the question" in shown.text
     if "Type a number" in shown.text:
         await page.keyboard.type("30\n")
+    elif "Run the solution" in shown.text:
+        await page.keyboard.press("y")
     else:
         await page.keyboard.press(choice if is_question else "Enter")
 
@@ -89,8 +91,10 @@ async def press_by_touch(page, shown, choice):
     if "Type a number" in shown.text:
         # The device has a keyboard for it.
         await page.keyboard.type("30\n")
+    elif "Run the solution" in shown.text:
+        await tap(page, shown, "Run the solution")
     else:
-        await tap(page, shown, rf"\b{choice}  \w" if "skip the question" in shown.text else "Enter: ")
+        await tap(page, shown, rf"\b{choice}  \w" if "skip the question" in shown.text else "Enter: |Solution  r")
 
 
 async def do_lessons(page, shown, until, press=press):
