@@ -600,8 +600,9 @@ def test_paused_cluster_gets_a_leader(cluster, reader):
     cluster.machines.cut_power(reader.leader)
     wait_until(lambda: len(cluster.list_members(reader.replica)) == 2, "the end of the leader key")
     # The shared check runs on each server, and one is off.
-    with pytest.raises(Stopped, match="patronictl list"):
+    with pytest.raises(Stopped) as stopped:
         reader.follow_sections("maintenance-mode", ONLY_IF)
+    assert "patronictl list" in stopped.value.commands
     assert f"`{RESUME}`" in print_page("no-leader")
     reader.type(reader.replica, RESUME)
     cluster.wait_for_order()
