@@ -185,15 +185,13 @@ async def test_class_from_morning_to_handouts(class_addresses, instructor_lab, e
         )
         ways = {name: press_by_touch if name == TEAMS[-1] else press for name in TEAMS}
         await help_team(instructor, *teams["Team Malmö"])
-        await asyncio.gather(*(do_lessons(*teams[name], until="11 Two replicas", press=ways[name]) for name in TEAMS))
+        await asyncio.gather(*(do_lessons(*teams[name], until="· 11th of", press=ways[name]) for name in TEAMS))
 
         page, _ = teams.pop("Team Oslo")
         assert "Team Oslo" in await remove_team(instructor, page, "Team Oslo")
         await page.close()
         await move_all(instructor, "failover", len(teams))
-        await asyncio.gather(
-            *(do_lessons(*team, until="16 Replacing", press=ways[name]) for name, team in teams.items())
-        )
+        await asyncio.gather(*(do_lessons(*team, until="· 16th of", press=ways[name]) for name, team in teams.items()))
 
         for page, _ in teams.values():
             # The browser reports each failed attempt to connect.
