@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from .background import build_detached_environment
-from .paths import ETCD_YAML, PATRONI_YAML, PGDATA, PGDATA_PARENT, SWAP_STATE
+from .paths import ETCD_YAML, PATRONI_YAML, PGDATA, PGDATA_PARENT, SWAP_STATE, SWAP_STATE_BACKUP
 from .servers import answers, list_servers, read_nodes, read_patroni, wait_until
 
 TUTORIAL: Final = "tutorial"
@@ -80,23 +80,25 @@ class Swap:
 
     def __init__(self, root: Path = Path("/")) -> None:
         self._root = root
-        self._state_file = self._locate(SWAP_STATE)
+        self._state_files = (self._locate(SWAP_STATE_BACKUP), self._locate(SWAP_STATE))
 
     def _locate(self, path: str) -> Path:
         return self._root / path.removeprefix("/")
 
     def read_state(self) -> State:
-        return parse_state(self._state_file.read_text() if self._state_file.exists() else "")
+        return parse_state(next((file.read_text() for file in self._state_files if file.exists()), ""))
 
-    def _save_state(self, state: State) -> None:
-        if state == State(IN_PLACE, TUTORIAL):
-            self._state_file.unlink(missing_ok=True)
-            return
-        new = self._state_file.with_name(".swap.new")
-        new.unlink(missing_ok=True)
-        new.write_text(f"{state.status}: {state.cluster}\n")
-        new.chmod(0o644)
-        new.replace(self._state_file)
+    def save_state(self, state: State) -> None:
+        for file in self._state_files:
+            if state == State(IN_PLACE, TUTORIAL):
+                file.unlink(missing_ok=True)
+                continue
+            file.parent.mkdir(mode=0o700, exist_ok=True)
+            new = file.with_name(f"{file.name}.new")
+            new.unlink(missing_ok=True)
+            new.write_text(f"{state.status}: {state.cluster}\n")
+            new.chmod(0o644)
+            new.replace(file)
 
     def _find_store(self, folder: Folder, cluster: str) -> Path:
         top = self._locate(folder.store)
@@ -110,7 +112,7 @@ class Swap:
         status, cluster = self.read_state()
         if status == SET_ASIDE:
             return
-        self._save_state(State(MOVING, cluster))
+        self.save_state(State(MOVING, cluster))
         for folder in FOLDERS:
             store = self._find_store(folder, cluster)
             for entry in list(self._locate(folder.path).glob(folder.pattern)):
@@ -118,11 +120,11 @@ class Swap:
                     move(entry, store / entry.name, self._find_store(folder, "surplus"))
                 elif not (store / entry.name).exists():
                     copy(entry, store / entry.name)
-        self._save_state(State(SET_ASIDE, cluster))
+        self.save_state(State(SET_ASIDE, cluster))
 
     def put_in_place(self, cluster: str) -> None:
         """Move a cluster's files to their usual paths. The other cluster's must have been set aside."""
-        self._save_state(State(MOVING, cluster))
+        self.save_state(State(MOVING, cluster))
         for folder in reversed(FOLDERS):
             target = self._locate(folder.path)
             for entry in list(self._find_store(folder, cluster).glob(folder.pattern)):
@@ -132,7 +134,7 @@ class Swap:
                     entry.unlink()
                 else:
                     move(entry, target / entry.name, self._find_store(folder, "surplus"), replaces=True)
-        self._save_state(State(IN_PLACE, cluster))
+        self.save_state(State(IN_PLACE, cluster))
 
     def _create_folder(self, folder: Path) -> None:
         """Create a folder that the learner has deleted, for the owner of the volumes."""
@@ -255,6 +257,8 @@ def main() -> None:
     if os.geteuid():
         raise SystemExit("swap-cluster: only root can swap the clusters")
     swap = Swap()
+    # The other nodes read the file that postgres may have deleted.
+    swap.save_state(swap.read_state())
     if swap.read_state() != State(IN_PLACE, cluster):
         stop_services()
         swap.set_aside()
