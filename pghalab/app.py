@@ -187,18 +187,23 @@ class PghalabApp(PresentingApp):
 
     @on_session_event(ConfirmationAsked)
     def _confirmation_asked(self) -> None:
-        from pghalab.screens.repair_dialogs import ask_to_repeat
-
         active = self.session.task_runner.active
         # After another key, the dialog would take keys that were meant for the screen. The repair key opens it then.
         if self.session.task_runner.question and self.last_press == self._task_press:
-            ask_to_repeat(self)
+            self._ask_for_task()
         elif self.session.task_runner.question:
-            text = format_keys(self, "The repair needs your confirmation. Press {app.repair}.")
+            text = format_keys(self, "pghalab needs your confirmation. Press {app.repair}.")
             self.notify(text, severity="warning", markup=False)
         elif active is not None and not self._shows_step(active.step):
             text = f"{self.session.task_runner.running} needs your confirmation in the lesson."
             self.notify(text, severity="warning", markup=False)
+
+    def _ask_for_task(self) -> None:
+        """Open the question for which the running task is waiting."""
+        from pghalab.screens.dialogs import Confirm
+
+        task_runner = self.session.task_runner
+        self.push_screen(Confirm(task_runner.question, "Continue"), lambda yes: task_runner.confirm(bool(yes)))
 
     @on_session_event(RunFinished)
     def _run_finished(self, message: SessionMessage[RunFinished]) -> None:
@@ -232,6 +237,8 @@ class PghalabApp(PresentingApp):
             text, has_failed = task_runner.lab_outcome()
             lines = [line for line in task_runner.lab_output.lines if line.strip()]
             rest = lines[0] if len(lines) == 1 else format_keys(self, "Press {app.lab} for the output.")
+            if task_runner.lab_conclusion:
+                rest = f"{rest} {task_runner.lab_conclusion}" if has_failed else task_runner.lab_conclusion
             self.notify(f"{text}. {rest}", severity="error" if has_failed else "information", markup=False)
 
     def _shows_failed_repair(self) -> bool:
@@ -255,17 +262,25 @@ class PghalabApp(PresentingApp):
         self.open_tool(DoctorScreen())
 
     def action_repair(self) -> None:
-        """Repair the lab. At a dead end, offer to start the lesson over."""
-        from pghalab.screens.repair_dialogs import ask_to_repeat, offer_way_out
+        """Repair the lab. If that has failed, offer to restart the lesson."""
+        from pghalab.screens.restart_dialog import ask_to_restart
 
-        dead_end = find_dead_end(self.session.state)
+        state = self.session.state
+        dead_end = find_dead_end(state)
+        failed = state.failed_repair
         if self.session.task_runner.question:
-            ask_to_repeat(self)
-        elif dead_end is not None and dead_end.by == "start over":
-            offer = offer_way_out(self, self.last_press, dead_end, self._repair)
+            self._ask_for_task()
+        elif dead_end is not None and failed is not None and failed.way_out == "restart":
+            offer = ask_to_restart(self, self.last_press, failed.lesson, failed.problem, is_broken=True)
             self.run_worker(offer, group="repair", exclusive=True, exit_on_error=False)
+        elif dead_end is not None and dead_end.by == "stall":
+            self.run_worker(self._repair_stalled_step(), group="repair", exclusive=True, exit_on_error=False)
         else:
             self._repair()
+
+    async def _repair_stalled_step(self) -> None:
+        await self.session.task_runner.stop_step()
+        self._repair()
 
     def _repair(self) -> None:
         """Apply the repair that the lab needs now, after confirmation if it would lose data.
@@ -278,12 +293,13 @@ class PghalabApp(PresentingApp):
         if (build := find_early_build(state)) is not None:
             self.session.task_runner.run_step(build.id)
         elif repair is not None and repair.by == "rejoin":
-            question = f"{repair.problem}. A rewind drops all changes that only it has, even committed ones."
-            self.confirm(question, "Rewind it", self.session.rewind_old_leader)
+            effect = "A rewind drops all changes that only it has, even committed ones. You can undo this."
+            question = f"{repair.problem}. {effect}"
+            self.confirm(question, "Rewind it", self.session.operations.rewind_old_leader)
         elif find_obstacle(state):
             self.prepare_lesson(state.course.lesson_of(state.shown))
         else:
-            self.session.start_services()
+            self.session.operations.repair()
 
     def action_time(self) -> None:
         """Open the history of the cluster."""

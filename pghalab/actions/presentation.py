@@ -17,6 +17,7 @@ KEY_CONTEXTS: dict[str, KeyContext] = {
             # F5 is the start button of a presentation remote: it must never run a command.
             Action("again", "a,f12", "press('again')", "Run again"),
             Action("mend", "m,f7", "press('repair')", "Fix it"),
+            Action("undo", "u", "press('undo')", "Undo a change of the lab"),
             Action("skip", "S,f8", "press('skip')", "Skip the step"),
             Action("restart", "R", "press('restart')", "Restart presentation"),
             Action("faster", "plus,equals_sign", "press('faster')", "Faster"),
@@ -49,6 +50,7 @@ KEY_CONTEXTS: dict[str, KeyContext] = {
             Action("cluster", "c,f4", "press('cluster')", "Panes"),
             Action("restart", "R", "press('restart')", "Restart"),
             Action("recorded", "r", "press('recorded')", "Recorded", in_footer=False),
+            Action("undo", "u", "press('undo')", "Undo", in_footer=False),
             Action("faster", "plus,equals_sign", "press('faster')", "Faster", in_footer=False),
             Action("slower", "minus,underscore", "press('slower')", "Slower", in_footer=False),
             Action("down", "down,j", "scroll(1)", "Notes further down", in_footer=False),

@@ -21,7 +21,8 @@ from pghalab.lab.lab_lock import COURSE, LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, load_settings, validate_settings
 from pghalab.lab.types import LabError, ProgressLine, Report, ReportLine, StallReason
-from pghalab.out import OutputPrinter, is_terminal, say, say_error
+from pghalab.out import OutputPrinter, say, say_error
+from pghalab.session.undo import UndoPolicy
 
 Claim = Callable[[LocalLab], Awaitable[None]]
 _SETTINGS = ("nodes", "prefix", "network", "subnet", "image", "password", "auth_method", "open_network")
@@ -203,17 +204,35 @@ def with_options(settings: LabSettings, arguments: argparse.Namespace) -> LabSet
 
 def may_delete(arguments: argparse.Namespace, question: str) -> bool:
     """Whether data may be deleted: with `--yes`, or if the user agrees; raises LabError if it cannot ask."""
-    if arguments.yes or confirm(question):
+    if arguments.yes or asyncio.run(confirm(question)):
         return True
     say("Nothing was removed.")
     return False
 
 
-def confirm(question: str) -> bool:
-    """Ask a question and return whether the answer is yes; raises LabError without a terminal."""
-    if not sys.stdin.isatty() or not is_terminal():
+async def confirm(question: str) -> bool:
+    """Ask a question and return whether the answer is yes; raises LabError if the input is not a terminal."""
+    if not _can_ask():
         raise LabError(
             "Cannot ask for confirmation without a terminal.", fix="Add `--yes` to confirm.", kind="no-terminal"
         )
-    say(f"{question} [y/N] ", end="")
+    # Standard output may be a pipe, in which the user would not see the question.
+    say_error(f"{question} [y/N] ", end="")
+    # A blocking read would keep Ctrl+C from cancelling the command.
+    has_answer = asyncio.Event()
+    loop = asyncio.get_running_loop()
+    loop.add_reader(sys.stdin, has_answer.set)
+    try:
+        await has_answer.wait()
+    finally:
+        loop.remove_reader(sys.stdin)
     return sys.stdin.readline().strip().lower() in ("y", "yes")
+
+
+def _can_ask() -> bool:
+    return sys.stdin is not None and sys.stdin.isatty()
+
+
+def create_undo_policy(*, is_enabled: bool = True) -> UndoPolicy:
+    """Return the policy of a command, which asks on the terminal if the lab cannot be saved."""
+    return UndoPolicy(confirm=confirm if _can_ask() else None, is_enabled=is_enabled)

@@ -41,6 +41,10 @@ class CommandParser(argparse.ArgumentParser):
         """Add `--force`, for a command that changes the lab."""
         self.add_argument("--force", action="store_true", help="run even if a console controls this lab")
 
+    def add_no_undo(self) -> None:
+        """Add `--no-undo`, for a command that can replace the user's data or progress."""
+        self.add_argument("--no-undo", action="store_true", help="do not save the lab for an undo")
+
     def add_network_options(self) -> None:
         """Add the options that give new nodes other names and addresses."""
         self.add_argument("-c", dest="prefix", metavar="NAME", help="prefix of node names (default: the lab's name)")

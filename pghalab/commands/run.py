@@ -5,9 +5,11 @@ from __future__ import annotations
 import argparse
 import time
 from collections import Counter
+from functools import partial
 
 from pghalab.commands.course_loading import open_course
 from pghalab.commands.lab_context import (
+    create_undo_policy,
     open_lab_for_course,
     open_lab_with_activity,
     run_until_signal,
@@ -25,7 +27,8 @@ from pghalab.course.step_lookup import find_lesson, find_typed_step
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.types import LabError
 from pghalab.out import say, say_error
-from pghalab.session.start_over import advise_way_out
+from pghalab.session.lesson_restart import advise_way_out
+from pghalab.session.undo import undoable
 
 
 def add_arguments(parser: CommandParser) -> None:
@@ -47,6 +50,7 @@ def add_arguments(parser: CommandParser) -> None:
     parser.add_argument("--prove", action="store_true", help="test each step on a new lab (TAP)")
     parser.add_argument("--json", action="store_true", help="print one JSON event per line")
     parser.add_argument("--junit", metavar="FILE", help="write a JUnit report")
+    parser.add_no_undo()
 
 
 def run(arguments: argparse.Namespace) -> int:
@@ -86,7 +90,12 @@ async def _run_steps(arguments: argparse.Namespace) -> int:
                 if status := printer.finish():
                     return status
                 return 1 if course.problems else 0
-            async with record_cluster(lab, runner.journal, runner.course, runner.progress):
+            policy = create_undo_policy(is_enabled=not arguments.no_undo)
+            print_undo = partial(say_error if arguments.json else say, end="")
+            async with (
+                undoable(lab, runner, "Run steps", print_undo, policy),
+                record_cluster(lab, runner.journal, runner.course, runner.progress),
+            ):
                 if arguments.json:
                     await reporting.run_steps(runner, steps, reporting.JsonReporter(), reports, arguments.without)
                 else:
@@ -95,9 +104,10 @@ async def _run_steps(arguments: argparse.Namespace) -> int:
                     with reporting.TextReporter(len(steps), counts=lambda step: step.id in counted) as reporter:
                         async with reporter.show_activity():
                             await reporting.run_steps(runner, steps, reporter, reports, arguments.without)
-                    if failed := [report.step for report in reports if not report.ok]:
+                    failed = [report for report in reports if not report.ok]
+                    if failed and not any(report.has_fix for report in failed):
                         # A step that has failed while preparing belongs to an earlier lesson than the one that waits.
-                        blocked = next((step for step in steps if _is_required(runner, step)), failed[0])
+                        blocked = next((step for step in steps if _is_required(runner, step)), failed[0].step)
                         say(await advise_way_out(lab, runner, course.lesson_of(blocked.id)))
     return _summary(course, steps, reports, time.monotonic() - started, quiet=arguments.json)
 

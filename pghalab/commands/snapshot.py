@@ -7,7 +7,7 @@ import argparse
 from pghalab.commands import snapshots
 from pghalab.commands.lab_context import run_on_lab
 from pghalab.commands.parser import CommandParser
-from pghalab.session.snapshots import save_without_console
+from pghalab.session.snapshots import read_position
 
 
 def add_arguments(parser: CommandParser) -> None:
@@ -30,7 +30,7 @@ def run(arguments: argparse.Namespace) -> int:
     title = f"Remove snapshot {arguments.name}" if arguments.remove else "Snapshot"
     return run_on_lab(
         arguments,
-        lambda lab, report: save_without_console(lab, report, name=arguments.name, remove=arguments.remove),
+        lambda lab, report: lab.snapshot(arguments.name, report, remove=arguments.remove, place=read_position(lab)),
         title=title,
         activity="Removing the snapshot" if arguments.remove else "Saving the snapshot",
     )

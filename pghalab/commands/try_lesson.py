@@ -13,7 +13,7 @@ from functools import partial
 from typing import Final
 
 from pghalab.commands.expected_outputs import write_outputs
-from pghalab.commands.lab_context import open_lab_for_course, print_output
+from pghalab.commands.lab_context import create_undo_policy, open_lab_for_course, print_output
 from pghalab.course.authoring.output_recorder import read_recorded_outputs
 from pghalab.course.authoring.self_test import Proof, prove_steps
 from pghalab.course.models import Course, Lesson
@@ -26,6 +26,7 @@ from pghalab.lab.types import LabError
 from pghalab.out import say
 from pghalab.session.lab_owner import LabOwner
 from pghalab.session.lesson_start import LessonStart, return_to_start
+from pghalab.session.undo import undoable
 
 TRY_LAB: Final = "pgtr"
 """The lab for tries. Its name is as long as that in the lessons, so that tables stay aligned."""
@@ -56,7 +57,8 @@ async def try_lesson(course: Course, lesson: Lesson, name: str) -> int:
         runner = Runner.open(lab, state_dir(name), course=course)
         with print_output() as report:
             start = LessonStart(TRY_OWNER.purpose, course, lesson)
-            await return_to_start(lab, runner, start, report, wipe=await TRY_OWNER.may_wipe(lab))
+            async with undoable(lab, runner, f"Try lesson {lesson.number}", report, create_undo_policy()):
+                await return_to_start(lab, runner, start, report, wipe=await TRY_OWNER.may_wipe(lab))
         # New nodes may have taken another subnet.
         _require_recordable(course, lab)
         passed = await _run_until_failure(runner, lesson)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Literal
@@ -33,6 +33,7 @@ from pghalab.lab.snapshots.store import (
     CoursePosition,
     SnapshotInfo,
     find_pausable_containers,
+    find_unfinished_restore,
     list_data_purposes,
 )
 from pghalab.lab.speed import SpeedMeter
@@ -244,6 +245,11 @@ class LocalLab:
         engine = await self.engine()
         return list_data_purposes(await engine.volumes(), self.name)
 
+    async def is_restoring(self) -> bool:
+        """Return whether a restore was interrupted, so that the nodes have only a part of its data; raises LabError."""
+        engine = await self.engine()
+        return bool(find_unfinished_restore(await engine.volumes(), self.name))
+
     async def _fetch_volumes(self) -> list[FoundVolume]:
         """Return the lab's volumes, without those of its snapshots."""
         engine = await self.engine()
@@ -285,9 +291,9 @@ class LocalLab:
         """Stop the nodes."""
         await self._run("is stopping nodes", self._with_settings(lifecycle.stop), report, finish_restore=False)
 
-    async def restart(self, report: Report = report_nothing) -> None:
-        """Restart the nodes and wait for SSH."""
-        work = self._with_settings(partial(lifecycle.restart, can_log_in=self._nodes.can_log_in))
+    async def restart(self, report: Report = report_nothing, *, nodes: Collection[str] = ()) -> None:
+        """Restart some nodes, by default all, and wait for SSH."""
+        work = self._with_settings(partial(lifecycle.restart, can_log_in=self._nodes.can_log_in, names=nodes))
         await self._run("is restarting nodes", partial(self._start_or_recreate, work), report)
 
     async def rm(self, report: Report = report_nothing) -> None:
@@ -320,18 +326,19 @@ class LocalLab:
         *,
         remove: bool = False,
         place: CoursePosition = NO_POSITION,
-        automatic: bool = False,
+        undo: str = "",
     ) -> None:
         """Take a snapshot, or with `remove` delete the snapshot `name`.
 
         `place` is the user's position in the course, which is stored with the snapshot. A snapshot without a name is
-        named after the lesson or the time. If it has no name or is `automatic`, it is pruned once there are newer ones.
+        named after the lesson or the time. It is pruned once there are newer ones. `undo` is the title of the operation
+        that the snapshot can undo.
         """
         if remove:
             work = partial(self._snapshots.remove, name or "")
             await self._run("is removing a snapshot", work, report, finish_restore=False)
         else:
-            work = partial(self._snapshots.create, name or "", place, automatic)
+            work = partial(self._snapshots.create, name or "", place, undo)
             await self._run("is taking a snapshot", work, report)
 
     async def restore(

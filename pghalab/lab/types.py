@@ -6,7 +6,7 @@ of progress to a callback.
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal, Protocol
@@ -133,7 +133,19 @@ class StallReason:
         return self.text
 
 
-ReportLine = str | ProgressLine | StallReason
+@dataclass(frozen=True, slots=True)
+class Conclusion:
+    """A message about the result of a task, which the user has to see even if the other output is hidden."""
+
+    text: str
+    """A sentence, without a line break at its end."""
+
+    def __str__(self) -> str:
+        """Return the line to print."""
+        return f"{self.text}\n"
+
+
+ReportLine = str | ProgressLine | StallReason | Conclusion
 """A message of a task; `str` returns its text."""
 
 Report = Callable[[ReportLine], object]
@@ -141,6 +153,9 @@ Report = Callable[[ReportLine], object]
 
 ReportText = Callable[[str], object]
 """Receives the messages of a task that reports only plain text."""
+
+Confirm = Callable[[str], Awaitable[bool]]
+"""Asks the user a question on behalf of a task, and returns whether they agree."""
 
 
 def report_nothing(_: ReportLine) -> None:
@@ -347,6 +362,10 @@ class SnapshotSummary(Protocol):
     def leader(self) -> str:
         """The node that was the leader; empty if there was none."""
 
+    @property
+    def undo(self) -> str:
+        """The operation before which it was saved for an undo, or empty."""
+
 
 class Lab(Protocol):
     """The lab as the course and the cluster monitor use it."""
@@ -410,6 +429,9 @@ class Lab(Protocol):
 
     async def start(self, report: Report = ...) -> None:
         """Start or resume the existing nodes; raises LabError."""
+
+    async def restart(self, report: Report = ..., *, nodes: Collection[str] = ...) -> None:
+        """Restart some nodes, by default all; raises LabError."""
 
     async def remove_firewall_rules(self, report: Report) -> None:
         """Remove the firewall rules that were added to the running nodes; raises LabError with those that are left."""

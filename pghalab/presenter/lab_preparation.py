@@ -14,26 +14,27 @@ from functools import partial
 
 from pghalab.course.events import StepEnded
 from pghalab.course.models import Lesson, Step
-from pghalab.course.progress.lesson_progress import can_continue
-from pghalab.course.running.in_place_repair import repair_in_place, repeats_failure
+from pghalab.course.progress.lesson_progress import can_continue, needs_lab
+from pghalab.course.running.repair import find_following, find_way_out
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import DeclinedError, LabError, Report
 from pghalab.presenter.confirmation import Confirmation, Confirmations
 from pghalab.presenter.pages import is_typed
 from pghalab.presenter.position import Phase
-from pghalab.presenter.rollback import describe_rollback, is_past_start, roll_back
 from pghalab.session.backend import Backend
 from pghalab.session.events import LabCommandFinished, RunFinished, SessionEvent
-from pghalab.session.lab_tasks import prepare_lab
+from pghalab.session.lab_tasks import open_preparation, prepare_lab
+from pghalab.session.lesson_restart import RESTART, RestartPlan, is_past_start, plan_restart
+from pghalab.session.operations import REPAIR
 from pghalab.session.session import Session
-from pghalab.session.start_over import can_start_over, plan_start_over
 from pghalab.session.task_runner import LabCommand
+from pghalab.session.undo import UndoPoint, UndoPolicy
 
 SNAPSHOT = "demo-start"
 """The snapshot that a looping presentation restores before each round; each looping presentation replaces it."""
-REPEAT_FAILURE = Confirmation(
-    "The lab cannot be repaired in place for this step.\n\nContinue? That causes this lesson's failure again.",
-    "Repeat the failure",
+UNDO_ADVICE = "To undo this, press `u`."
+REPEAT_FAILURE = (
+    "The lab cannot be repaired in place for this step.\n\nContinue? That causes this lesson's failure again."
 )
 NOT_REPEATED = "The lesson's failure was not repeated, so the lab does not fit this step."
 UNKNOWN_RESULT = (
@@ -65,6 +66,16 @@ class LabPreparation:
         """The phase that the running command reports if it succeeds."""
         self._running: _Request | None = None
         self._waiting: _Request | None = None
+        self._consoles_policy = session.task_runner.undo_policy
+        session.task_runner.undo_policy = UndoPolicy(UNDO_ADVICE, self._confirm)
+
+    def close(self) -> None:
+        """Stop the running lab command, and let the console ask its own questions again."""
+        self.stop()
+        self._session.task_runner.undo_policy = self._consoles_policy
+
+    async def _confirm(self, question: str) -> bool:
+        return await self._confirmations.wait_for_answer(Confirmation(question, "Continue"))
 
     @property
     def is_preparing(self) -> bool:
@@ -77,15 +88,14 @@ class LabPreparation:
         on_end: OnEnd,
         *,
         first: LabCommand | None = None,
-        keeps_failure: bool = False,
         entered: float = 0.0,
         saves: bool = False,
     ) -> None:
         """Start stopped services, end the unfinished lesson and run the missing steps before a step.
 
-        The lab command `first` runs before all that. With `keeps_failure`, a failure that the lesson has caused on
-        purpose is not repaired. `entered` is when an interrupted presentation entered the step's command, as
-        `time.time`, or 0 if it did not. With `saves`, the first preparation that succeeds ends with a snapshot.
+        The lab command `first` runs before all that. `entered` is when an interrupted presentation entered the step's
+        command, as `time.time`, or 0 if it did not. With `saves`, the first preparation that succeeds ends with a
+        snapshot.
         """
 
         async def command(backend: Backend, report: Report) -> None:
@@ -94,8 +104,9 @@ class LabPreparation:
             runner = backend.runner
             is_done = bool(entered) and await _finish_interrupted_step(runner, step, max(0.0, time.time() - entered))
             # If the step is done, prepare for the next one, so that a failure it has caused counts as intended.
-            goal = _find_following(runner, step) if is_done else step
-            await prepare_lab(runner, goal.id, report, announce_repair=self._announce, keeps_failure=keeps_failure)
+            goal = find_following(runner.course.lesson_of(step.id), step) if is_done else step
+            with open_preparation(runner, goal.id, report, announce_repair=self._announce) as preparation:
+                await preparation.prepare()
             if is_done:
                 self._phase = "result"
             elif entered and is_typed(step) and not _has_lasting_effect(step):
@@ -109,24 +120,48 @@ class LabPreparation:
 
         self._begin(_Request(partial(self._start, "Prepare the lab", step, command), end))
 
-    def offer_rollback(self, lesson: Lesson) -> LabCommand:
-        """Return a lab command that offers to roll the lab back to the start of a lesson, if the lab is past it."""
+    def offer_restart(self, lesson: Lesson) -> LabCommand:
+        """Return a lab command that offers to restart a lesson, if the lab is past its start."""
 
         async def command(backend: Backend, report: Report) -> None:
-            if not await is_past_start(backend.runner, lesson):
-                return
-            if await self._confirmations.wait_for_answer(describe_rollback(self._session, lesson)):
-                await roll_back(self._session, backend, lesson, report)
+            if await is_past_start(backend.runner, lesson) and (plan := await self.ask_to_restart(backend, lesson)):
+                await self._session.operations.carry_out(backend, plan, report)
 
         return command
 
-    def repair(self, step: Step, on_end: OnEnd, *, has_run: bool, is_done: bool) -> None:
-        """Repair the lab without repeating steps, by starting stopped services and ending maintenance mode.
+    async def ask_to_restart(self, backend: Backend, lesson: Lesson, failure: str = "") -> RestartPlan | None:
+        """Return the plan for a lesson if the presenter agrees to it. `failure` is that of a repair, if any."""
+        plan = await plan_restart(backend.lab, backend.runner.course, lesson, is_broken=bool(failure))
+        problem = failure or f"The lab is past the start of lesson {lesson.number}, so its pages would not match."
+        is_agreed = await self._confirmations.wait_for_answer(
+            Confirmation(plan.to_question(backend.runner, problem), RESTART)
+        )
+        return plan if is_agreed else None
 
-        If that is not enough, prepare the lab for the step, but ask before the lesson's deliberate failure is caused
-        again. If that fails too, offer to start the lesson over. `has_run` means that the step's command was entered,
-        and `is_done` that it has also succeeded.
+    def repair(self, step: Step, on_end: OnEnd, *, has_run: bool, is_done: bool) -> None:
+        """Repair the lab, and prepare it for the step. If that fails, offer to restart the lesson.
+
+        `has_run` means that the step's command was entered, and `is_done` that it has also succeeded.
         """
+        lesson = self._session.state.course.lesson_of(step.id)
+        goal = find_following(lesson, step) if is_done else step
+        is_interrupted = has_run and not is_done
+
+        async def repair(runner: Runner, report: Report) -> None:
+            with open_preparation(
+                runner, goal.id, report, announce_repair=self._announce, confirm_repeat=self._confirm
+            ) as preparation:
+                if needs_lab(lesson):
+                    await preparation.repair(has_run=is_interrupted)
+                # If the repair changed nothing, the checks have already timed out, so do not wait again.
+                waited = 0.0 if preparation.has_worked else step.max_wait()
+                if is_interrupted and await _finish_interrupted_step(runner, step, waited):
+                    self._phase = "result"
+                    return
+                if is_interrupted and step.disrupts and not await self._confirm(REPEAT_FAILURE):
+                    raise DeclinedError(NOT_REPEATED)
+                await preparation.prepare()
+            self._phase = "result" if is_done else "text"
 
         async def command(backend: Backend, report: Report) -> None:
             try:
@@ -134,40 +169,21 @@ class LabPreparation:
             except DeclinedError:
                 raise
             except LabError as error:
-                await self._offer_start_over(backend, step, error, report)
+                if await find_way_out(backend.lab, lesson) != "restart":
+                    raise
+                failure = f"The repair has failed. {error.what.splitlines()[0]}"
+                plan = await self.ask_to_restart(backend, lesson, failure)
+                if plan is None:
+                    raise
+                self._announce(f"Lesson {lesson.number} begins again.")
+                await self._session.operations.carry_out(backend, plan, report)
+                await prepare_lab(backend.runner, step.id, report)
 
-        async def repair(runner: Runner, report: Report) -> None:
-            changes = await repair_in_place(runner, step, lambda line: report(f"{line}\n"), has_run=has_run)
-            if changes:
-                self._announce(" ".join(changes))
-            # If the repair changed nothing, the checks have already timed out, so do not wait again.
-            waited = 0.0 if changes else step.max_wait()
-            if has_run and not is_done and await _finish_interrupted_step(runner, step, waited):
-                self._phase = "result"
-                return
-            goal = _find_following(runner, step) if is_done else step
-            is_repeated = (has_run and not is_done and step.disrupts) or await repeats_failure(runner, goal)
-            if is_repeated and not await self._confirmations.wait_for_answer(REPEAT_FAILURE):
-                raise DeclinedError(NOT_REPEATED)
-            await prepare_lab(runner, goal.id, report, announce_repair=self._announce)
-            self._phase = "result" if is_done else "text"
+        self._begin(_Request(partial(self._start, REPAIR, step, command), on_end))
 
-        self._begin(_Request(partial(self._start, "Repair the lab", step, command), on_end))
-
-    async def _offer_start_over(self, backend: Backend, step: Step, failure: LabError, report: Report) -> None:
-        """After a failed repair, replace the lab's data and prepare it for the step. Raises `failure` after a no."""
-        state = self._session.state
-        lesson = state.course.lesson_of(step.id)
-        if not await can_start_over(backend.lab, lesson):
-            raise failure
-        plan = await plan_start_over(backend.lab, state.course, lesson)
-        problem = failure.what.partition("\n")[0]
-        question = f"The repair has failed. {problem}\n\nStart over? {plan.describe(state.text)}"
-        if not await self._confirmations.wait_for_answer(Confirmation(question, "Start over")):
-            raise failure
-        self._announce(f"Lesson {lesson.number} starts over.")
-        await self._session.replace_data(backend, plan, report)
-        await prepare_lab(backend.runner, step.id, report)
+    def undo(self, point: UndoPoint, on_end: OnEnd) -> None:
+        """Bring back the state of an undo point."""
+        self._begin(_Request(partial(self._session.operations.restore, point.name, is_undo=True), on_end))
 
     def _announce(self, repair_reason: str) -> None:
         self.repair_reason = repair_reason
@@ -175,7 +191,7 @@ class LabPreparation:
 
     def _start(self, title: str, step: Step, command: LabCommand) -> bool:
         self._session.progress_actions.work_on(step.id)
-        return self._session.task_runner.run_lab_command(title, command)
+        return self._session.operations.run_undoable(title, command)
 
     def _save(self, on_end: OnEnd) -> None:
         def end(phase: Phase, problem: str) -> None:
@@ -186,7 +202,8 @@ class LabPreparation:
 
     def restore(self, on_end: OnEnd) -> None:
         """Restore the snapshot that `prepare` has saved."""
-        self._begin(_Request(partial(self._session.snapshot_controller.restore, SNAPSHOT), on_end))
+        # A round has only the presentation's own changes, whose undo points would displace those of the user.
+        self._begin(_Request(partial(self._session.operations.restore, SNAPSHOT, can_undo=False), on_end))
 
     def stop(self) -> None:
         """Stop the running lab command, without calling its callbacks."""
@@ -215,8 +232,11 @@ class LabPreparation:
         call_soon = asyncio.get_running_loop().call_soon
         if isinstance(event, LabCommandFinished) and self._running is not None:
             outcome, failed = task_runner.lab_outcome()
-            printed = [line.strip() for line in task_runner.lab_output.lines if line.strip()]
-            call_soon(self._end, " ".join([outcome, *printed[-1:]]) if failed else "")
+            conclusion = task_runner.lab_conclusion
+            printed = [line.strip() for line in task_runner.lab_output.lines if line.strip() not in conclusion]
+            if conclusion and not failed:
+                self._session.bus.notice(f"{outcome}. {conclusion}", "warning")
+            call_soon(self._end, " ".join([outcome, *printed[-1:], conclusion]).strip() if failed else "")
         elif isinstance(event, (RunFinished, LabCommandFinished)) and self._running is None:
             call_soon(self._begin_waiting)
 
@@ -240,12 +260,6 @@ class LabPreparation:
             request.on_end(self._phase, UNKNOWN_RESULT if self._phase == "failed" else "")
         else:
             self._begin_waiting()
-
-
-def _find_following(runner: Runner, step: Step) -> Step:
-    """Return the next step of the same lesson; for the last one, that step itself."""
-    steps = runner.course.lesson_of(step.id).steps
-    return steps[min(steps.index(step) + 1, len(steps) - 1)]
 
 
 def _has_lasting_effect(step: Step) -> bool:

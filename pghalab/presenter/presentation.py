@@ -14,11 +14,13 @@ from functools import partial
 from random import Random
 
 from pghalab.course.models import Lesson, Step
+from pghalab.course.progress.lesson_progress import uses_nodes
 from pghalab.course.steps import QuestionStep
+from pghalab.lab.types import LabError, Report
 from pghalab.presenter import transitions
-from pghalab.presenter.confirmation import Confirmations
+from pghalab.presenter.confirmation import Confirmation, Confirmations
 from pghalab.presenter.countdown import Countdown, plan_phase
-from pghalab.presenter.findings import DiagnosisWatcher
+from pghalab.presenter.findings import find_mistakes, list_findings
 from pghalab.presenter.lab_preparation import LabPreparation
 from pghalab.presenter.notes import PresenterNotes, build_notes
 from pghalab.presenter.notices import Notices
@@ -29,13 +31,6 @@ from pghalab.presenter.polls import Polls
 from pghalab.presenter.position import STOPS, Opening, Page, Phase, Position
 from pghalab.presenter.projector import Projector
 from pghalab.presenter.recorded_playback import RecordedPlayback
-from pghalab.presenter.rollback import (
-    describe_restart,
-    describe_rollback,
-    find_first_lesson_using_nodes,
-    has_progress_past_start,
-    roll_back,
-)
 from pghalab.presenter.saved_positions import SavedPosition, SavedPositions, to_saved_position
 from pghalab.presenter.slide import Slide
 from pghalab.presenter.status import PageCapture, PresentationChanged, PresentationStatus
@@ -43,6 +38,7 @@ from pghalab.presenter.step_player import StepPlayer
 from pghalab.presenter.switches import Key, Switches
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.presenter.waits import find_wait
+from pghalab.session.backend import Backend
 from pghalab.session.events import (
     ClusterUpdated,
     CommandTyped,
@@ -51,10 +47,13 @@ from pghalab.session.events import (
     SessionEvent,
     StatesChanged,
     VotesCounted,
+    WaitChanged,
 )
-from pghalab.session.lab_tasks import restart_lesson
+from pghalab.session.lab_tasks import revert_lesson
+from pghalab.session.lesson_restart import has_progress_past_start
 from pghalab.session.session import Session
-from pghalab.session.task_runner import LabCommand
+from pghalab.session.task_runner import BackgroundTasks, LabCommand
+from pghalab.session.undo import UNDO, find_undo_point
 from pghalab.suggested_commands import NIGHT_LAB
 
 STATUS_INTERVAL = 1.0
@@ -96,7 +95,7 @@ class Presentation:
         self._first_command: LabCommand | None = None
         """The lab command that ran first in the last preparation, so that a retry runs it too."""
         self._polls = Polls(session.state)
-        self._diagnosis_watcher = DiagnosisWatcher(session, self._publish_change)
+        self._background = BackgroundTasks(session.bus)
         self._playback = RecordedPlayback(clock, self.notices)
         self._captures_by_page: dict[Page, PageCapture] = {}
         self._saved_positions: SavedPositions | None = None
@@ -142,9 +141,10 @@ class Presentation:
         self.session.bus.unlisten(self._on_event)
         self.player.close()
         self._polls.close()
-        self._preparation.stop()
+        self._preparation.close()
+        self._background.cancel()
         self.confirmations.close()
-        self._diagnosis_watcher.stop()
+        self.session.step_wait.stop()
 
     # Time
 
@@ -223,6 +223,8 @@ class Presentation:
                 self._again()
             case "repair":
                 self._repair()
+            case "undo":
+                self._offer_undo()
             case "restart":
                 self.show_step()
                 if self.position.phase != "preparing":
@@ -361,16 +363,15 @@ class Presentation:
         self.player.forget_commands()
         self._polls.reset(*self._planned.course.steps)
         self._captures_by_page.clear()
-        keeps_failure = not self.session.state.recorded
         if saved is not None:
-            self._prepare(replace(position, is_continued=True), keeps_failure=keeps_failure, entered=saved.entered)
+            self._prepare(replace(position, is_continued=True), entered=saved.entered)
         elif self._has_title and position.index == 0:
             self._move(transitions.enter(position, "title"))
             self._prepare_opening()
         else:
             starts_lesson = position.index == 0 or position.playlist.begins_lesson(position.step)
-            first = self._offer_rollback(position.playlist, position.lesson) if starts_lesson else None
-            self._prepare(position, first=first, keeps_failure=keeps_failure)
+            first = self._offer_restart(position.playlist, position.lesson) if starts_lesson else None
+            self._prepare(position, first=first)
 
     def _advance(self, *, begins: bool = False) -> None:
         """Go to the next step. With `begins`, begin it at once if it has no text to read first.
@@ -381,7 +382,7 @@ class Presentation:
         position = transitions.advance(old)
         if position.phase == "preparing":
             has_failed = old.opening is not None and old.opening.state == "failed"
-            first = self._offer_rollback(old.playlist, old.playlist.lessons[0]) if has_failed else None
+            first = self._offer_restart(old.playlist, old.playlist.lessons[0]) if has_failed else None
             self._prepare(position, first=first)
         elif position.phase == "ended" and self.switches.loop:
             self._restart_loop()
@@ -433,12 +434,15 @@ class Presentation:
             return
         self._move(position)
         is_past_start = target == lesson.id and backend is not None and has_progress_past_start(backend.runner, lesson)
-        if is_past_start and self._can_roll_back:
-            self.confirmations.ask(describe_rollback(self.session, lesson), partial(self._answer_rollback, lesson))
+        if backend is not None and is_past_start and self._can_restart:
+            self._background.spawn(self._restart_for_detour(backend, lesson), "planning the restart")
 
-    def _answer_rollback(self, lesson: Lesson, yes: bool) -> None:
-        if yes:
-            self._prepare(self.position, first=lambda backend, report: roll_back(self.session, backend, lesson, report))
+    async def _restart_for_detour(self, backend: Backend, lesson: Lesson) -> None:
+        detour = self.position
+        plan = await self._preparation.ask_to_restart(backend, lesson)
+        if plan is not None and self.position.is_at(detour):
+            carry_out = self.session.operations.carry_out
+            self._prepare(self.position, first=lambda backend, report: carry_out(backend, plan, report))
 
     def end_detour(self) -> bool:
         """Return to the position that the presenter has left; return False if there is no detour."""
@@ -452,14 +456,21 @@ class Presentation:
         lesson = self._find_unfinished_lesson()
         if lesson is None:
             self._prepare(self.position, begins=True)
-        else:
-            self.confirmations.ask(describe_restart(self.session, lesson), partial(self._answer_restart, lesson))
+            return
+        question = (
+            f"Lesson {lesson.number}, “{lesson.title}”, is unfinished. Before this step can run, that lesson's last "
+            "step has to put everything back.\n\nEnd it? It will then start again from its first page."
+        )
+        confirmation = Confirmation(self.session.state.text(question), "End the lesson")
+        self.confirmations.ask(confirmation, partial(self._answer_ending, lesson))
 
-    def _answer_restart(self, lesson: Lesson, yes: bool) -> None:
+    def _answer_ending(self, lesson: Lesson, yes: bool) -> None:
+        async def end_lesson(backend: Backend, report: Report) -> None:
+            await revert_lesson(backend.runner, lesson, report)
+            backend.runner.tracker.reset_runs(lesson)
+
         if yes:
-            self._prepare(
-                self.position, first=lambda backend, report: restart_lesson(backend.runner, lesson, report), begins=True
-            )
+            self._prepare(self.position, first=end_lesson, begins=True)
         else:
             self._advance()
 
@@ -470,15 +481,15 @@ class Presentation:
     # The lab
 
     @property
-    def _can_roll_back(self) -> bool:
+    def _can_restart(self) -> bool:
         """An automatic presentation asks nothing, a recording cannot be changed, and a night has a fixed start."""
         state = self.session.state
         return not self.switches.auto and not state.recorded and state.lab_name != NIGHT_LAB
 
-    def _offer_rollback(self, playlist: Playlist, first: Lesson) -> LabCommand | None:
-        """Return a lab command that offers to go back to the start of the next lesson that uses the nodes."""
-        lesson = find_first_lesson_using_nodes(playlist.lessons[playlist.lessons.index(first) :])
-        return self._preparation.offer_rollback(lesson) if lesson is not None and self._can_roll_back else None
+    def _offer_restart(self, playlist: Playlist, first: Lesson) -> LabCommand | None:
+        """Return a lab command that offers to restart the next lesson that uses the nodes."""
+        lesson = next(filter(uses_nodes, playlist.lessons[playlist.lessons.index(first) :]), None)
+        return self._preparation.offer_restart(lesson) if lesson is not None and self._can_restart else None
 
     def _prepare_opening(self) -> None:
         """Prepare the lab for the first lesson with a command in the background, and take a snapshot of it."""
@@ -493,14 +504,13 @@ class Presentation:
             self._move(replace(self.position, opening=Opening(step, "failed" if problem else "ready", problem)))
 
         self._move(replace(self.position, opening=Opening(step)))
-        self._preparation.prepare(step, end, first=self._offer_rollback(self._planned, self._planned.lessons[0]))
+        self._preparation.prepare(step, end, first=self._offer_restart(self._planned, self._planned.lessons[0]))
 
     def _prepare(
         self,
         position: Position,
         *,
         first: LabCommand | None = None,
-        keeps_failure: bool = False,
         entered: float = 0.0,
         begins: bool = False,
     ) -> None:
@@ -513,9 +523,7 @@ class Presentation:
 
         self._first_command = first
         self._move(transitions.prepare(position, position.index))
-        self._preparation.prepare(
-            position.step, end, first=first, keeps_failure=keeps_failure, entered=entered, saves=self.switches.loop
-        )
+        self._preparation.prepare(position.step, end, first=first, entered=entered, saves=self.switches.loop)
 
     def _restart_loop(self) -> None:
         """Start the next round. First restore the snapshot from the loop's start, if it could be saved."""
@@ -551,6 +559,28 @@ class Presentation:
         has_run = old.has_run and old.step.kind.acts
         self._preparation.repair(old.step, end, has_run=has_run, is_done=old.phase == "result")
 
+    def _offer_undo(self) -> None:
+        """Ask whether to bring back the lab as it was before pghalab last replaced something."""
+        backend = self.session.task_runner.request_backend()
+        if backend is None:
+            return
+        try:
+            point = find_undo_point(backend.runner)
+        except LabError as error:
+            self.notices.add(error.what)
+            return
+
+        def end(_: Phase, problem: str) -> None:
+            if problem:
+                self.notices.add(problem)
+
+        def answer(yes: bool) -> None:
+            if yes:
+                self._preparation.undo(point, end)
+
+        question = f"Bring back {point.describe()}? The presentation stays on its page."
+        self.confirmations.ask(Confirmation(question, UNDO), answer)
+
     # Effects
 
     def _move(self, position: Position) -> None:
@@ -582,10 +612,12 @@ class Presentation:
             self.session.progress_actions.open_step(step.id)
             self.session.auto_snapshots.save_in_background(step.id)
         self._playback.set_running_step(step if new.phase == "running" else None)
-        if new.phase == "running" or new.phase in STOPS:
-            self._diagnosis_watcher.follow(step, is_waiting=new.phase == "running", has_run=new.has_run)
+        backend = self.session.state.backend
+        if backend is not None and (new.phase == "running" or new.phase in STOPS):
+            find = partial(find_mistakes, backend.runner, step, is_waiting=new.phase == "running", has_run=new.has_run)
+            self.session.step_wait.follow(step, find)
         else:
-            self._diagnosis_watcher.stop()
+            self.session.step_wait.stop()
 
     def _save(self, position: Position) -> None:
         if self._saved_positions is not None and position.phase not in ("preparing", "typing", "ready", *STOPS):
@@ -603,7 +635,9 @@ class Presentation:
             self.player.handle(event)
         if isinstance(event, NoticePosted) and event.severity != "information":
             self.notices.add(event.text)
-        elif isinstance(event, (CommandTyped, VotesCounted, EstimatesReceived, StatesChanged, ClusterUpdated)):
+        elif isinstance(
+            event, (CommandTyped, VotesCounted, EstimatesReceived, StatesChanged, ClusterUpdated, WaitChanged)
+        ):
             self._publish_change()
 
     # Status
@@ -633,7 +667,7 @@ class Presentation:
             wait=find_wait(self.session, position, self.player),
             recording=self._playback.visible,
             repair_reason=self._preparation.repair_reason,
-            findings=self._diagnosis_watcher.current,
+            findings=list_findings(self.session.state),
             confirmation=self.confirmations.current,
             notices=tuple(self.notices.current),
         )

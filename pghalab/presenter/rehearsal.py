@@ -13,17 +13,16 @@ from typing import Any
 from pghalab.course.events import explain
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.parsing.step_durations import pause_time, talk_time
-from pghalab.course.running.preparation import find_building_steps, is_effect_gone
+from pghalab.course.running.preconditions import find_building_steps
 from pghalab.course.running.reporting import Reporter, StepReport, prepare, run_steps
 from pghalab.course.running.runner import Runner
 from pghalab.course.steps import WaitStep
 from pghalab.lab.host import files
 from pghalab.lab.types import LabError, Report
-from pghalab.out import say_error
 from pghalab.presenter.pages import is_typed
 from pghalab.presenter.typing_simulator import TypingSpeed, simulate_delays
 from pghalab.session.backend import SessionLab
-from pghalab.session.lab_tasks import restart_lesson
+from pghalab.session.lab_tasks import revert_lesson
 
 RAN = "done"
 """The outcome of a step that ran, and so was timed. Other steps were already done, or failed."""
@@ -110,7 +109,8 @@ async def rehearse(
     reports: list[StepReport] = []
     if lesson.end:
         # Its steps need each other's effects, so they can only be repeated from the first one.
-        await restart_lesson(runner, lesson, lambda line: reporter.print_line(str(line).rstrip()))
+        await revert_lesson(runner, lesson, lambda line: reporter.print_line(str(line).rstrip()))
+        runner.tracker.reset_runs(lesson)
     await run_steps(runner, steps, reporter, reports, repeats=partial(_is_repeated, runner))
     seconds = sum(typing_seconds(runner, step, typing_speed) for step in steps)
     return RehearsalResult(
@@ -122,7 +122,7 @@ async def _is_repeated(runner: Runner, step: Step) -> bool:
     """Return whether a presentation would run a finished step again: for its output, or since its effect is gone."""
     if not step.kind.acts:
         return False
-    is_due = step.reads_output or not step.checks or await is_effect_gone(runner, step)
+    is_due = step.reads_output or not step.checks or await runner.evaluator.is_effect_gone(step)
     return is_due and not await runner.find_refusal(step.id)
 
 
@@ -139,7 +139,7 @@ async def rehearse_all(
     for lesson in lessons:
         if before is None or order.index(lesson) != order.index(before) + 1:
             reports: list[StepReport] = []
-            ready = await prepare(runner, lesson.id, reporter, reports, say_error)
+            ready = await prepare(runner, lesson.id, reporter, reports)
             if reports:
                 yield reports
             if not ready:

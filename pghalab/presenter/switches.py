@@ -8,7 +8,19 @@ from typing import Literal, get_args
 from pghalab.presenter.typing_simulator import TypingSpeed
 
 Key = Literal[
-    "next", "back", "skip", "again", "repair", "restart", "pause", "black", "cluster", "recorded", "faster", "slower"
+    "next",
+    "back",
+    "skip",
+    "again",
+    "repair",
+    "undo",
+    "restart",
+    "pause",
+    "black",
+    "cluster",
+    "recorded",
+    "faster",
+    "slower",
 ]
 """The keys that work both on the projector and in the presenter's notes."""
 KEYS: tuple[Key, ...] = get_args(Key)

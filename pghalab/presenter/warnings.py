@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.alerts import find_alerts
 from pghalab.course.models import Step
-from pghalab.course.running.in_place_repair import asks_for_pause
+from pghalab.course.running.intended_faults import asks_for_pause
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.templating import find_placeholders
 from pghalab.presenter.shown_cluster import hide_bootstrap_alarms
@@ -59,7 +59,7 @@ def list_warnings(slide: Slide, following: Step | None) -> tuple[str, ...]:
     patroni = state.cluster.patroni.value
     backend = state.backend
     leader = patroni.leader if patroni is not None else None
-    if patroni is not None and patroni.paused and not state.recorded and not asks_for_pause(state.course, active.step):
+    if patroni is not None and patroni.paused and not state.recorded and not asks_for_pause(active.lesson, active.step):
         warnings.append(PAUSED)
     not_run = position.phase in ("text", "preparing")
     for label, step in (("this step", position.step if not_run else None), ("the next step", following)):

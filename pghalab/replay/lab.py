@@ -9,7 +9,7 @@ import asyncio
 import time
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Literal
+from typing import Any, Literal, NoReturn
 
 from pghalab.cluster.models import Publish
 from pghalab.course.recording import CourseRecording
@@ -202,12 +202,12 @@ class RecordedLab:
         """Return no snapshots."""
         return ()
 
-    async def _refuse(self, *_: object, **__: object) -> None:
+    async def _refuse(self, *_: object, **__: object) -> NoReturn:
         """Refuse a lab command."""
         raise recording_error()
 
     configure = snapshot = restore = build = up = start = stop = restart = rm = rmvolumes = down = _refuse
-    remove_data = remove_firewall_rules = _refuse
+    remove_data = remove_firewall_rules = data_purposes = is_restoring = _refuse
 
 
 class RecordedMonitor:

@@ -34,6 +34,7 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.recording import CourseRecording, find_outdated_steps, is_current, migrate_recording
 from pghalab.course.run import Run
+from pghalab.course.running.intended_faults import NO_FAULTS, IntendedFaults
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.step_execution import StepExecution
@@ -120,13 +121,18 @@ class RecordedRunner(Runner):
         """Return no failed checks: the recorded cluster met each lesson's precondition."""
         return []
 
-    async def list_stopped(self) -> list[str]:
-        """Return no stopped services: the recorded cluster was running."""
+    async def revive_nodes(self, report: ReportText, without: Collection[str] = ()) -> list[str]:
+        """Do nothing: the recorded nodes were running."""
         return []
 
-    async def start_services(self, report: ReportText, without: Collection[str] = ()) -> bool:
+    async def start_services(
+        self, report: ReportText, without: Collection[str] = (), faults: IntendedFaults = NO_FAULTS
+    ) -> bool:
         """Do nothing: the recorded cluster was running."""
         return False
+
+    async def follow_swap(self) -> None:
+        """Do nothing: the playback position decides which cluster is in place."""
 
     def repeat(self, step_id: str) -> None:
         """Do nothing: the playback position decides which steps are done."""

@@ -6,6 +6,7 @@ import asyncio
 import time
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
@@ -334,10 +335,12 @@ class BaseApp(RootApp):
         session = self.session
         if self.offers_recording:
             self.offer_recording(lesson)
-        elif warning := session.describe_pending_cleanup(lesson):
-            self.confirm(warning, "Prepare this lesson", lambda: session.prepare_lesson(lesson, ends_lesson=True))
+            return
+        prepare = partial(session.operations.prepare, lesson.id, "Prepare the lesson")
+        if warning := session.describe_pending_cleanup(lesson):
+            self.confirm(warning, "Prepare this lesson", partial(prepare, ends_lesson=True))
         else:
-            session.prepare_lesson(lesson)
+            prepare()
 
     def copy(self, text: str, what: str) -> None:
         """Copy text to the clipboard, and report where it can be pasted. `what` names it, as in "the output"."""

@@ -25,7 +25,7 @@ from pghalab.course.progress.course_progress import find_open_step, has_begun, n
 from pghalab.lab.host.paths import lab_folder
 from pghalab.oncall.listing import list_playable_nights
 from pghalab.screens.base import FREQUENT_EVENTS, ActivityLine, ConsoleScreen, SessionMessage, on_session_event
-from pghalab.screens.rebuild_dialog import offer_lab_reset
+from pghalab.screens.restart_dialog import offer_lab_reset
 from pghalab.screens.routes import ask_for_route, follow_route
 from pghalab.session.events import (
     ClusterUpdated,
@@ -383,7 +383,7 @@ class HomeScreen(ConsoleScreen):
         lesson = course.lesson_of(step_id)
 
         def retake() -> None:
-            if session.retake_exercise(step):
+            if session.operations.retake_exercise(step):
                 self._open_step(step)
 
         question = (

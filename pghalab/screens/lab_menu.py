@@ -12,6 +12,7 @@ from textual.widgets import OptionList
 from textual.widgets.option_list import Option
 
 from pghalab.lab.settings import LabSettings
+from pghalab.lab.types import LabError
 from pghalab.screens.base import ActivityLine, ConsoleScreen, SessionMessage, describe_activity, on_session_event
 from pghalab.screens.dialogs import SettingsDialog
 from pghalab.screens.menu_entries import MENU_ENTRIES, MenuEntry, find_entry, start_entry
@@ -140,7 +141,12 @@ class LabMenuScreen(ConsoleScreen):
 
     @work(exclusive=True, group="going back", exit_on_error=False)
     async def _open_dialog(self, name: str) -> None:
-        if await SNAPSHOT_DIALOGS[name](self.console):
+        try:
+            has_started = await SNAPSHOT_DIALOGS[name](self.console)
+        except LabError as error:
+            self.notify(error.what, severity="warning", markup=False)
+            return
+        if has_started:
             self._shown = -1
             self._show()
             self.refresh_bindings()

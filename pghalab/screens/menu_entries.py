@@ -28,7 +28,7 @@ class MenuEntry:
     run: Callable[[Any, Report], Awaitable[None]] | None = None
     """Runs the command, given the lab (real or recorded) and a callback for progress lines."""
     start: Callable[[Session], object] | None = None
-    dialog: Literal["", "settings", "name", "snapshot", "lesson"] = ""
+    dialog: Literal["", "settings", "name", "snapshot", "lesson", "undo"] = ""
     warning: str = ""
     """The text of the confirmation dialog; empty if there is none."""
     changes: bool = True
@@ -66,16 +66,17 @@ MENU_ENTRIES = (
     MenuEntry(
         "Run prerequisites",
         "builds the cluster that the open step needs",
-        start=lambda session: session.run_prerequisites(),
+        start=lambda session: session.operations.prepare(),
         warning="This starts what has stopped, ends an unfinished lesson, and runs the missing steps.",
     ),
     MenuEntry("Export lab", "as Compose file and shell script", _export, changes=False),
-    MenuEntry("Restart this lesson…", "and undo its changes", dialog="lesson"),
+    MenuEntry("Restart this lesson…", "and revert its changes", dialog="lesson"),
+    MenuEntry("Undo…", "a restart, a restore or a reset", dialog="undo"),
     MenuEntry(
         "Reset progress",
         "of the whole course, not the lab",
-        start=lambda session: session.progress_actions.reset_progress(),
-        warning="This resets all steps, pages and answers of the course. The lab is not changed.",
+        start=lambda session: session.operations.reset_progress(),
+        warning="This resets all steps, pages and answers of the course. The lab is not changed. You can undo this.",
     ),
     MenuEntry(
         "Remove nodes",

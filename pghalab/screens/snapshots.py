@@ -1,4 +1,4 @@
-"""The dialogs that save, restore and remove snapshots, and that restart a lesson."""
+"""The dialogs that save, restore and remove snapshots, and that undo an operation."""
 
 from __future__ import annotations
 
@@ -18,8 +18,10 @@ from pghalab.lab.snapshots.store import SnapshotInfo, require_name
 from pghalab.lab.types import LabError
 from pghalab.out import table
 from pghalab.screens.base_app import BaseApp, KeyPress
-from pghalab.screens.dialogs import BOX_CSS, Confirm, FormDialog
-from pghalab.text import format_size
+from pghalab.screens.dialogs import BOX_CSS, Choose, Confirm, FormDialog
+from pghalab.screens.restart_dialog import ask_to_restart
+from pghalab.session.undo import find_undo_point, open_history
+from pghalab.text import format_size, start_sentence
 from pghalab.theme import BAD, QUIET
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import bindings
@@ -77,7 +79,8 @@ class SnapshotListDialog(ModalScreen[tuple[str, str] | None]):
 
     def _row(self, info: SnapshotInfo) -> tuple[str, ...]:
         saved_at = time.strftime("%d %b %H:%M", time.localtime(info.made))
-        return info.name, saved_at, format_size(info.size), self._titles.get(info.before, "")
+        where = f"before “{info.undo}”" if info.undo else self._titles.get(info.before, "")
+        return info.name, saved_at, format_size(info.size), where
 
     def on_mount(self) -> None:
         """Focus the newest snapshot."""
@@ -96,15 +99,9 @@ class SnapshotListDialog(ModalScreen[tuple[str, str] | None]):
         self.dismiss(("restore", self._snapshots[event.option_index].name))
 
 
-def _is_allowed(console: BaseApp, refusal: str) -> bool:
-    """Return True if `refusal`, the reason why an action is not allowed, is empty. Otherwise, show it as a warning."""
-    if refusal:
-        console.notify(refusal, severity="warning", markup=False)
-    return not refusal
-
-
 async def save_snapshot(console: BaseApp) -> bool:
-    if not _is_allowed(console, console.session.snapshot_controller.refusal_to_save()):
+    if refusal := console.session.snapshot_controller.refusal_to_save():
+        console.notify(refusal, severity="warning", markup=False)
         return False
     name = await console.push_screen_wait(SnapshotNameDialog())
     return name is not None and console.session.snapshot_controller.save(name)
@@ -113,10 +110,12 @@ async def save_snapshot(console: BaseApp) -> bool:
 async def manage_snapshots(console: BaseApp) -> bool:
     controller = console.session.snapshot_controller
     course = console.session.state.course
-    if not _is_allowed(console, console.session.task_runner.refusal()):
+    backend = console.session.task_runner.request_backend()
+    if backend is None:
         return False
     press = console.last_press
-    snapshots = await controller.snapshots()
+    # The dialog begins with the last one, which must be the snapshot that a plain restore would choose.
+    snapshots = sorted(await backend.lab.snapshots(), key=lambda snapshot: not snapshot.undo)
     if not snapshots:
         console.notify("The lab has no snapshots yet. To save one, choose “Save snapshot…”.", markup=False)
         return False
@@ -130,30 +129,31 @@ async def manage_snapshots(console: BaseApp) -> bool:
         question = f"Remove the snapshot {name}? This cannot be undone. The lab does not change."
         return await _confirm(console, console.last_press, question, "Remove") and controller.remove(name)
     question = (
-        f"Restore the lab and the course progress to the snapshot {name}? Changes made since then "
-        "are lost, unless you save a snapshot first. Pages you read and questions you answered stay completed."
+        f"Restore the lab and the course progress to the snapshot {name}? Pages you read and questions you answered "
+        "stay completed. You can undo this."
     )
-    return await _confirm(console, console.last_press, question, "Restore") and controller.restore(name)
+    return await _confirm(console, console.last_press, question, "Restore") and console.session.operations.restore(name)
 
 
 async def restart_lesson(console: BaseApp) -> bool:
-    if not _is_allowed(console, console.session.task_runner.refusal()):
+    state = console.session.state
+    place = state.next_step()
+    step_id = state.current_step or (place[1].id if place is not None else "")
+    if not step_id:
+        console.notify("No lesson is open. Open the lesson to restart.", severity="warning", markup=False)
         return False
-    session = console.session
-    press = console.last_press
-    plan = await session.snapshot_controller.plan_restart()
-    yes = "Reset its progress" if plan.end is None and plan.snapshot is None else "Start over"
-    if not await _confirm(console, press, plan.describe(session.state.text), yes):
+    return bool(await ask_to_restart(console, console.last_press, state.course.lesson_of(step_id)))
+
+
+async def choose_undo(console: BaseApp) -> bool:
+    backend = console.session.task_runner.request_backend()
+    if backend is None:
         return False
-    if plan.end is not None:
-        started = session.restart_lesson(plan.lesson)
-    elif plan.snapshot is None:
-        started = session.progress_actions.reset_progress(plan.lesson)
-    else:
-        started = session.snapshot_controller.restore(plan.snapshot.name)
-    if started:
-        console.select_step(plan.lesson.steps[0].id)
-    return started
+    first = find_undo_point(backend.runner)
+    others = [point for point in open_history(backend.runner).read() if point != first]
+    choices = [(point.name, start_sentence(point.describe())) for point in (first, *others)]
+    name = await console.push_screen_wait(Choose("Choose the state to bring back. You can undo that too.", choices))
+    return name is not None and console.session.operations.restore(name, is_undo=True)
 
 
 async def _confirm(console: BaseApp, press: KeyPress, question: str, yes: str) -> bool:
@@ -164,5 +164,6 @@ SNAPSHOT_DIALOGS: Mapping[str, Callable[[BaseApp], Awaitable[bool]]] = {
     "name": save_snapshot,
     "snapshot": manage_snapshots,
     "lesson": restart_lesson,
+    "undo": choose_undo,
 }
 """The dialogs of the lab menu by name. Each returns whether it started something."""

@@ -55,8 +55,20 @@ class SessionLab(Lab, Protocol):
     async def rmvolumes(self, report: Report = ...) -> None:
         """Remove the data of a lab without nodes; the snapshots stay."""
 
+    async def data_purposes(self) -> set[str]:
+        """Return for whom the lab's data was created, such as `user` or `drill`; empty without data."""
+
+    async def is_restoring(self) -> bool:
+        """Return whether a restore was interrupted."""
+
     async def snapshot(
-        self, name: str | None = None, report: Report = ..., *, remove: bool = False, place: CoursePosition = ...
+        self,
+        name: str | None = None,
+        report: Report = ...,
+        *,
+        remove: bool = False,
+        place: CoursePosition = ...,
+        undo: str = "",
     ) -> None:
         """Save a snapshot with the user's position in the course (`place`); with `remove`, delete it instead."""
 

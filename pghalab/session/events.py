@@ -70,6 +70,10 @@ class ObstacleChanged(SessionEvent):
     """The reason why the open lesson cannot begin has changed, or the message about an unplanned failover has."""
 
 
+class WaitChanged(SessionEvent):
+    """The wait of the open step has other causes, has stalled, or has ended."""
+
+
 @dataclass(frozen=True, slots=True)
 class NoticesChanged(SessionEvent):
     """There are new warnings about the files in which pghalab stores the lab's state and the user's progress."""

@@ -12,7 +12,7 @@ import time
 from pghalab.cluster.health.replicas import list_replicas
 from pghalab.cluster.health.verdict import get_current_patroni_view
 from pghalab.course.progress.lesson_progress import find_building_lessons
-from pghalab.course.running.preparation import find_built_precondition
+from pghalab.course.running.preconditions import find_built_precondition
 from pghalab.course.running.rejoin import find_lockout
 from pghalab.lab.polling import sleep_after_attempt
 from pghalab.session.backend import Backend
@@ -92,7 +92,7 @@ class FailoverWatcher:
             await self._has_idle_member.wait()
             await self._task_runner.wait()
             began = time.monotonic()
-            if find_built_precondition(backend.runner) == "cluster":
+            if find_built_precondition(backend.runner.progress, backend.runner.course) == "cluster":
                 self._show_lockout("")
             # A known lockout stays, because a late answer would hide it.
             elif not self._state.lockout:

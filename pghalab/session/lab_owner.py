@@ -1,8 +1,8 @@
 """Protect the user's data: a command such as `pghalab drill` may wipe only lab data that it has created itself.
 
 Data and snapshots record their owner in a string, the purpose. Restoring one of the user's snapshots makes the user the
-owner of the data. A command that finds data of another owner either refuses the lab (`LabOwner.claim`) or takes a
-snapshot first (`save_users_data`).
+owner of the data. A command that finds data of another owner either refuses the lab (`LabOwner.claim`) or saves an
+undo point first (`undo.py`).
 
 The purpose of data is a label of its volumes. Unlike a file in the state directory, a label exists from the creation of
 the data, and disappears with the data.
@@ -14,11 +14,7 @@ from dataclasses import dataclass, replace
 
 from pghalab.lab.deploy.lifecycle import join_names
 from pghalab.lab.local_lab import LocalLab
-from pghalab.lab.settings import USER_PURPOSE
-from pghalab.lab.snapshots.store import unused_name
-from pghalab.lab.types import LabError, Report
-from pghalab.session.snapshots import read_position
-from pghalab.suggested_commands import complete_commands
+from pghalab.lab.types import LabError
 
 REMOVE_ADVICE = "Remove that lab: pghalab down -f"
 """The `refusal_advice` for a command that cannot use another lab."""
@@ -73,13 +69,3 @@ class LabOwner:
         else:
             return
         raise LabError(f"The lab {lab.name} has {what}.", fix=self.refusal_advice)
-
-
-async def save_users_data(lab: LocalLab, name: str, report: Report) -> None:
-    """Save a snapshot before a restore overwrites the lab's data, unless a command owns it; raises LabError."""
-    if not await lab.data_purposes() & {USER_PURPOSE, *_UNLABELLED}:
-        return
-    # Snapshots without a name are pruned, so later restores would push out the one with the user's work.
-    name = unused_name(name, [saved.name for saved in await lab.snapshots()])
-    await lab.snapshot(name, report, place=read_position(lab))
-    report(complete_commands(f"Your data was saved. To get it back: pghalab restore {name}") + "\n")

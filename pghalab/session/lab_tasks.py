@@ -1,25 +1,23 @@
-"""Longer operations on a lab that the console offers, such as preparing or restarting a lesson."""
+"""Longer operations on a lab that the console offers, such as preparing a lesson, with their lines of output."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from pghalab.course.events import SUCCESSFUL, StepEnded, cut_expectation
 from pghalab.course.models import Lesson, Step
-from pghalab.course.progress.lesson_progress import credit_reopened_steps, list_surviving_steps, restore_progress
-from pghalab.course.running.preparation import Confirm, Preparation, find_target_step, is_passive, rejoin_after_failover
+from pghalab.course.running.preparation import Preparation, StepFailedError, is_passive
 from pghalab.course.running.rejoin import rejoin_servers
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
-from pghalab.course.running.service_start import start_nodes, wait_until_started
+from pghalab.course.running.wait_watcher import WaitStatus
 from pghalab.lab.deploy.lab_export import plan_export, to_compose_file, to_shell_script, write_file
 from pghalab.lab.settings import LabSettings
-from pghalab.lab.types import LabError, ProgressLine, Report, report_nothing
-from pghalab.session.backend import Backend
+from pghalab.lab.types import Conclusion, Confirm, ProgressLine, Report, StallReason, report_nothing
 
 
 async def export(settings: LabSettings, folder: Path, report: Report) -> None:
@@ -49,12 +47,20 @@ class NumberedStepRunner:
         self._write = write
         self._total = 0
         self._number = 0
+        self._cause = ""
         self.failure = ""
         """Why the last step that failed did so."""
 
     def add(self, steps: int) -> None:
         """Set the total so that this many numbered steps are still to come."""
         self._total = self._number + steps
+
+    def show_wait(self, status: WaitStatus) -> None:
+        """Write the cause that holds up the work, whenever it changes."""
+        cause = f"{status.causes[0].problem}\n" if status.causes else ""
+        if cause != self._cause:
+            self._cause = cause
+            self._write(StallReason(cause))
 
     async def run(self, step: Step, again: bool) -> bool:
         """Run a step, with `again` even if it is already done, and return whether it succeeded."""
@@ -67,8 +73,8 @@ class NumberedStepRunner:
         self._write(ProgressLine(line, self._number, self._total, title, is_step=True))
         ended = StepEnded(step.id, "stopped", 0.0)
         # A new lab gets a free subnet, because the user has not chosen one.
-        running = self._runner.run(step.id, RunOptions(again=again, concurrent=True, free_subnet=True))
-        async with contextlib.aclosing(running) as events:
+        options = RunOptions(again=again, concurrent=True, free_subnet=True, show_wait=self.show_wait)
+        async with contextlib.aclosing(self._runner.run(step.id, options)) as events:
             async for event in events:
                 if isinstance(event, StepEnded):
                     ended = event
@@ -80,64 +86,49 @@ class NumberedStepRunner:
         return ended.outcome in SUCCESSFUL
 
 
-async def run_prerequisites(
-    runner: Runner, place: str, report: Report = report_nothing, *, ends_lesson: bool = False
-) -> None:
-    """Prepare the lab like `prepare_lab`, and save that lesson or step as the user's position in the course."""
-    await prepare_lab(runner, place, report, ends_lesson=ends_lesson)
-    runner.set_last_step(find_target_step(runner.course, place).id)
-    runner.progress.save()
-
-
-async def prepare_lab(
+@contextlib.contextmanager
+def open_preparation(
     runner: Runner,
     place: str,
     report: Report,
     *,
     ends_lesson: bool = False,
-    announce_repair: Callable[[str], object] | None = None,
+    announce_repair: Callable[[str], object] = lambda reason: None,
     confirm_repeat: Confirm | None = None,
-    keeps_failure: bool = False,
-) -> bool:
-    """Prepare the lab for the lesson or step with the id `place`, and return whether there was work to do.
-
-    Raises LabError, or KeyError for an unknown id.
+) -> Iterator[Preparation]:
+    """Yield a preparation for the lesson or step with the id `place`, which writes a numbered line for each step.
 
     With `ends_lesson`, the user has agreed that the last step of the unfinished lesson runs first, even if that lesson
     is in another course. The other options are those of `Preparation`.
     """
-    problems: list[str] = []
-
-    def write(line: str) -> None:
-        report(f"{line}\n")
-
-    def write_problem(problem: str) -> None:
-        problems.append(problem)
-        write(problem)
-
     step_runner = NumberedStepRunner(runner, report)
-    preparation = Preparation(
-        runner,
-        place,
-        step_runner.run,
-        write,
-        report_total=step_runner.add,
-        report_problem=write_problem,
-        ends_any=ends_lesson,
-        announce_repair=announce_repair,
-        confirm_repeat=confirm_repeat,
-        keeps_failure=keeps_failure,
-    )
-    if not await preparation.prepare():
+    try:
+        yield Preparation(
+            runner,
+            place,
+            step_runner.run,
+            lambda line: report(f"{line}\n"),
+            report_total=step_runner.add,
+            show_wait=step_runner.show_wait,
+            announce_repair=announce_repair,
+            confirm_repeat=confirm_repeat,
+            ends_any=ends_lesson,
+        )
+    except StepFailedError as error:
         # Steps run at the same time, so the last line can be the title of one that succeeded.
-        raise LabError("\n".join([step_runner.failure, *problems]).strip(), kind="reported")
-    return preparation.has_worked
+        raise StepFailedError(step_runner.failure) from error
 
 
-async def restart_lesson(runner: Runner, lesson: Lesson, report: Report = report_nothing) -> None:
-    """Revert a lesson's changes by running its last step, then reset its progress; raises LabError."""
-    await _end_lesson(runner, lesson, report)
-    runner.tracker.reset_runs(lesson)
+async def prepare_lab(runner: Runner, place: str, report: Report, *, ends_lesson: bool = False) -> None:
+    """Prepare the lab for the lesson or step with the id `place` without a question; raises LabError."""
+    with open_preparation(runner, place, report, ends_lesson=ends_lesson) as preparation:
+        await preparation.prepare()
+
+
+async def revert_lesson(runner: Runner, lesson: Lesson, report: Report) -> None:
+    """Run the cleanup step of a lesson if it is unfinished; raises LabError."""
+    with open_preparation(runner, lesson.id, report) as preparation:
+        await preparation.end_lesson()
 
 
 async def retake_exercise(runner: Runner, exercise: Step, report: Report = report_nothing) -> None:
@@ -149,19 +140,20 @@ async def retake_exercise(runner: Runner, exercise: Step, report: Report = repor
     lesson = runner.course.lesson_of(exercise.id)
     progress = runner.progress
     before = progress.record(exercise.id)
+    await runner.save_undo("both")
     earlier = lesson.steps[: lesson.steps.index(exercise)]
     commands = [step for step in earlier if step.kind.acts and not step.optional]
     # At once, because a finished exercise shows its solution. `reset` would also lose the user's position.
     progress.forget_runs([exercise.id])
     runner.tracker.update_statuses()
     try:
-        await _end_lesson(runner, lesson, report)
+        await revert_lesson(runner, lesson, report)
         await prepare_lab(runner, lesson.id, report, ends_lesson=True)
         step_runner = NumberedStepRunner(runner, report)
         step_runner.add(sum(not is_passive(step) for step in commands))
         for step in commands:
             if not await step_runner.run(step, True):
-                raise LabError(step_runner.failure, kind="reported")
+                raise StepFailedError(step_runner.failure)
     except BaseException:
         # On a new cluster, nothing of the lesson is done.
         if any(progress.record(step.id).done for step in commands):
@@ -177,66 +169,8 @@ async def retake_exercise(runner: Runner, exercise: Step, report: Report = repor
         runner.tracker.update_statuses()
 
 
-async def _end_lesson(runner: Runner, lesson: Lesson, report: Report) -> None:
-    """Run the last step of a lesson if it is unfinished; raises LabError."""
-    unfinished = runner.find_unfinished_lesson()
-    if unfinished is not None and unfinished.id == lesson.id:
-        if lesson.own_cluster:
-            # The swap stops all services, so a cluster that cannot start must not prevent it.
-            await start_nodes(runner.evaluator, lambda line: report(f"{line}\n"))
-        else:
-            await runner.start_services(lambda line: report(f"{line}\n"))
-        step_runner = NumberedStepRunner(runner, report)
-        if not await step_runner.run(runner.course.step(lesson.end), False):
-            report("The lesson could not be ended.\n")
-            raise LabError(step_runner.failure, kind="reported")
-
-
-async def start_services(runner: Runner, report: Report) -> bool:
-    """Start the stopped services that have data, and let an old leader rejoin. Return whether there was work to do.
-
-    Raises LabError unless the services are running afterwards.
-    """
-
-    def write(line: str) -> None:
-        report(f"{line}\n")
-
-    has_started = await runner.start_services(write)
-    has_rejoined = await rejoin_after_failover(runner, write, has_started=has_started)
-    if has_started:
-        await wait_until_started(runner.evaluator, write)
-    return has_started or has_rejoined
-
-
 async def rewind_old_leader(runner: Runner, report: Report) -> None:
     """Let an old leader rejoin, after the user has agreed to lose its unreplicated changes; raises LabError."""
+    await runner.save_undo("files")
     if not await rejoin_servers(runner.evaluator, lambda line: report(f"{line}\n"), may_drop_commits=True):
-        report("No server was found waiting for a rewind. The doctor looks for other problems.\n")
-
-
-async def replace_lab(
-    backend: Backend,
-    lesson: Lesson,
-    report: Report,
-    forget_results: Callable[[Collection[str]], object],
-    *,
-    keeps_snapshots: bool = False,
-) -> None:
-    """Remove the lab with its data, and build a new one up to a lesson; raises LabError.
-
-    `forget_results` is called with the ids of the steps that are no longer done.
-    """
-    runner = backend.runner
-    course = runner.course
-    progress = runner.progress
-    lasting = list_surviving_steps(progress, course)
-    if keeps_snapshots:
-        await backend.lab.remove_data(report)
-    else:
-        await backend.lab.down(report, volumes=True)
-    restore_progress(progress, course, (), "", {}, lasting=lasting)
-    runner.tracker.save()
-    forget_results([step.id for step in course.steps if step.id not in lasting and step.kind.acts])
-    await prepare_lab(runner, lesson.id, report)
-    credit_reopened_steps(progress, course, lesson.id)
-    runner.tracker.save()
+        report(Conclusion("No server was found waiting for a rewind. The doctor looks for other problems."))

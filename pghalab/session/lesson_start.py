@@ -6,33 +6,33 @@ Without that snapshot, the lab is prepared, and the result is saved.
 from __future__ import annotations
 
 import re
-from collections.abc import AsyncIterator, Iterator
-from contextlib import asynccontextmanager, contextmanager
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import cached_property
 from hashlib import sha256
 
 from pghalab.course.definition import to_local_id
 from pghalab.course.diagnostics import Diagnosis
+from pghalab.course.diagnostics.persistence import STOPS_CLUSTER, STOPS_LEADER, select_obstacle
+from pghalab.course.journal.journal import record_lab_command
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.node_files import list_course_files
-from pghalab.course.progress.migration import migrate_position
-from pghalab.course.running.preparation import find_building_steps, find_precondition
+from pghalab.course.running.preconditions import find_building_steps, find_precondition
+from pghalab.course.running.preparation import StepFailedError
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
-from pghalab.course.running.stall_diagnosis import watch_causes
-from pghalab.course.running.waiting import STOPS_CLUSTER, STOPS_LEADER, select_obstacle
+from pghalab.course.running.wait_watcher import DIAGNOSE_AFTER_SECONDS, WaitWatcher
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.snapshots import scripts
 from pghalab.lab.snapshots.restore import wait_on_nodes
-from pghalab.lab.snapshots.store import SnapshotInfo
+from pghalab.lab.snapshots.store import NO_POSITION, SnapshotInfo
 from pghalab.lab.speed import Deadline
-from pghalab.lab.types import LabError, ProgressLine, Report, ReportLine, StallReason, report_nothing
-from pghalab.session.lab_owner import save_users_data
-from pghalab.session.lab_tasks import run_prerequisites
-from pghalab.session.snapshots import read_position, restore_without_console
+from pghalab.lab.types import LabError, ProgressLine, Report, ReportLine, report_nothing
+from pghalab.session.lab_tasks import NumberedStepRunner, prepare_lab
+from pghalab.session.snapshots import read_position, restore_snapshot
 
 REPLICA_SECONDS = 60.0
 """Longest wait for the replicas of a restored lab."""
@@ -87,17 +87,13 @@ async def return_to_start(
 
     With `wipe`, the lab's data is disposable, and the preparation begins with new nodes. Set it only for a lab that is
     reserved for a command which replaces the data at every start (a `LabOwner`). Without `wipe`, the preparation runs
-    on the existing data, and any data of the user is saved in a snapshot before a restore overwrites it.
+    on the existing data.
     """
     snapshots = {snapshot.name: snapshot for snapshot in await lab.snapshots()}
     created = await lab.data_created()
     if start.snapshot in snapshots:
-        if not wipe:
-            await save_users_data(lab, f"before-{start.purpose}", report)
-        # The fault that `then` causes is for the user to find, so report only what keeps the cluster from having a
-        # leader.
-        async with _report_causes(runner, report, STOPS_LEADER if start.then else STOPS_CLUSTER) as watched:
-            await _restore(lab, runner, snapshots[start.snapshot], watched)
+        await restore_cached_start(lab, runner, start, report)
+        await wait_for_replicas(lab, snapshots[start.snapshot], report)
         # The step of `then` may have broken the cluster on purpose.
         if start.then is None:
             await _prepare(runner, start.lesson, report)
@@ -147,48 +143,37 @@ def explain_failed_start(subject: str, again: str) -> Iterator[None]:
 
 
 async def _prepare(runner: Runner, lesson: Lesson, report: Report) -> None:
-    """Prepare the lab for a lesson; raises LabError, with the cause if one is found."""
+    """Prepare the lab for a lesson, and save it as the position; raises LabError, with the cause if one is found."""
     try:
-        async with _report_causes(runner, report, STOPS_CLUSTER) as watched:
-            await run_prerequisites(runner, lesson.id, watched)
-    except LabError as error:
-        cause = select_obstacle(await runner.diagnose_lab()) if error.kind == "reported" else None
+        await prepare_lab(runner, lesson.id, report)
+    except StepFailedError as error:
+        cause = select_obstacle(await runner.diagnose_lab())
         if cause is None or cause.problem in error.what:
             raise
-        raise LabError(f"{error.what} {cause.problem}", kind="reported") from error
+        raise StepFailedError(f"{error.what} {cause.problem}") from error
+    runner.set_last_step(lesson.steps[0].id)
+    runner.progress.save()
 
 
-@asynccontextmanager
-async def _report_causes(runner: Runner, report: Report, effects: frozenset[str]) -> AsyncIterator[Report]:
-    """Yield a wrapper of the progress callback `report`, which also reports why the progress has stalled.
+async def restore_cached_start(lab: LocalLab, runner: Runner, start: LessonStart, report: Report) -> None:
+    """Restore the snapshot of a start, and report the cause if the restore makes no progress; raises LabError."""
+    # The fault that `then` causes is for the user to find, so report only what keeps the cluster from having a leader.
+    effects = STOPS_LEADER if start.then else STOPS_CLUSTER
 
-    While no new progress line arrives, the lab is checked for known mistakes. A mistake is reported only if it causes
-    one of the cluster problems in `effects`, such as a missing leader.
-    """
-    last = ""
-    shown = ""
+    async def find_causes(quiet_seconds: float) -> list[Diagnosis] | None:
+        if quiet_seconds < DIAGNOSE_AFTER_SECONDS:
+            return []
+        cause = select_obstacle(await runner.diagnose_lab(), effects)
+        return None if cause is None else [cause]
 
     def note(line: ReportLine) -> None:
-        nonlocal last
-        last = line.words if isinstance(line, ProgressLine) else str(line)
+        watcher.note_output([line.words if isinstance(line, ProgressLine) else str(line)])
         report(line)
 
-    def show(cause: Diagnosis | None) -> None:
-        nonlocal shown
-        if cause is not None or shown:
-            shown = "" if cause is None else f"{cause.problem}\n"
-            report(StallReason(shown))
-
-    async with watch_causes(runner, lambda: last, show, effects):
-        yield note
-
-
-async def _restore(lab: LocalLab, runner: Runner, snapshot: SnapshotInfo, report: Report) -> None:
-    await restore_without_console(lab, report, name=snapshot.name)
-    # The runner would write its old progress over the restored one.
-    if (position := migrate_position(snapshot.place, runner.course)).done is not None:
-        runner.tracker.reset_to(position.done, position.last, position.values, position.prepared)
-    await wait_for_replicas(lab, snapshot, report)
+    watcher = WaitWatcher(runner.evaluator, NumberedStepRunner(runner, report).show_wait, find_causes, lambda: False)
+    async with watcher.watch(ends_at_stall=False):
+        restoring = restore_snapshot(lab, runner, start.snapshot, note)
+        await record_lab_command(runner.journal, f"Restore {start.snapshot}", restoring)
 
 
 async def wait_for_replicas(lab: LocalLab, snapshot: SnapshotInfo, report: Report) -> None:
@@ -208,5 +193,5 @@ async def _create_nodes(lab: LocalLab, runner: Runner, report: Report, *, has_da
     if has_data:
         await lab.down(report)
         await lab.rmvolumes(report)
-    runner.tracker.reset_to((), "", {})
+    runner.tracker.reset_to(NO_POSITION)
     await lab.up(report, auto=True)

@@ -4,19 +4,16 @@ from __future__ import annotations
 
 import time
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.health import etcd
 from pghalab.cluster.models import ClusterState
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.progress.lesson_progress import find_building_lessons, list_needed_steps, needs_lab
+from pghalab.course.progress.lesson_progress import find_building_lessons, needs_lab
 from pghalab.course.steps import ActionStep
 from pghalab.session.state import SessionState
 from pghalab.text import start_sentence
-
-if TYPE_CHECKING:
-    from pghalab.session.live_run import LiveRun
 
 SETTLE_SECONDS = 5.0
 """For this long after a step that builds the cluster, the monitor can still report the earlier state."""
@@ -30,15 +27,11 @@ class Repair:
     """The lab's most severe problem, and the kind of repair that the console offers for it."""
 
     problem: str
-    by: Literal["prepare", "continue", "start", "rejoin", "doctor", "doctor or start", "lesson", "start over", "none"]
+    by: Literal["prepare", "continue", "start", "rejoin", "doctor", "doctor or start", "lesson", "stall", "failed"]
     """`prepare`: prepare the open lesson; `continue`: bring back what the unfinished lesson needs; `start`: start what
     has stopped; `rejoin`: let an old leader log in for its rewind; `doctor`: look for the cause; `doctor or start`: the
-    same, but no lesson explains it; `lesson`: the open lesson has caused it, and continues with it; `start over`:
-    replace the lab's data; `none`: nothing else is left."""
-    lesson: Lesson | None = None
-    """The lesson to start over."""
-    may_retry: bool = False
-    """The ordinary repair, which loses no data, is offered beside starting over."""
+    same, but no lesson explains it; `lesson`: the open lesson has caused it, and continues with it; `stall`: repair the
+    lab for a step that has stalled; `failed`: take the way out of `SessionState.failed_repair`."""
 
 
 def find_repair(state: SessionState) -> Repair | None:
@@ -53,7 +46,7 @@ def find_ordinary_repair(state: SessionState) -> Repair | None:
     if is_lab_stopped(state.cluster) and not is_building:
         if find_obstacle(state):
             return Repair("The lab is stopped", "prepare")
-        if find_step_to_continue(state) is not None:
+        if _is_midway(state):
             return Repair("The lab is stopped", "continue")
         return Repair("The lab is stopped", "start")
     if state.in_exercise:
@@ -78,19 +71,16 @@ def _is_midway(state: SessionState) -> bool:
 
 
 def find_dead_end(state: SessionState) -> Repair | None:
-    """Return the way out after a failed repair, or from a step that has stalled."""
+    """Return the failed repair, or else the stalled step, if there is one."""
     failed = state.failed_repair
-    # Other repairs refuse a rewind that drops commits. It still loses less than starting over.
+    # Other repairs refuse a rewind that drops commits. It still loses less than a restart of the lesson.
     if state.lockout and (failed is None or failed.title != REWIND):
         return None
     if failed is not None:
-        if not failed.can_start_over:
-            return Repair(failed.problem, "none")
-        return Repair(failed.problem, "start over", failed.lesson, failed.may_retry)
-    if state.stall is None or not state.shown:
-        return None
-    lesson = state.course.lesson_of(state.shown)
-    return Repair(state.stall.describe(), "start over", lesson, may_retry=True) if needs_lab(lesson) else None
+        return Repair(failed.problem, "failed")
+    if state.stall is not None and state.shown and needs_lab(state.course.lesson_of(state.shown)):
+        return Repair(state.stall.describe(), "stall")
+    return None
 
 
 def has_cluster_problem(state: SessionState) -> bool:
@@ -98,25 +88,15 @@ def has_cluster_problem(state: SessionState) -> bool:
     return bool(state.obstacle) or any(alert.severity != "notice" for alert in find_alerts(state.cluster))
 
 
-def describe_open_problem(state: SessionState, last_run: LiveRun | None) -> str:
-    """Return what a repair would have to solve; empty if nothing. `last_run` is that of the open step."""
+def describe_open_problem(state: SessionState) -> str:
+    """Return the observed problem that a repair has to solve; empty if there is none."""
     # An alert could be the lesson's own failure, the fault that the learner has to find, or a stage of the build.
     is_expected = state.is_disrupted or state.in_exercise or _is_building(state)
     may_be_expected = _is_midway(state) and not has_stopped(state.cluster)
     problems = [alert.text for alert in find_alerts(state.cluster) if alert.severity != "notice"]
     if problems and not (is_expected or may_be_expected):
         return start_sentence(problems[0].rstrip("."))
-    if not state.shown or not state.is_due(state.shown):
-        return ""
-    is_attempted = last_run is not None or state.course.step(state.shown).kind.exercise
-    return "This step is not done" if is_attempted else ""
-
-
-def find_working_lesson(state: SessionState) -> Lesson:
-    """Return the lesson in which the user continues; the last one of a finished course."""
-    if (place := state.next_step()) is not None:
-        return place[0]
-    return state.course.lesson_of(state.place) if state.place else state.course.lessons[-1]
+    return "" if state.stall is None else "This step has stalled"
 
 
 def _is_building(state: SessionState) -> bool:
@@ -166,24 +146,6 @@ def find_obstacle(state: SessionState) -> str:
     if not any(step.kind.acts and not state.is_done(step.id) for step in lesson.steps):
         return ""
     return state.obstacle
-
-
-def find_step_to_continue(state: SessionState) -> Step | None:
-    """Return the step at which to resume an unfinished lesson, if restarting the services is not enough; else None.
-
-    It is not enough if a later step needs the effect of an earlier one, such as an injected failure. The result is the
-    step that the user has open, if it is in that lesson. Otherwise it is the step after the lesson's last finished
-    command.
-    """
-    if state.backend is None:
-        return None
-    runner = state.backend.runner
-    lesson = runner.find_unfinished_lesson()
-    if lesson is None or not list_needed_steps(runner.progress, lesson):
-        return None
-    steps = lesson.steps
-    done = [index for index, step in enumerate(steps[:-1]) if step.kind.acts and state.is_done(step.id)]
-    return next((step for step in steps if step.id == state.current_step), steps[max(done, default=-1) + 1])
 
 
 def is_lab_stopped(cluster: ClusterState) -> bool:

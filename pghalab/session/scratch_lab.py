@@ -19,8 +19,7 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError, Node, ProgressLine, Report
 from pghalab.redact import Secrets
 from pghalab.session.lab_owner import REMOVE_ADVICE, LabOwner
-from pghalab.session.lesson_start import LessonStart, explain_failed_start, return_to_start
-from pghalab.session.snapshots import restore_without_console
+from pghalab.session.lesson_start import LessonStart, explain_failed_start, restore_cached_start, return_to_start
 from pghalab.text import clean, one_line
 
 LESSON = "failover"
@@ -76,7 +75,7 @@ class ScratchLab:
         if self.waits_for_replicas or not await self.has_snapshot(lab):
             await return_to_start(lab, runner, self.start, report, wipe=True)
         else:
-            await restore_without_console(lab, report, name=self.start.snapshot)
+            await restore_cached_start(lab, runner, self.start, report)
             await lab.wait_for_connections()
 
 

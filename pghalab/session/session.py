@@ -22,38 +22,28 @@ from pghalab.course.progress.lesson_progress import has_ended
 from pghalab.course.progress.migration import migrate_steps
 from pghalab.course.progress.step_status import StepStatuses
 from pghalab.course.running.failure_causes import find_causes
-from pghalab.course.running.preparation import find_target_step
 from pghalab.course.steps import CommandTarget
 from pghalab.lab.doctor import check_machine
 from pghalab.lab.host.files import disk_full_error
 from pghalab.lab.settings import load_settings
-from pghalab.lab.types import DeclinedError, DoctorFinding, LabError, Report, User
+from pghalab.lab.types import DoctorFinding, LabError, User
 from pghalab.session.backend import Backend, Connect
 from pghalab.session.cluster_watcher import ClusterWatcher
 from pghalab.session.connection import connect as connect_lab
-from pghalab.session.dead_ends import DeadEndWatcher
 from pghalab.session.events import ControlChanged, CourseRead, LabErrorChanged, LabOpened
 from pghalab.session.failover_watcher import FailoverWatcher
-from pghalab.session.lab_tasks import (
-    prepare_lab,
-    replace_lab,
-    restart_lesson,
-    retake_exercise,
-    rewind_old_leader,
-    start_services,
-)
-from pghalab.session.repair import REWIND, describe_open_problem, find_step_to_continue, find_working_lesson
+from pghalab.session.operations import LabOperations
 from pghalab.session.shells.command_tracker import CommandTracker
 from pghalab.session.shells.ipc_server import IpcServer
 from pghalab.session.shells.open_shells import Shells
 from pghalab.session.snapshots import AutoSnapshots, SnapshotController
-from pghalab.session.start_over import StartOver, can_start_over, start_over
 from pghalab.session.state import SessionState
+from pghalab.session.step_wait import StepWait
 from pghalab.session.steps.progress_actions import ProgressActions
 from pghalab.session.steps.setup_steps import SetupStepQueue
 from pghalab.session.steps.step_command import StepCommand, find_command, find_shell_location
 from pghalab.session.steps.step_watcher import StepWatcher
-from pghalab.session.task_runner import BackgroundTasks, LabCommand, TaskRunner
+from pghalab.session.task_runner import BackgroundTasks, TaskRunner
 
 if TYPE_CHECKING:
     from pghalab.course.diagnostics import Diagnosis
@@ -87,15 +77,14 @@ class Session:
             self.state, self.task_runner, self._is_user_active, self.auto_snapshots.save_early
         )
         self._failover_watcher = FailoverWatcher(self.state, self.task_runner)
-        self._dead_ends = DeadEndWatcher(self.state, self.task_runner)
+        self.step_wait = StepWait(self.state, self.task_runner)
         self.command_tracker = CommandTracker(
             self.state, self.task_runner, self.step_watcher, self._background, self.cluster_watcher
         )
         self.progress_actions = ProgressActions(self.state, self.task_runner, self.step_watcher, self.command_tracker)
         self.setup_steps = SetupStepQueue(self.state, self.task_runner, self.progress_actions.open_step)
-        self.snapshot_controller = SnapshotController(
-            self.state, self.task_runner, self.auto_snapshots, self.progress_actions
-        )
+        self.snapshot_controller = SnapshotController(self.state, self.task_runner, self.auto_snapshots)
+        self.operations = LabOperations(self.state, self.task_runner, self.auto_snapshots, self.progress_actions)
         self.shells = Shells(self.state, self._background, self.command_tracker)
         self.ipc_server = IpcServer(self.command_tracker.create_parser)
         self._connect = connect or connect_lab
@@ -178,7 +167,6 @@ class Session:
         self._background.spawn(self._keep_open(backend), "open")
         self._background.spawn(self.step_watcher.run(backend), "checking the open step")
         self._background.spawn(self._failover_watcher.run(backend), "watching for a failover")
-        self._background.spawn(self._dead_ends.run(backend), "watching for a stall")
         self._background.spawn(self.watch_course(), "watching the lessons")
         if backend.read_only_reason:
             self._background.spawn(self._wait_for_other_console(backend), "waiting for the controlling console")
@@ -291,6 +279,7 @@ class Session:
             self.task_runner.stop()
         self._background.cancel()
         await self.task_runner.wait()
+        await self.step_wait.close()
         # A task that ends may start another: closing a shell schedules checks.
         while tasks := self._background.cancel():
             await asyncio.wait(tasks)
@@ -301,106 +290,6 @@ class Session:
             except (LabError, OSError):
                 log.exception("closing the lab")
             backend.release_control()
-
-    def run_prerequisites(self, place: str = "", title: str = "Prepare the lab", *, ends_lesson: bool = False) -> bool:
-        """Start to prepare the lab for the lesson or step with the id `place`, by default for the open step.
-
-        `title` names the task on the screen. With `ends_lesson`, the user has agreed that the last step of the
-        unfinished lesson runs first. Return False, with a notice, if that is not possible now.
-        """
-        if refusal := self.task_runner.refusal():
-            self.bus.notice(refusal, "warning")
-            return False
-        place = place or self.state.current_step
-        if not place:
-            self.bus.notice("No step is open. Open the step for which to prepare the lab.", "warning")
-            return False
-        goal = find_target_step(self.state.course, place)
-        lesson = self.state.course.lesson_of(goal.id)
-
-        async def prepare(backend: Backend, report: Report) -> None:
-            confirm = self.task_runner.ask
-            await prepare_lab(backend.runner, place, report, ends_lesson=ends_lesson, confirm_repeat=confirm)
-
-        # The user may read on meanwhile, so their position moves now and not when the lab is ready.
-        self.progress_actions.work_on(goal.id)
-        return self._run_repair(title, lesson, prepare)
-
-    def _run_repair(self, title: str, lesson: Lesson, command: LabCommand) -> bool:
-        """Start a lab command after whose failure the console offers to start a lesson over."""
-
-        async def repair(backend: Backend, report: Report) -> None:
-            try:
-                await command(backend, report)
-            except DeclinedError:
-                raise
-            except LabError as error:
-                can_help = await can_start_over(backend.lab, lesson)
-                self._dead_ends.note_failed_repair(lesson, error, can_start_over=can_help)
-                raise
-
-        return self.task_runner.run_lab_command(title, repair)
-
-    def start_over(self, plan: StartOver) -> bool:
-        """Start a lesson over on replaced data; return False, with a notice, if that is not possible now."""
-
-        async def command(backend: Backend, report: Report) -> None:
-            try:
-                await self.replace_data(backend, plan, report)
-            except LabError as error:
-                self._dead_ends.note_failed_repair(plan.lesson, error, can_start_over=False)
-                raise
-
-        return self.task_runner.run_lab_command("Start the lesson over", command)
-
-    async def replace_data(self, backend: Backend, plan: StartOver, report: Report) -> None:
-        """Carry out a plan to start over, as a part of a lab command; raises LabError."""
-        await self.auto_snapshots.wait()
-        self.progress_actions.forget_results([step.id for step in plan.lesson.steps])
-        is_restored = False
-        try:
-            is_restored = await start_over(backend.lab, backend.runner, plan, report)
-            # The preparation has just found the lab ready. The last obstacle belongs to the old data.
-            self.state.obstacle = ""
-        finally:
-            self.auto_snapshots.lab_restored(plan.lesson.id if is_restored else "")
-            steps = self.state.course.steps
-            self.progress_actions.forget_results([step.id for step in steps if not self.state.is_done(step.id)])
-
-    def prepare_lesson(self, lesson: Lesson, *, ends_lesson: bool = False) -> bool:
-        """Prepare the lab for a lesson, as `run_prerequisites` does."""
-        return self.run_prerequisites(lesson.id, "Prepare the lesson", ends_lesson=ends_lesson)
-
-    def restart_lesson(self, lesson: Lesson) -> bool:
-        """Revert a lesson's changes and reset its progress; return False, with a notice, if that cannot start now."""
-        self.progress_actions.work_on(lesson.steps[0].id)
-        return self._run_repair(
-            "Restart the lesson", lesson, lambda backend, report: restart_lesson(backend.runner, lesson, report)
-        )
-
-    def retake_exercise(self, exercise: Step) -> bool:
-        """Set up a finished exercise again; return False, with a notice, if that is not possible now.
-
-        The user has agreed that the last step of any unfinished lesson runs first.
-        """
-        lesson = self.state.course.lesson_of(exercise.id)
-        has_started = self._run_repair(
-            "Prepare the exercise", lesson, lambda backend, report: retake_exercise(backend.runner, exercise, report)
-        )
-        if has_started:
-            self.progress_actions.forget_results([exercise.id])
-            self.progress_actions.set_position(exercise.id)
-        return has_started
-
-    def replace_lab(self, lesson: Lesson) -> bool:
-        """Replace the lab with a new one, and prepare that for the start of a lesson.
-
-        Return False, with a notice, if that is not possible now.
-        """
-        forget = self.progress_actions.forget_results
-        return self.task_runner.run_lab_command(
-            "New lab for the lesson", lambda backend, report: replace_lab(backend, lesson, report, forget)
-        )
 
     def describe_pending_cleanup(self, lesson: Lesson) -> str:
         """Describe the unfinished lesson's last step, which has to run before `lesson`; empty if there is none."""
@@ -424,37 +313,6 @@ class Session:
         done = f"Done at {time.strftime('%H:%M', time.localtime(status.at))}" if status.at else "Done"
         lost = await backend.runner.find_lost_result(step.id) if backend is not None else ""
         return f"{done}, but now: {self.state.text(lost)}." if lost else f"{done}."
-
-    def start_services(self) -> bool:
-        """Start the stopped services that have data; return False, with a notice, if that is not possible now."""
-        # Starting everything would end a failure that the lesson needs, and would not bring back a lost one.
-        step = find_step_to_continue(self.state)
-        problem = describe_open_problem(self.state, self.task_runner.runs.get(self.state.shown))
-
-        async def repair(backend: Backend, report: Report) -> None:
-            runner = backend.runner
-            if step is None:
-                has_worked = await start_services(runner, report)
-            else:
-                has_worked = await prepare_lab(runner, step.id, report, confirm_repeat=self.task_runner.ask)
-            if not has_worked and problem:
-                # A quote could name the fault that the learner has to find.
-                quotes = () if self.state.in_exercise else await runner.quote_stuck_programs()
-                raise LabError("\n".join([f"{problem}, and pghalab has found nothing to start.", *quotes]))
-            if not has_worked and step is None:
-                report("Nothing has stopped. The doctor looks for other problems.\n")
-
-        if step is None:
-            return self._run_repair("Start the services", find_working_lesson(self.state), repair)
-        if self.task_runner.request_backend() is None:
-            return False
-        self.progress_actions.work_on(step.id)
-        return self._run_repair("Continue the lesson", self.state.course.lesson_of(step.id), repair)
-
-    def rewind_old_leader(self) -> bool:
-        """Let an old leader rejoin, even if that drops commits; return False, with a notice, if it cannot start now."""
-        lesson = find_working_lesson(self.state)
-        return self._run_repair(REWIND, lesson, lambda backend, report: rewind_old_leader(backend.runner, report))
 
     # Queries of the screens
 

@@ -1,8 +1,6 @@
 """Save and restore snapshots of the lab together with the user's progress in the course.
 
 A snapshot is also saved automatically before a lesson's first command, so that the lesson can be restarted.
-
-Commands such as `pghalab restore` use the `*_without_console` functions.
 """
 
 from __future__ import annotations
@@ -11,55 +9,82 @@ import asyncio
 import contextlib
 import logging
 import os
-import time
-from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass, replace
-from functools import partial
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from pghalab.course.definition import CourseDefinition
-from pghalab.course.journal import Journal
-from pghalab.course.journal.journal import record_lab_command
-from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.models import Course
 from pghalab.course.parsing.discovery import read_chosen_definition
-from pghalab.course.parsing.loader import load_course
-from pghalab.course.progress.lesson_progress import restore_progress as restore_saved_progress
-from pghalab.course.progress.migration import load_progress, migrate_position
 from pghalab.course.progress.progress import FILE_NAME, Progress
+from pghalab.course.progress.tracker import to_position
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
-from pghalab.lab.types import LabError, Report, report_nothing
+from pghalab.lab.types import Conclusion, LabError, Report, report_nothing
 from pghalab.lab.wait import Wait
 from pghalab.session.backend import Backend, SessionLab
 from pghalab.session.events import LabCommandFinished, SessionEvent
 from pghalab.session.live_run import LiveRun
 from pghalab.session.state import SessionState
-from pghalab.session.steps.progress_actions import ProgressActions
 from pghalab.session.task_runner import BackgroundTasks, TaskRunner
+from pghalab.session.undo import UndoPoint, open_history
+
+if TYPE_CHECKING:
+    from pghalab.course.running.runner import Runner
 
 log = logging.getLogger(__name__)
 
 DISABLE_VARIABLE = "PGHALAB_NO_SNAPSHOTS"
 """If this variable is set, no snapshot is saved automatically."""
-NO_SNAPSHOT = "There is no snapshot from before this lesson"
 
 
-async def restore(
-    lab: SessionLab, name: str, restore_progress: Callable[[CoursePosition], Sequence[str]], report: Report
-) -> None:
-    """Restore a snapshot and the progress saved with it.
+async def restore_snapshot(lab: SessionLab, runner: Runner, name: str, report: Report) -> str:
+    """Restore a snapshot or an undo point, with the progress that was saved with it; raises LabError.
 
-    `restore_progress` restores the progress and returns the ids of the visible steps that are no longer done.
+    Return the id of the lesson at whose start the snapshot was taken, or an empty string.
     """
-    reopened: dict[str, None] = {}
+    point = open_history(runner).find(name)
+    if point is not None:
+        await restore_undo_point(lab, runner, point, report)
+        return ""
+    saved = next((snapshot for snapshot in await lab.snapshots() if snapshot.name == name), None)
+    if saved is not None:
+        await runner.save_undo("both")
+    reopened: list[str] = []
 
-    def begin(snapshot: SnapshotInfo) -> None:
+    def reset_progress(snapshot: SnapshotInfo) -> None:
         if snapshot.place.done is not None:
-            reopened.update(dict.fromkeys(restore_progress(snapshot.place)))
+            reopened.extend(_select_pages(runner.course, runner.tracker.reset_to(snapshot.place)))
 
-    await lab.restore(name or None, report, on_start=begin)
+    await lab.restore(name, report, on_start=reset_progress)
     if reopened:
         count = "1 step is" if len(reopened) == 1 else f"{len(reopened)} steps are"
         report(f"{count} marked as not done\n")
+    return "" if saved is None else saved.before
+
+
+async def restore_undo_point(
+    lab: SessionLab, runner: Runner, point: UndoPoint, report: Report, snapshot: str = ""
+) -> None:
+    """Bring back the state before an operation; raises LabError. `snapshot` names a copy of the point's own."""
+    path = open_history(runner).locate_progress(point.name)
+    progress = Progress.load(path, read_only=True)
+    if progress.notices or not path.exists():
+        raise LabError(
+            f"The progress of {point.name} is missing or damaged: {path}", fix="List others: pghalab snapshots"
+        )
+    if not point.has_snapshot:
+        await runner.save_undo("progress")
+        runner.tracker.replace_progress(progress)
+    elif any(saved.name == point.name for saved in await lab.snapshots()):
+        await runner.save_undo("both")
+        # Until the data is back, the nodes may still have another cluster.
+        progress.set_cluster("", "")
+        await lab.restore(snapshot or point.name, report, on_start=lambda _: runner.tracker.replace_progress(progress))
+    else:
+        problem = f"Cannot bring back {point.describe()}, because its snapshot was deleted."
+        raise LabError(problem, fix="List the others: pghalab snapshots", kind="not-found")
+    report(Conclusion(f"Brought back {point.describe()}."))
 
 
 def _select_pages(course: Course, step_ids: Sequence[str]) -> list[str]:
@@ -67,13 +92,6 @@ def _select_pages(course: Course, step_ids: Sequence[str]) -> list[str]:
     pages = {page.id for lesson in course.lessons for page in lesson.pages}
     setup_ids = {step.id for step in course.steps} - pages
     return [step_id for step_id in step_ids if step_id not in setup_ids]
-
-
-async def save_without_console(
-    lab: SessionLab, report: Report = report_nothing, *, name: str | None = None, remove: bool = False
-) -> None:
-    """Save or remove a snapshot of a lab that no console controls, with the saved progress."""
-    await lab.snapshot(name, report, remove=remove, place=read_position(lab))
 
 
 def read_position(lab: SessionLab, before: str = "") -> CoursePosition:
@@ -84,124 +102,22 @@ def read_position(lab: SessionLab, before: str = "") -> CoursePosition:
     progress = Progress.load(lab_folder(lab.settings.name) / FILE_NAME)
     with contextlib.suppress(LabError):  # A snapshot can be saved without a valid course.
         progress.course = (read_chosen_definition() or CourseDefinition()).id
+    position = to_position(progress, before)
     # An unreadable progress file does not prove that nothing was done.
-    done = None if progress.notices else progress.done()
-    return CoursePosition(before, progress.last, done, progress.values(), progress.prepared())
-
-
-async def restore_without_console(lab: SessionLab, report: Report = report_nothing, *, name: str | None = None) -> None:
-    """Restore a snapshot of a lab that no console controls, and record it in the journal."""
-
-    def restore_progress(position: CoursePosition) -> Sequence[str]:
-        course = load_course()
-        progress = load_progress(lab_folder(lab.settings.name), course)
-        position = migrate_position(position, course)
-        steps = restore_saved_progress(
-            progress, course, position.done or (), position.last, position.values, position.prepared
-        )
-        progress.save()
-        return _select_pages(course, steps)
-
-    snapshots = await lab.snapshots()
-    name = name or (snapshots[-1].name if snapshots else "")
-    journal = Journal(lab_folder(lab.settings.name) / "journal")
-    await record_lab_command(journal, f"Restore {name}", restore(lab, name, restore_progress, report))
-
-
-@dataclass(frozen=True, slots=True)
-class LessonRestart:
-    """The effect of restarting a lesson."""
-
-    lesson: Lesson
-    snapshot: SnapshotInfo | None
-    """The newest snapshot from before the lesson, if there is one."""
-    others: tuple[Lesson, ...] = ()
-    """Other lessons in which something was done since that snapshot."""
-
-    @property
-    def end(self) -> Step | None:
-        """The step that reverts the lesson's changes, so that no snapshot is needed; None if the lesson has none."""
-        return next((step for step in self.lesson.steps if step.id == self.lesson.end), None)
-
-    def describe(self, text: Callable[[str], str]) -> str:
-        """Return what will happen and what will be lost, for the confirmation; `text` fills node names into a text."""
-        title = f"“{text(self.lesson.title)}”"
-        if self.end is not None:
-            return (
-                f"The last step, “{text(self.end.title)}”, puts back what {title} has changed. Then the lesson begins "
-                "again. Other lessons do not change."
-            )
-        if self.snapshot is None:
-            return f"{NO_SNAPSHOT}, so the changes that {title} made in the lab remain. You can reset its progress."
-        at = time.strftime("%H:%M on %d %b", time.localtime(self.snapshot.made))
-        lost = "Later changes in the lab are lost"
-        if self.others:
-            names = ", ".join(f"“{text(lesson.title)}”" for lesson in self.others[:3])
-            more = f" and {len(self.others) - 3} more" if len(self.others) > 3 else ""
-            lost += f", including those of {names}{more}"
-        return (
-            f"This restores the lab as it was at {at}, before {title} (snapshot {self.snapshot.name}). {lost}. Texts "
-            "you read and questions you answered still count."
-        )
-
-
-def plan_restart(
-    course: Course, lesson: Lesson, done: Collection[str], snapshots: Sequence[SnapshotInfo]
-) -> LessonRestart:
-    """Return the effect of restarting a lesson, given the finished steps and the snapshots."""
-    snapshot = next((snapshot for snapshot in reversed(snapshots) if snapshot.before == lesson.id), None)
-    if snapshot is None:
-        return LessonRestart(lesson, None)
-    since = set(done) - set(migrate_position(snapshot.place, course).done or ())
-    others = [
-        other
-        for other in course.lessons
-        if other.id != lesson.id and any(step.id in since and step.kind.acts for step in other.steps)
-    ]
-    return LessonRestart(lesson, snapshot, tuple(others))
+    return replace(position, done=None) if progress.notices else position
 
 
 class SnapshotController:
-    """Saves and restores snapshots for a console; shows a notice if that is not possible now."""
+    """Saves and removes snapshots for a console; shows a notice if that is not possible now."""
 
-    def __init__(
-        self,
-        state: SessionState,
-        task_runner: TaskRunner,
-        auto_snapshots: AutoSnapshots,
-        progress_actions: ProgressActions,
-    ) -> None:
+    def __init__(self, state: SessionState, task_runner: TaskRunner, auto_snapshots: AutoSnapshots) -> None:
         self._state = state
         self._task_runner = task_runner
         self._auto_snapshots = auto_snapshots
-        self._progress_actions = progress_actions
 
     def refusal_to_save(self) -> str:
         """Return why no snapshot can be saved now, or an empty string."""
         return self._task_runner.refusal() or self._auto_snapshots.refusal()
-
-    async def snapshots(self) -> Sequence[SnapshotInfo]:
-        """Return the lab's snapshots, oldest first; raises LabError."""
-        return await self._require_backend().lab.snapshots()
-
-    async def plan_restart(self) -> LessonRestart:
-        """Return the effect of restarting the open lesson, or the next one; raises LabError."""
-        state = self._state
-        backend = self._require_backend()
-        if state.current_step:
-            lesson = state.course.lesson_of(state.current_step)
-        elif (place := state.next_step()) is not None:
-            lesson, _ = place
-        else:
-            raise LabError("No lesson is open.", fix="Open the lesson to restart.")
-        return plan_restart(state.course, lesson, backend.runner.progress.done(), await backend.lab.snapshots())
-
-    def _require_backend(self) -> Backend:
-        """Return the open lab; raises LabError if no operation can start now, such as while a step is running."""
-        refusal = self._task_runner.refusal()
-        if refusal or self._state.backend is None:
-            raise LabError(refusal)
-        return self._state.backend
 
     def save(self, name: str, *, replace_existing: bool = False) -> bool:
         """Save a snapshot, named after the time if `name` is empty."""
@@ -217,47 +133,11 @@ class SnapshotController:
 
         return self._task_runner.run_lab_command("Snapshot", save)
 
-    def restore(self, name: str) -> bool:
-        """Restore a snapshot and the progress saved with it."""
-        return self._task_runner.run_lab_command(
-            f"Restore {name}",
-            lambda backend, report: restore(backend.lab, name, partial(self._restore_progress, backend), report),
-        )
-
-    def restore_lesson(self, name: str, lesson: Lesson, keep: Collection[str]) -> bool:
-        """Start `restore_before` as a background task, and return whether it has started."""
-        return self._task_runner.run_lab_command(
-            f"Restore {name}", lambda backend, report: self.restore_before(backend, name, lesson, keep, report)
-        )
-
-    async def restore_before(
-        self, backend: Backend, name: str, lesson: Lesson, keep: Collection[str], report: Report
-    ) -> None:
-        """Restore the snapshot from before a lesson; raises LabError. Finished steps in `keep` stay done."""
-
-        def restore_progress(position: CoursePosition) -> Sequence[str]:
-            now = self._auto_snapshots.position()
-            done = (*(position.done or ()), *(step for step in now.done or () if step in keep))
-            values = {**now.values, **position.values}
-            return self._restore_progress(backend, replace(position, last=lesson.steps[0].id, done=done, values=values))
-
-        await restore(backend.lab, name, restore_progress, report)
-
     def remove(self, name: str) -> bool:
         """Remove a snapshot."""
         return self._task_runner.run_lab_command(
             f"Remove snapshot {name}", lambda backend, report: backend.lab.snapshot(name, report, remove=True)
         )
-
-    def _restore_progress(self, backend: Backend, position: CoursePosition) -> Sequence[str]:
-        runner = backend.runner
-        position = migrate_position(position, runner.course)
-        steps = runner.tracker.reset_to(position.done or (), position.last, position.values, position.prepared)
-        self._auto_snapshots.lab_restored(position.before)
-        # Failed runs of other steps are undone too.
-        open_steps = [step for step, state in runner.statuses.states.items() if state == "todo"]
-        self._progress_actions.forget_results(open_steps)
-        return _select_pages(runner.course, steps)
 
 
 class AutoSnapshots:
@@ -296,10 +176,9 @@ class AutoSnapshots:
         """Return the user's position in the course; `before` is the lesson about to begin."""
         if self._state.backend is None:
             return CoursePosition(before, self._state.current_step)
-        progress = self._state.backend.runner.progress
+        position = self._state.backend.runner.tracker.get_position(before)
         # A lesson can begin in a shell, before the user's saved position has moved to it.
-        last = self._state.current_step if before or not progress.last else progress.last
-        return CoursePosition(before, last, progress.done(), progress.values(), progress.prepared())
+        return replace(position, last=self._state.current_step) if before or not position.last else position
 
     def refusal(self) -> str:
         """Return why no snapshot can be saved now (a command is running), or an empty string."""

@@ -34,7 +34,8 @@ from pghalab.session.backend import Backend
 from pghalab.session.events import Bus, NoticesChanged, StatesChanged
 
 if TYPE_CHECKING:
-    from pghalab.course.running.stall import Stall
+    from pghalab.course.running.repair import WayOut
+    from pghalab.course.running.wait_watcher import Stall, WaitStatus
 
 DONE_BY_CHECKS = "done by its checks; no command was seen"
 _EMPTY_COURSE = Course(lessons=(), problems=())
@@ -49,9 +50,7 @@ class FailedRepair:
     lesson: Lesson
     problem: str
     """The reason in its first line. Further lines quote the programs, or have a fix."""
-    can_start_over: bool
-    may_retry: bool = False
-    """Another attempt could succeed, because the user has typed a command since."""
+    way_out: WayOut
 
 
 class SessionState:
@@ -77,8 +76,8 @@ class SessionState:
         """A message if an old leader's `pg_rewind` cannot log in, as only lesson 12 adds that rule; else empty."""
         self.failed_repair: FailedRepair | None = None
         """The last preparation or repair, if it has failed and its problem is still there."""
-        self.stall: Stall | None = None
-        """Set while the open step's command has run, the step is not done, and the cluster no longer changes."""
+        self.wait: WaitStatus | None = None
+        """The status of the open step's wait; None if none is watched."""
         self.lacks_image = False
         """The engine works, but has no image yet. It is checked only in the lessons before the build."""
         self.cluster = ClusterState()
@@ -141,6 +140,11 @@ class SessionState:
         new = tuple(notice for notice in self._published_notices if notice not in before)
         if new:
             self.bus.publish(NoticesChanged(new))
+
+    @property
+    def stall(self) -> Stall | None:
+        """Set while the open step's command has run, the step is not done, and the cluster no longer changes."""
+        return None if self.wait is None else self.wait.stall
 
     def critical_problems(self) -> list[str]:
         """Return the critical problems of the cluster, most severe first."""

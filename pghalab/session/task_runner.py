@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import logging
 import time
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
@@ -17,7 +17,7 @@ from pghalab.course.output_diff.compare import compare_step
 from pghalab.course.run import Run
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.lab.host.files import disk_full_error
-from pghalab.lab.types import CommandResult, DeclinedError, LabError, Report, ReportLine
+from pghalab.lab.types import CommandResult, Conclusion, DeclinedError, LabError, Report, ReportLine
 from pghalab.lab.wait import Wait
 from pghalab.session.backend import Backend
 from pghalab.session.cluster_watcher import ClusterWatcher
@@ -34,6 +34,7 @@ from pghalab.session.events import (
 from pghalab.session.live_run import LiveRun, format_progress
 from pghalab.session.output_buffer import OutputBuffer
 from pghalab.session.state import SessionState
+from pghalab.session.undo import UndoPolicy, undoable
 
 if TYPE_CHECKING:
     from pghalab.course.output_diff.models import OutputComparison
@@ -42,6 +43,7 @@ if TYPE_CHECKING:
 _log = logging.getLogger(__name__)
 
 LabCommand = Callable[[Backend, Report], Awaitable[None]]
+UNDO_ADVICE = "To undo this, choose “Undo…” in the lab menu."
 
 
 class BackgroundTasks:
@@ -159,10 +161,14 @@ class TaskRunner:
         self.lab_wait = Wait("")
         """The time and the progress of the current or last lab command."""
         self.lab_result: CommandResult | None = None
+        self.lab_conclusion = ""
+        """What the last lab command has reported about its result, such as how to undo it."""
         self.stopping = False
         """The task is being cancelled and reverts its unfinished changes."""
         self.question = ""
         """The question for whose answer the lab command is waiting; empty if there is none."""
+        self.undo_policy = UndoPolicy(UNDO_ADVICE, self.ask)
+        """A presentation replaces it, because it has other keys."""
         self._task: asyncio.Task[None] | None = None
         self._confirmation: asyncio.Future[bool] | None = None
 
@@ -286,7 +292,7 @@ class TaskRunner:
         was_printing = False
         try:
             await self._before_step(backend, run)
-            async with contextlib.aclosing(events):
+            async with self._protect_from_solution(backend, run), contextlib.aclosing(events):
                 async for event in events:
                     run.apply(event)
                     if isinstance(event, CommandEnded):
@@ -322,13 +328,28 @@ class TaskRunner:
         self._cluster_watcher.refresh()
         self._state.bus.publish(RunFinished(run.step, outcome))
 
+    @contextlib.asynccontextmanager
+    async def _protect_from_solution(self, backend: Backend, run: LiveRun) -> AsyncIterator[None]:
+        """Make the solution of an exercise undoable, because it can overwrite the learner's own attempt."""
+        step = self._state.course.step(run.step)
+        if not step.kind.exercise:
+            yield
+            return
+
+        def report(line: ReportLine) -> None:
+            self._state.bus.notice(str(line).strip())
+
+        title = f"Solution of {self._state.text(step.title)}"
+        async with undoable(backend.lab, backend.runner, title, report, self.undo_policy):
+            yield
+
     async def _confirm(self, subject: str) -> bool:
         self._confirmation = asyncio.get_running_loop().create_future()
         self._state.bus.publish(ConfirmationAsked())
         return await self._confirmation
 
     async def ask(self, question: str) -> bool:
-        """Ask the user a question on behalf of the running lab command, and return whether they agree."""
+        """Ask the user a question on behalf of the running task, and return whether they agree."""
         self.question = question
         try:
             return await self._confirm(question)
@@ -354,6 +375,7 @@ class TaskRunner:
         self.lab_command = title
         self.lab_output = OutputBuffer()
         self.lab_result = None
+        self.lab_conclusion = ""
         self.lab_wait = Wait(title)
         self._task = asyncio.create_task(self._run_lab_command(backend, command), name=f"lab {title}")
         self._state.bus.publish(TaskStarted())
@@ -375,6 +397,8 @@ class TaskRunner:
         def report(line: ReportLine) -> None:
             self.lab_output.feed(str(line))
             self.lab_wait.report(line)
+            if isinstance(line, Conclusion):
+                self.lab_conclusion = f"{self.lab_conclusion} {line.text}".strip()
             updates.soon()
 
         try:

@@ -20,7 +20,7 @@ from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.text import plain
 
 MAX_QUOTES = 2
-"""The most log lines in a banner. The question before starting over has all of them."""
+"""The most log lines in a banner. The question before a restart has all of them."""
 
 
 def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bool = False) -> Content:
@@ -35,7 +35,7 @@ def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bo
     if state.without_engine and repair.by == "prepare":
         hint = "Press {app.repair} for its recording." if offers_recording else "Press {app.doctor} for details."
         return link_keys(node, f"! This lesson needs a container engine. {hint}", f"bold {WARN}")
-    if repair.by in ("start over", "none"):
+    if repair.by in ("stall", "failed"):
         return _describe_dead_end(node, state, repair)
     keys = {
         "prepare": "Press {app.repair} to prepare this lesson.",
@@ -57,16 +57,19 @@ def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bo
 def _describe_dead_end(node: DOMNode, state: SessionState, repair: Repair) -> Content:
     """Return the banner for a failed repair or a stalled step: the problem, the programs' log lines and the way out."""
     problem, *details = repair.problem.splitlines()
-    if repair.lesson is None:
-        offer = "Press {app.doctor} for details, or {app.lab} for the output."
-    elif repair.may_retry:
-        offer = f"Press {{app.repair}} to repair the lab or to start lesson {repair.lesson.number} over."
-    else:
-        offer = f"Press {{app.repair}} to start lesson {repair.lesson.number} over, or {{app.doctor}} for details."
-    if state.failed_repair is None:
+    failed = state.failed_repair
+    if failed is None:
         head = plain(f"! {problem}", f"bold {WARN}")
     else:
         head = plain(f"✗ The repair has failed. {cut_expectation(problem)}", f"bold {BAD}")
+    if failed is None:
+        offer = "Press {app.repair} to repair the lab."
+    elif failed.way_out == "restart":
+        offer = f"Press {{app.repair}} to restart lesson {failed.lesson.number}."
+    elif failed.way_out == "repeat":
+        offer = "Nothing is lost. Press {app.repair} to try again."
+    else:
+        offer = "Press {app.doctor} for details."
     quotes = [plain(f"  {line.strip()}", WARN) for line in details[:MAX_QUOTES]]
     return Content("\n").join([head, *quotes, link_keys(node, f"  {offer}", f"bold {WARN}")])
 

@@ -143,10 +143,9 @@ async def prepare(runner, lesson):
     # A busy machine can make a step fail. These steps are not recorded, so the next attempt continues there.
     for _ in range(ATTEMPTS):
         reports = []
-        lines = []
-        if await reporting.prepare(runner, lesson.id, reporting.SilentReporter(), reports, lines.append):
+        if await reporting.prepare(runner, lesson.id, reporting.SilentReporter(), reports):
             return
-    raise RecordingFailed(f"cannot prepare the lab {runner.lab.name}: {describe_failure(reports) or lines[-1]}")
+    raise RecordingFailed(f"cannot prepare the lab {runner.lab.name}: {describe_failure(reports)}")
 
 
 async def run_step(runner, step):

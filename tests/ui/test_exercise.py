@@ -9,10 +9,11 @@ import pytest
 from textual.widgets import Button
 
 from pghalab.classroom.screens.participant import PARTICIPANT
+from pghalab.course.running.repair import find_repair_step
 from pghalab.lab.types import CommandResult
 from pghalab.screens.dialogs import Confirm
 from pghalab.screens.home import HomeScreen
-from pghalab.session.repair import find_repair, find_step_to_continue
+from pghalab.session.repair import find_repair
 from pghalab.widgets.lesson.why import WhyView
 from tests.support.cluster import views
 from tests.support.fake_lab.backend import Ran
@@ -119,7 +120,7 @@ async def test_stopped_lab_offers_to_continue_the_unfinished_lesson(exercise_con
         state = exercise_console.app.session.state
         exercise_console.feed(views.nodes(containers=0, etcd=0, patroni=0))
         await until(pilot, lambda: words in shown(exercise_console))
-        assert find_step_to_continue(state).id == "third-repair", "no step of the lesson was open"
+        assert find_repair_step(state.backend.runner).id == "third-repair", "no step of the lesson was open"
         await at_step(exercise_console, pilot, "third-repair")
         await until(pilot, lambda: words in shown(exercise_console))
         # The nodes run again, but none of their services does.

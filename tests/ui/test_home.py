@@ -372,8 +372,8 @@ async def test_ready_made_cluster_of_an_earlier_release_can_be_removed(folder):
         console.app.open_step("deploy-up")
         await until(pilot, lambda: isinstance(console.app.screen, Confirm))
         await pilot.press("y")
-        await until(pilot, lambda: not console.app.session.state.is_done("deploy-up"))
-        assert console.lab.acted[0] == "down volumes"
+        await until(pilot, lambda: "remove data" in console.lab.acted)
+        assert console.lab.acted[0] == "snapshot for undo" and not console.app.session.state.is_done("deploy-up")
         assert console.app.session.state.is_done("first-kill")
 
 

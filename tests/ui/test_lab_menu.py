@@ -17,9 +17,9 @@ from pghalab.screens.doctor import DoctorScreen
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.lab_menu import LabMenuScreen
 from pghalab.screens.snapshots import SnapshotListDialog, SnapshotNameDialog
-from pghalab.session.snapshots import SnapshotController
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.step_card import TaskProgressBar
+from tests.support.fake_lab.lab import FakeLab
 from tests.support.ui.console import Console, at_step, held_back, notified, opened, shown, until
 
 
@@ -119,7 +119,7 @@ async def test_snapshots_are_saved_restored_and_removed(folder, monkeypatch):
     async with console.app.run_test(size=(80, 24)) as pilot:
         await opened(console, pilot)
         await choose(console, pilot, "Restart this lesson…")
-        assert "There is no snapshot from before this lesson" in await asks(console, pilot)
+        assert "The lab does not change" in await asks(console, pilot)
         await pilot.press("n")
         for name, acted in (("first", "snapshot first"), ("", "snapshot kept-2")):
             await choose(console, pilot, "Save snapshot…")
@@ -141,15 +141,19 @@ async def test_snapshots_are_saved_restored_and_removed(folder, monkeypatch):
             assert question in await asks(console, pilot)
             await pilot.press("y")
             await until(pilot, lambda acted=acted: console.lab.acted[-1] == acted and idle(console))
-        plan = await console.app.session.snapshot_controller.plan_restart()
-        (about,) = console.lab.kept
-        console.lab.kept = [replace(about, place=replace(about.place, before=plan.lesson.id))]
+        first, undo = console.lab.kept
+        await choose(console, pilot, "Undo…")
+        await asks(console, pilot, Choose)
+        await until(pilot, lambda: "The lab before “Restore first”" in shown(console))
+        await pilot.press("enter")
+        await until(pilot, lambda: console.lab.acted[-1] == f"restore {undo.name}" and idle(console))
+        console.lab.kept = [replace(first, place=replace(first.place, before="first"))]
         await choose(console, pilot, "Restart this lesson…")
-        assert "Later changes in the lab are lost" in await asks(console, pilot)
+        assert "pghalab restores the lab as it was at" in await asks(console, pilot)
         await pilot.press("n")
         # A dialog that took too long to prepare would take the next key.
-        ready, late = held_back(SnapshotController.snapshots)
-        monkeypatch.setattr(SnapshotController, "snapshots", late)
+        ready, late = held_back(FakeLab.snapshots)
+        monkeypatch.setattr(FakeLab, "snapshots", late)
         await choose(console, pilot, "Manage snapshots…")
         await pilot.press("down")
         ready.set()

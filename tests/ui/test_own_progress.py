@@ -1,5 +1,7 @@
 """The user's progress and place in the built-in course, on a cluster that pghalab has built."""
 
+from unittest.mock import AsyncMock
+
 import pytest
 
 from pghalab.course.parsing.discovery import LESSONS_FOLDER
@@ -9,7 +11,7 @@ from pghalab.course.running.preparation import find_building_steps
 from pghalab.lab.snapshots.store import CoursePosition
 from pghalab.screens.dialogs import Choose, Confirm
 from pghalab.screens.lesson.screen import LessonScreen
-from pghalab.session import lab_tasks
+from pghalab.session import lesson_restart
 from tests.support.course.shipped import list_step_ids, shipped_course
 from tests.support.ui.console import Console, at_step, open_first_hit, opened, shown, until
 from tests.support.ui.home import continue_label, list_lines, select
@@ -73,11 +75,13 @@ async def test_search_does_not_move_the_place(folder):
 async def test_building_lesson_gets_a_new_lab_after_a_question(folder, monkeypatch):
     prepared = []
 
-    async def prepare_lab(runner, place, report):
+    async def prepare_lab(runner, place, report, ends_lesson):
         prepared.append((place, runner.statuses["deploy-up"].done))
 
-    monkeypatch.setattr(lab_tasks, "prepare_lab", prepare_lab)
+    monkeypatch.setattr(lesson_restart, "prepare_lab", prepare_lab)
     console = console_after(folder, "deploy", "failover")
+    await console.lab.snapshot("mine")
+    console.lab.acted.clear()
     async with console.app.run_test(size=(80, 24)) as pilot:
         screen = await at_step(console, pilot, "etcd-yaml-pgha1")
         assert console.app.screen is screen, "a look asks nothing"
@@ -91,7 +95,8 @@ async def test_building_lesson_gets_a_new_lab_after_a_question(folder, monkeypat
         assert not console.lab.acted
         await pilot.press("y")
         await until(pilot, lambda: prepared and not console.app.session.task_runner.busy)
-        assert (console.lab.acted, prepared) == (["down volumes"], [("etcd-config", False)])
+        assert (console.lab.acted, prepared) == (["snapshot for undo", "remove data"], [("etcd-config", False)])
+        assert console.lab.kept[0].name == "mine"
         # The new cluster does not reset the lessons of the old one.
         await console.runner.identity.forget_removed()
         await console.runner.recognise_cluster()
@@ -101,7 +106,9 @@ async def test_building_lesson_gets_a_new_lab_after_a_question(folder, monkeypat
         assert state.place == screen.step.id == list_step_ids("etcd-config")[0]
 
 
-async def test_building_lesson_can_begin_from_its_snapshot(folder):
+async def test_building_lesson_can_begin_from_its_snapshot(folder, monkeypatch):
+    monkeypatch.setattr(lesson_restart, "prepare_lab", AsyncMock())
+    monkeypatch.setattr(lesson_restart, "is_past_start", AsyncMock(return_value=False))
     console = console_after(folder, "failover")
     lesson = COURSE.lesson_of(list_step_ids("leader")[0])
     before = tuple(step.id for step in find_building_steps(COURSE, lesson))
@@ -110,11 +117,11 @@ async def test_building_lesson_can_begin_from_its_snapshot(folder):
     async with console.app.run_test(size=(80, 24)) as pilot:
         await at_step(console, pilot, lesson.steps[1].id)
         await pilot.press("r")
-        await asks(console, pilot, Choose)
-        await pilot.press("down", "enter")
+        assert "restores the lab as it was" in await asks(console, pilot, Confirm)
+        await pilot.press("y")
         state = console.app.session.state
         work = console.app.session.task_runner
-        await until(pilot, lambda: work.lab_command == "Restore early" and not work.busy)
+        await until(pilot, lambda: "restore early" in console.lab.acted and not work.busy)
         assert state.statuses.prepared == set(before) and list_counted(console) == {"failover": "done"}
         assert isinstance(console.app.screen, LessonScreen) and console.app.screen.step is state.course.step(
             state.place

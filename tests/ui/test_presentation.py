@@ -19,8 +19,9 @@ from pghalab.app import PghalabApp
 from pghalab.course.journal.journal import Versions
 from pghalab.course.recording import RecordingHeader, serialize_run, write_recording
 from pghalab.course.run import Run
+from pghalab.course.running.preparation import Preparation
 from pghalab.lab.types import CommandResult, Output
-from pghalab.presenter import lab_preparation, recorded_playback, step_player
+from pghalab.presenter import recorded_playback, step_player
 from pghalab.presenter.confirmation import Confirmation
 from pghalab.presenter.screens.audience_widgets import AudienceCard, AudiencePage
 from pghalab.presenter.screens.presentation import PresentationScreen
@@ -325,11 +326,11 @@ def shop(folder, tmp_path, monkeypatch):
 async def test_audience_reads_why_the_cluster_is_repaired(console, monkeypatch):
     repaired = asyncio.Event()
 
-    async def repair(*_, announce_repair, **__):
-        announce_repair("Patroni on pgha1 must be started again.")
+    async def repair(preparation):
+        preparation._announce_repair("Patroni on pgha1 must be started again.")
         await repaired.wait()
 
-    monkeypatch.setattr(lab_preparation, "prepare_lab", repair)
+    monkeypatch.setattr(Preparation, "prepare", repair)
     async with presentation(console, (80, 24)) as tester:
         await tester.wait_for_text("Repairing the cluster first. Patroni on pgha1 must be started again.")
         repaired.set()
@@ -498,11 +499,11 @@ async def test_open_vote_shows_where_to_vote_and_the_number_of_votes(console, ad
 
 
 async def test_preparation_shows_its_last_line_until_it_is_stopped(console, monkeypatch):
-    async def hang(runner, place, report, **_):
-        report("Waiting for the cluster: it has no leader\n")
+    async def hang(preparation):
+        preparation._report("Waiting for the cluster: it has no leader")
         await asyncio.Event().wait()
 
-    monkeypatch.setattr(lab_preparation, "prepare_lab", hang)
+    monkeypatch.setattr(Preparation, "prepare", hang)
     async with presentation(console, (80, 24)) as tester:
         await tester.until(lambda: re.search(r"· [1-9]\d* s · Waiting for the cluster: it has no leader", tester.text))
         await tester.press("S")

@@ -69,6 +69,7 @@ async def test_notes_show_the_step_and_control_the_presentation(folder):
             "pause": ("p",),
             "again": ("x",),
             "repair": ("m",),
+            "undo": ("u",),
             "skip": ("S",),
             "black": ("b", "full_stop"),
             "cluster": ("c",),

@@ -78,7 +78,7 @@ async def test_key_starts_what_has_stopped(folder):
     async with console.app.run_test(size=(100, 30)) as pilot:
         await opened(console, pilot)
         await pilot.press("B")
-        await until(pilot, lambda: "Nothing has stopped. The doctor looks for other problems." in notified(console))
+        await until(pilot, lambda: "Nothing needs a repair: no node or service has stopped." in notified(console))
         console.lab.put("exited")
         console.feed(views.nodes(containers=0, etcd=0, patroni=0), views.etcd(alive=0))
         await until(pilot, lambda: "Press B to start what has stopped." in shown(console))
@@ -141,7 +141,7 @@ async def test_ended_lesson_begins_again(console):
         await pilot.press("p")
         await until(pilot, lambda: screen.step.id == "third-end" and not console.app.session.task_runner.busy)
         await pilot.press("r")
-        assert "This lesson has ended, and its changes are undone." in await asks(console, pilot)
+        assert "This lesson has ended, and its changes are reverted." in await asks(console, pilot)
         await pilot.press("y")
         await until(pilot, lambda: screen.step.id == "third-stop" and "○ to do" in shown(console))
         assert console.runner.ran == [Ran("third-stop"), Ran("third-end")]

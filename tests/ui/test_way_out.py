@@ -1,13 +1,14 @@
-"""After a failed repair, and in a step that has stalled, the repair key starts the lesson over."""
+"""The repair key first repairs a step that has stalled. If that fails, it restarts the lesson."""
 
 import asyncio
+from unittest.mock import Mock
 
 import pytest
 
 from pghalab.course.run import Run
-from pghalab.course.running import preparation, stall
+from pghalab.course.running import preparation, wait_watcher
 from pghalab.lab.types import CommandResult, LabError
-from pghalab.screens.dialogs import Choose, Confirm
+from pghalab.screens.dialogs import Confirm
 from pghalab.session.events import CommandTyped
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from tests.support.course.lesson_files import write_lesson
@@ -15,12 +16,15 @@ from tests.support.course.preparation import starts
 from tests.support.fake_lab.course import LESSON
 from tests.support.ui.console import Console, alerts, at_step, notified, shown, until
 
-START_OVER = "Press B to start lesson 1 over"
+RESTART = "Press B to restart lesson 1."
+STALLED = "Press B to repair the lab."
 
 
 @pytest.fixture
-def console(folder, tmp_path):
-    """A lesson of two steps, of which the second one fails."""
+def console(folder, tmp_path, monkeypatch):
+    """A lesson of two steps, of which the second one fails. A wait stalls after a moment."""
+    monkeypatch.setattr(wait_watcher, "POLL_SECONDS", 0.05)
+    monkeypatch.setattr(wait_watcher, "STALL_SECONDS", 0.3)
     lessons = tmp_path / "lessons"
     lessons.mkdir()
     steps = "".join(f"\n## Start etcd on {node}\n\n```yaml step\n{starts(node)}\n```\n" for node in ("pgha1", "pgha2"))
@@ -47,17 +51,16 @@ async def reach_second_step(console, pilot):
 
 
 async def fail_repair(console, pilot):
-    task_runner = console.app.session.task_runner
     await pilot.press("r")
-    await until(pilot, lambda: "pgha2" in task_runner.runs and not task_runner.busy)
+    await until(pilot, lambda: "Nothing has changed" in alerts(console) and STALLED in alerts(console))
     await pilot.press("B")
-    await until(pilot, lambda: START_OVER in alerts(console))
-    assert "The repair has failed. This step is not done, and pghalab has found nothing to start." in alerts(console)
+    await until(pilot, lambda: RESTART in alerts(console))
+    assert "The repair has failed. This step has stalled, and pghalab has found nothing to start." in alerts(console)
 
 
 async def ask(console, pilot):
     await pilot.press("B")
-    await until(pilot, lambda: isinstance(console.app.screen, (Confirm, Choose)))
+    await until(pilot, lambda: isinstance(console.app.screen, Confirm))
     return shown(console)
 
 
@@ -66,17 +69,18 @@ async def test_snapshot_is_restored_only_after_a_yes(console, monkeypatch):
     async with console.app.run_test(size=(80, 24)) as pilot:
         screen = await reach_second_step(console, pilot)
         await fail_repair(console, pilot)
-        assert "Later changes on the nodes are lost" in await ask(console, pilot)
+        assert "pghalab restores the lab as it was" in await ask(console, pilot)
         await pilot.press("n")
         await until(pilot, lambda: console.app.screen is screen)
         assert console.lab.acted == ["snapshot before only"]
         console.end_etcd()
         await ask(console, pilot)
         await pilot.press("y")
-        await until(pilot, lambda: "Start the lesson over: done" in notified(console))
-        assert console.lab.acted == ["snapshot before only", "restore before-only"]
+        await until(pilot, lambda: "Restart lesson 1: done" in notified(console))
+        assert console.lab.acted == ["snapshot before only", "snapshot for undo", "restore before-only"]
+        assert "To undo this, choose “Undo…” in the lab menu." in notified(console)
         assert screen.step.id == "pgha1" and not console.app.session.state.is_done("pgha1")
-        assert START_OVER not in alerts(console)
+        assert RESTART not in alerts(console)
 
 
 @pytest.mark.parametrize("has_snapshot", [False, True])
@@ -91,7 +95,7 @@ async def test_new_cluster_replaces_a_missing_or_broken_snapshot(console, monkey
     async with console.app.run_test(size=(120, 40)) as pilot:
         await reach_second_step(console, pilot)
         await fail_repair(console, pilot)
-        assert "builds a new cluster" in await ask(console, pilot)
+        assert ("builds a new cluster" in await ask(console, pilot)) != has_snapshot
         await pilot.press("y")
         await until(pilot, lambda: "remove data" in console.lab.acted and not console.app.session.task_runner.busy)
         # This small course cannot create nodes. The offer that has failed is not made again.
@@ -101,8 +105,6 @@ async def test_new_cluster_replaces_a_missing_or_broken_snapshot(console, monkey
 
 async def test_stalled_step_keeps_running_and_shows_the_way_out(console, monkeypatch):
     monkeypatch.delenv(DISABLE_VARIABLE, raising=False)
-    monkeypatch.setattr(stall, "SAMPLE_SECONDS", 0.01)
-    monkeypatch.setattr(stall, "QUIET_SECONDS", 0.01)
 
     async def hang(node, command):
         await asyncio.Event().wait()
@@ -112,11 +114,13 @@ async def test_stalled_step_keeps_running_and_shows_the_way_out(console, monkeyp
     async with console.app.run_test(size=(120, 40)) as pilot:
         await reach_second_step(console, pilot)
         await pilot.press("r")
-        await until(pilot, lambda: "Nothing has changed" in alerts(console) and "lesson 1 over" in alerts(console))
+        await until(pilot, lambda: "Nothing has changed" in alerts(console) and STALLED in alerts(console))
         assert console.app.session.task_runner.busy
+        await pilot.press("B")
+        await until(pilot, lambda: RESTART in alerts(console))
         await ask(console, pilot)
-        await pilot.press("down", "enter")
-        await until(pilot, lambda: "Start the lesson over: done" in notified(console))
+        await pilot.press("y")
+        await until(pilot, lambda: "Restart lesson 1: done" in notified(console))
         assert "restore before-only" in console.lab.acted
 
 
@@ -127,11 +131,10 @@ async def test_repair_is_offered_again_after_a_typed_command(console):
         session = console.app.session
         first_repair = session.task_runner.lab_wait
         session.bus.publish(CommandTyped(Run("pgha2")))
-        await until(pilot, lambda: "Press B to repair the lab or to start lesson 1 over" in alerts(console))
-        await ask(console, pilot)
-        await pilot.press("enter")
+        await until(pilot, lambda: RESTART not in alerts(console))
+        await pilot.press("B")
         await until(pilot, lambda: session.task_runner.lab_wait is not first_repair)
-        assert session.task_runner.lab_command == "Start the services"
+        assert session.task_runner.lab_command == "Repair the lab"
 
 
 async def test_offer_ends_when_the_step_is_done(console):
@@ -140,7 +143,7 @@ async def test_offer_ends_when_the_step_is_done(console):
         await fail_repair(console, pilot)
         console.start_etcd("pgha2")
         console.app.session.step_watcher.check_soon()
-        await until(pilot, lambda: START_OVER not in alerts(console))
+        await until(pilot, lambda: RESTART not in alerts(console))
 
 
 @pytest.mark.parametrize("answer", ["n", "y"])
@@ -150,9 +153,27 @@ async def test_repair_asks_before_it_repeats_a_step(console, answer):
         session = console.app.session
         console.end_etcd()
         console.runner.tracker.reopen([session.state.course.step("pgha1")])
-        session.run_prerequisites("pgha2")
+        session.operations.prepare("pgha2")
         await until(pilot, lambda: isinstance(console.app.screen, Confirm))
         assert "repeat 1 step that you have done: “Start etcd on pgha1”?" in shown(console)
         await pilot.press(answer)
         await until(pilot, lambda: not session.task_runner.busy)
         assert session.state.is_done("pgha1") == (answer == "y") and session.state.failed_repair is None
+
+
+async def test_learner_who_thinks_after_a_typo_is_offered_no_repair(console, monkeypatch):
+    monkeypatch.setattr(wait_watcher, "STALL_SECONDS", 0.0)
+    polls = Mock(wraps=wait_watcher.WaitWatcher.poll)
+    monkeypatch.setattr(wait_watcher.WaitWatcher, "poll", lambda watcher: polls(watcher))
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await reach_second_step(console, pilot)
+        session = console.app.session
+        await pilot.press("r")
+        await until(pilot, lambda: STALLED in alerts(console))
+        session.task_runner.runs["pgha2"].typed = True
+        polls.reset_mock()
+        await until(pilot, lambda: polls.call_count > 3)
+        assert "Press B" not in alerts(console)
+        await pilot.press("B")
+        await until(pilot, lambda: "Nothing needs a repair" in notified(console))
+        assert session.state.failed_repair is None and console.lab.acted == ["snapshot before only"]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import sys
 from pathlib import Path
 
 import pytest
@@ -43,6 +45,15 @@ def _users_state_is_hidden(tmp_path_factory):
 @pytest.fixture(autouse=True)
 def alone(no_engine: None) -> None:
     """Run every test without an engine."""
+
+
+@pytest.fixture
+def type_answer(monkeypatch):
+    """Make standard input a terminal, and return a function that types on it."""
+    keyboard, terminal = os.openpty()
+    with os.fdopen(terminal) as stdin, os.fdopen(keyboard, "wb", buffering=0) as keys:
+        monkeypatch.setattr(sys, "stdin", stdin)
+        yield lambda text: keys.write(text.encode())
 
 
 @pytest.fixture

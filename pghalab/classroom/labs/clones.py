@@ -9,38 +9,33 @@ import asyncio
 import contextlib
 import logging
 import time
-from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Sequence
 from dataclasses import replace
 
 from pghalab.classroom.labs.capacity import PARALLEL, choose_limits, measure_capacity
 from pghalab.course.definition import CourseDefinition
-from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import record_lab_command
-from pghalab.course.models import Course
 from pghalab.course.parsing.discovery import read_chosen_definition
 from pghalab.course.parsing.lab_settings import fit_settings
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.progress.lesson_progress import (
-    credit_reopened_steps,
-    forget_cluster,
-    list_surviving_steps,
-    restore_progress,
-)
+from pghalab.course.progress.lesson_progress import forget_cluster
 from pghalab.course.progress.migration import load_progress, migrate_position
+from pghalab.course.running.runner import Runner
 from pghalab.course.templating import LabNames, use_lesson_names
 from pghalab.lab.deploy import lifecycle, planning, subnets
 from pghalab.lab.deploy.planning import EngineSurvey
 from pghalab.lab.deploy.recorded_settings import SUBNET
 from pghalab.lab.docker.client import Engine
-from pghalab.lab.host.paths import lab_folder
+from pghalab.lab.host.paths import lab_folder, state_dir
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, NodeLimits, default_settings, load_settings, save_settings
 from pghalab.lab.snapshots.clone import is_restorable
 from pghalab.lab.snapshots.store import SnapshotInfo, find, find_unfinished_restore
 from pghalab.lab.types import LabError, Report, ReportLine
+from pghalab.session.lesson_restart import restore_lesson_start
 from pghalab.session.lesson_start import wait_for_replicas
-from pghalab.session.snapshots import restore, restore_without_console
+from pghalab.session.snapshots import restore_snapshot
 from pghalab.suggested_commands import DEFAULT_LAB
 
 log = logging.getLogger(__name__)
@@ -148,52 +143,44 @@ async def _create(lab: LocalLab, snapshot: SnapshotInfo | None) -> None:
         await restore_lab(lab, snapshot, report)
 
 
-async def restore_lab(lab: LocalLab, snapshot: SnapshotInfo, report: Report) -> str:
-    """Restore a snapshot in `lab`, and return the name that the snapshot has there.
-
-    A snapshot that `lab` cannot restore directly, such as another lab's, is first cloned into it.
-    """
-    source = snapshot
-    if not is_restorable(lab.settings, source):
-        snapshot = await lab.clone(source, report)
-    if source.lab == lab.name:
-        await restore_without_console(lab, report, name=snapshot.name)
+async def restore_lab(lab: LocalLab, snapshot: SnapshotInfo, report: Report) -> None:
+    """Restore a snapshot in `lab`, which may be that of another lab, and wait for its replicas."""
+    runner = await open_runner(lab)
+    copy = await adopt_snapshot(lab, runner, snapshot, report)
+    lesson = next((lesson for lesson in runner.course.lessons if lesson.id == snapshot.before), None)
+    if lesson is None or snapshot.lab == lab.name:
+        command: Awaitable[object] = restore_snapshot(lab, runner, copy.name, report)
     else:
-        # Loading the course would interrupt the terminals that the server of a class serves.
-        course = await asyncio.to_thread(load_course)
-        command = restore(lab, snapshot.name, lambda _: _adopt_progress(lab, course, source), report)
-        await record_lab_command(Journal(lab_folder(lab.name) / "journal"), f"Restore {snapshot.name}", command)
+        command = restore_lesson_start(lab, runner, lesson, copy, report)
+    await record_lab_command(runner.journal, f"Restore {copy.name}", command)
     # A restore ends when the leader accepts writes. Steps of the course need the replicas, too.
-    await wait_for_replicas(lab, snapshot, report)
-    return snapshot.name
+    await wait_for_replicas(lab, copy, report)
 
 
-def _adopt_progress(lab: LocalLab, course: Course, source: SnapshotInfo) -> list[str]:
-    """Adjust the learner's progress to another lab's snapshot, and return the steps that are no longer done.
+async def open_runner(lab: LocalLab) -> Runner:
+    """Return a runner with the progress of a lab whose console is closed."""
+    # Loading the course would interrupt the terminals that the server of a class serves.
+    return Runner.open(lab, state_dir(lab.name), course=await asyncio.to_thread(load_course))
 
-    The steps that were done when the snapshot was taken become done here. Hidden setup steps are not returned. Texts
-    that the other lab's user has read and questions that they answered do not count as done.
+
+async def adopt_snapshot(lab: LocalLab, runner: Runner, source: SnapshotInfo, report: Report) -> SnapshotInfo:
+    """Return a snapshot that `lab` can restore, which is a clone unless `source` fits already.
+
+    From another lab, the runner also gets the outputs of the commands that built it. Texts that its user has read and
+    questions that they answered do not count as done.
     """
+    copy = source if is_restorable(lab.settings, source) else await lab.clone(source, report)
+    if source.lab == lab.name:
+        return copy
+    course = runner.course
     place = migrate_position(source.place, course)
-    progress = load_progress(lab_folder(lab.name), course)
-    done_before = set(progress.done())
-    beginning = [step for lesson in course.lessons if lesson.id == place.before for step in lesson.steps]
-    progress.forget_runs(step.id for step in beginning if step.kind.acts)
-    lasting = list_surviving_steps(progress, course, place.before)
-
+    steps = filter(None, map(course.find_step, place.done or ()))
+    done = tuple(step.id for step in steps if step.checks and course.lesson_of(step.id).id != place.before)
     names = LabNames.from_lab(lab)
     source_names = replace(names, subnet=source.settings.get(SUBNET, names.subnet), network=source.network)
     source_progress = load_progress(lab_folder(source.lab), course, read_only=True)
-    steps = filter(None, map(course.find_step, place.done or ()))
-    done = [step.id for step in steps if step.checks and step not in beginning]
-    progress.adopt(done, source_progress, lambda text: names.adapt_text(use_lesson_names(text, source_names)))
-
-    values = {**progress.values(), **place.values}
-    restore_progress(progress, course, done, place.last, values, place.prepared, lasting=lasting)
-    credit_reopened_steps(progress, course, place.before)
-    progress.save()
-    reopened = done_before.difference(progress.done())
-    return [page.id for lesson in course.lessons for page in lesson.pages if page.id in reopened]
+    runner.progress.adopt(done, source_progress, lambda text: names.adapt_text(use_lesson_names(text, source_names)))
+    return replace(copy, place=replace(place, done=done))
 
 
 @contextlib.asynccontextmanager

@@ -8,31 +8,32 @@ from __future__ import annotations
 import asyncio
 import logging
 import shutil
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import closing
 from string import ascii_lowercase
 
-from pghalab.classroom.labs.clones import MAX_ATTEMPTS, create_labs, open_lab, restore_lab
+from pghalab.classroom.labs.clones import MAX_ATTEMPTS, adopt_snapshot, create_labs, open_lab, open_runner
 from pghalab.classroom.labs.disk_guard import pause_large_labs
 from pghalab.classroom.labs.lesson_snapshots import prepare_lesson
 from pghalab.classroom.models import FIRST_GROUP, Classroom, find_group
-from pghalab.course.parsing.loader import load_course
-from pghalab.course.running.runner import Runner
+from pghalab.course.journal.journal import record_lab_command
+from pghalab.course.step_lookup import find_lesson
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.deploy.create import find_outdated
 from pghalab.lab.deploy.planning import by_number, survey_engine
 from pghalab.lab.docker.client import Engine
-from pghalab.lab.host.paths import lab_folder, state_dir, state_root
-from pghalab.lab.snapshots.store import SnapshotInfo, find_unfinished_restore, list_finished, unused_name
+from pghalab.lab.host.paths import lab_folder, state_root
+from pghalab.lab.local_lab import LocalLab
+from pghalab.lab.snapshots.store import CLASS_MOVE, SnapshotInfo
 from pghalab.lab.types import LabError, Report
-from pghalab.session.snapshots import read_position
+from pghalab.session.lesson_restart import RestartPlan, restart_lesson
+from pghalab.session.lesson_start import wait_for_replicas
+from pghalab.session.snapshots import restore_snapshot, restore_undo_point
+from pghalab.session.undo import UNDO, UndoPolicy, open_history, undoable
 
 log = logging.getLogger(__name__)
 
-BEFORE_MOVE = "before-move"
-"""The name of the snapshot that is saved before a move. A number follows if the name is taken."""
-BEFORE_RETURN = "before-return"
-"""The name of the snapshot that is saved before a move is undone. A number follows if the name is taken."""
+_UNDO_POLICY = UndoPolicy("The instructor can undo this on the board.")
 
 
 class EngineLabs:
@@ -52,38 +53,41 @@ class EngineLabs:
         """Create the missing labs, and call `on_ready` with the name of each that is ready."""
         await create_labs(names, snapshot, report, on_ready)
 
-    async def move(self, lab: str, to: SnapshotInfo, report: Report, *, save_as: str = BEFORE_MOVE) -> None:
-        """Restore the snapshot `to`, which may belong to another lab, after saving the present state as `save_as`.
-
-        Copies of other labs' snapshots are removed, except the restored one. Of the automatically saved states, only
-        the newest are kept.
-        """
-        async with open_lab(lab) as opened:
-            volumes = await (await opened.engine()).volumes()
-            states = {container.state for container in await opened.containers()}
-            # An interrupted restore left nothing to save: its lab was saved before.
-            if not find_unfinished_restore(volumes, lab) and states != {"absent"}:
-                if "paused" in states:
-                    await opened.start(report)
-                name = unused_name(save_as, list_finished(volumes, lab))
-                await opened.snapshot(name, report, place=read_position(opened), automatic=True)
-            restored = await restore_lab(opened, to, report)
-            for snapshot in await opened.snapshots():
-                if snapshot.origin and snapshot.name != restored:
-                    await opened.snapshot(snapshot.name, report, remove=True)
+    async def move(self, lab: str, to: SnapshotInfo, report: Report) -> None:
+        """Restart a lesson from the snapshot `to`, which belongs to another lab, after saving an undo point."""
+        async with open_lab(lab, link=True) as opened:
+            runner = await open_runner(opened)
+            async with undoable(opened, runner, CLASS_MOVE, report, _UNDO_POLICY):
+                # A clone with another password removes the nodes.
+                await runner.save_undo("both")
+                copy = await adopt_snapshot(opened, runner, to, report)
+                plan = RestartPlan(find_lesson(runner.course, to.before), None, copy)
+                await record_lab_command(runner.journal, plan.title, restart_lesson(opened, runner, plan, report))
+            await _remove_other_clones(opened, copy, report)
 
     async def move_back(self, lab: str, moved: float, report: Report) -> None:
-        """Restore the state from before the last move; the present state is saved first.
+        """Undo the last move, even if the participant has saved later undo points.
 
         `moved` is the time when that move began. If it was interrupted and retried, it has saved several snapshots, and
         the first of them is restored.
         """
         async with open_lab(lab) as opened:
-            saved = [snapshot for snapshot in await opened.snapshots() if _is_from_before_move(snapshot)]
-        if not saved:
-            raise LabError(f"The lab {lab} was not moved yet, so it has no earlier state.", kind="not-found")
-        first = next((snapshot for snapshot in saved if snapshot.made >= moved), saved[-1])
-        await self.move(lab, first, report, save_as=BEFORE_RETURN)
+            saved = [snapshot for snapshot in await opened.snapshots() if snapshot.undo == CLASS_MOVE]
+            if not saved:
+                raise LabError(f"The lab {lab} has no state from before a move.", kind="not-found")
+            first = next((snapshot for snapshot in saved if snapshot.made >= moved), saved[-1])
+            runner = await open_runner(opened)
+            point = open_history(runner).find(first.name)
+            async with undoable(opened, runner, UNDO, report, _UNDO_POLICY, restores=first.name):
+                await runner.save_undo("both")
+                copy = await adopt_snapshot(opened, runner, first, report)
+                if point is None:
+                    command: Awaitable[object] = restore_snapshot(opened, runner, copy.name, report)
+                else:
+                    command = restore_undo_point(opened, runner, point, report, copy.name)
+                await record_lab_command(runner.journal, UNDO, command)
+            await wait_for_replicas(opened, copy, report)
+            await _remove_other_clones(opened, copy, report)
 
     async def pause(self, lab: str) -> None:
         """Pause the nodes of a lab: its programs stop at once and continue with `resume`."""
@@ -128,16 +132,16 @@ class EngineLabs:
         await asyncio.to_thread(shutil.rmtree, lab_folder(lab), ignore_errors=True)
 
 
-def _is_from_before_move(snapshot: SnapshotInfo) -> bool:
-    # A participant can use the name, too, and a lesson can have the id `move`.
-    return snapshot.name.startswith(BEFORE_MOVE) and snapshot.automatic and not snapshot.before
+async def _remove_other_clones(lab: LocalLab, kept: SnapshotInfo, report: Report) -> None:
+    for snapshot in await lab.snapshots():
+        if snapshot.origin and snapshot.name != kept.name:
+            await lab.snapshot(snapshot.name, report, remove=True)
 
 
 async def _start_services(lab: str, report: Report) -> None:
     """Start etcd and Patroni in a lab whose nodes had stopped; raises LabError."""
-    course = await asyncio.to_thread(load_course)
     async with open_lab(lab, link=True) as opened:
-        runner = Runner.open(opened, state_dir(lab), course=course)
+        runner = await open_runner(opened)
         for attempt in range(1, MAX_ATTEMPTS + 1):
             try:
                 await runner.start_services(report)

@@ -80,6 +80,7 @@ PARTICIPANT = ConsolePolicy(
             "Manage snapshots…",
             "Run prerequisites",
             "Restart this lesson…",
+            "Undo…",
             "Reset progress",
         )
     ),

@@ -95,15 +95,10 @@ async def prove_course(runner: Runner, lessons: Sequence[Lesson]) -> AsyncGenera
     """
     reporter = SilentReporter()
     for lesson in lessons:
-        lines: list[str] = []
         reports: list[StepReport] = []
-        if not await prepare(runner, lesson.id, reporter, reports, lines.append):
-            failed = [f"{report.step.id} failed: {report.run.reason}" for report in reports if not report.ok]
-            reason = "the lab cannot be prepared: "
-            if failed:
-                reason += failed[0]
-            elif lines:
-                reason += lines[-1]
+        if not await prepare(runner, lesson.id, reporter, reports):
+            failed = next(report for report in reports if not report.ok)
+            reason = f"the lab cannot be prepared: {failed.step.id} failed: {failed.run.reason}"
             first = lesson.steps[0]
             yield Proof(StepReport(first, Run(first.id)), faults=(reason,))
             return

@@ -498,7 +498,10 @@ class ClusterProbe:
         text = (await self.dcs()).get("config")
         if not text:
             raise LabError("etcd has no dynamic configuration of Patroni yet")
-        return cast(Mapping[str, Any], json.loads(text))
+        config = json.loads(text)
+        if not isinstance(config, Mapping):
+            raise LabError("Patroni's dynamic configuration in etcd is not a JSON object")
+        return config
 
     async def query(self, node: Node, sql: str, database: str = "postgres") -> Sequence[tuple[Any, ...]]:
         """Run a query on a node and return its rows."""

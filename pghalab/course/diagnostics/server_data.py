@@ -67,9 +67,9 @@ async def _uses_pgdata(probe: ClusterProbe, node: Node) -> bool:
 async def _describe_recovery(probe: ClusterProbe, node: Node) -> str:
     """Return how to restore the newest snapshot that has a cluster; without one, how to create a new cluster."""
     snapshots = await probe.lab.snapshots()
-    if names := [snapshot.name for snapshot in snapshots if snapshot.leader]:
+    if names := [snapshot.name for snapshot in snapshots if snapshot.leader and not snapshot.undo]:
         return (
-            f"Go back to a snapshot, which replaces the whole lab. Press {REPAIR_KEY} to start the lesson over, "
+            f"Go back to a snapshot, which replaces the whole lab. Press {REPAIR_KEY} to restart the lesson, "
             f"or run: pghalab restore {names[-1]}"
         )
     return f"No snapshot has the data. {await describe_fresh_start(probe, node, may_recreate=True)}"

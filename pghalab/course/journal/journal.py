@@ -217,7 +217,7 @@ def read_info(journal: Journal) -> JournalInfo:
     )
 
 
-async def record_lab_command(journal: Journal, title: str, command: Awaitable[None]) -> None:
+async def record_lab_command(journal: Journal, title: str, command: Awaitable[object]) -> None:
     """Await a lab command, and add its result to the journal, also when it fails or is cancelled."""
     began = time.monotonic()
     succeeded = False

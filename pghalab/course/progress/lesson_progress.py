@@ -10,11 +10,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 
-from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.migration import keep_finished_lessons
 from pghalab.course.progress.progress import CapturedValues, Progress
-from pghalab.course.steps import ActionStep, WaitStep
+from pghalab.course.steps import ActionStep, WaitStep, is_page
 
 FIRST_BUILT = "deploy"
 """The first of the lessons in which users build a cluster."""
@@ -68,8 +67,13 @@ def find_unfinished_lesson(progress: Progress, course: Course) -> Lesson | None:
     return next((lesson for lesson in course.lessons if is_unfinished(progress, lesson)), None)
 
 
+def records_swap(lesson: Lesson) -> bool:
+    """Return whether a lesson swaps the clusters with `swap-cluster`, which records on the nodes which is in place."""
+    return lesson.own_cluster and "swap-cluster" in lesson.steps[0].kind.target.command
+
+
 def is_swapped(progress: Progress, course: Course) -> bool:
-    """Return whether a lesson has put the learner's own cluster in place of the course's."""
+    """Return whether the learner's own cluster is in place. `ClusterIdentity.follow_swap` keeps that current."""
     lessons = (lesson for lesson in course.lessons if lesson.own_cluster)
     return any(is_unfinished(progress, lesson) and progress.record(lesson.steps[0].id).done for lesson in lessons)
 
@@ -109,39 +113,45 @@ def find_building_lessons(course: Course) -> tuple[Lesson, ...]:
     return course.lessons[ids.index(FIRST_BUILT) : ids.index(LAST_BUILT) + 1]
 
 
-def list_surviving_steps(progress: Progress, course: Course, before: str = "") -> set[str]:
-    """Return the ids of the steps that can stay done when the lab's data is replaced.
+def list_needed_lessons(course: Course, lesson: Lesson) -> list[Lesson]:
+    """Return the lessons that a lesson builds on, directly or through others."""
+    needed = set(lesson.needs)
+    while more := {need for other in course.lessons if other.id in needed for need in other.needs} - needed:
+        needed |= more
+    return [other for other in course.lessons if other.id in needed]
 
-    The new data is a cluster that is built up to the lesson with the id `before`, or is empty by default. A step can
-    stay done if no lesson relies on its effect, or if the new data has that effect.
+
+def uses_nodes(lesson: Lesson) -> bool:
+    """Return whether a lesson runs something on the nodes, or creates them."""
+    return any(step.kind.acts and step.kind != ActionStep("build") for step in lesson.steps)
+
+
+def list_lasting_lessons(progress: Progress, course: Course, restarted: Lesson) -> list[Lesson]:
+    """Return the lessons whose progress stays when the lab gets the data of the start of the lesson `restarted`.
+
+    Those are the lessons that have left nothing on the nodes which any step still needs.
     """
-    building = find_building_lessons(course)
-    built = _list_lessons_before(course, before)
+    earlier = course.lessons[: course.lessons.index(restarted)]
+    needed = {need for lesson in course.lessons for need in lesson.needs}
 
     def lasts(lesson: Lesson) -> bool:
         if lesson.end:
             return not is_unfinished(progress, lesson)
-        # A lesson of another course may have changed the cluster for good.
-        builds = lesson in building or get_course_id(lesson.id) != BUILTIN
-        return not builds or lesson in built
+        is_finished = all(progress.record(step.id).done for step in list_required_commands(lesson))
+        return not uses_nodes(lesson) or (is_finished and lesson in earlier and lesson.id not in needed)
 
-    return {step.id for lesson in filter(lasts, course.lessons) for step in lesson.steps}
+    return [lesson for lesson in course.lessons if lesson is not restarted and lasts(lesson)]
 
 
-def credit_reopened_steps(progress: Progress, course: Course, before: str) -> None:
-    """Mark the steps that the user had done as done again, once the cluster is rebuilt up to the lesson `before`.
+def credit_rebuilt_lessons(progress: Progress, course: Course, lesson: Lesson) -> None:
+    """Mark the user's reopened steps as done again in the lessons that were rebuilt for `lesson`.
 
     The rebuild alone does not complete all of them, because it skips steps that inject a fault or only print.
     """
-    steps = (step for lesson in _list_lessons_before(course, before) if not lesson.end for step in lesson.steps)
+    steps = (step for other in list_needed_lessons(course, lesson) if not other.end for step in other.steps)
     for step in steps:
         if progress.record(step.id).was_own:
             progress.mark_done(step.id)
-
-
-def _list_lessons_before(course: Course, lesson_id: str) -> tuple[Lesson, ...]:
-    ids = [lesson.id for lesson in course.lessons]
-    return course.lessons[: ids.index(lesson_id)] if lesson_id in ids else ()
 
 
 def forget_cluster(progress: Progress, course: Course) -> None:
@@ -167,7 +177,7 @@ def restore_progress(
     `last` is the user's new position, `values` are the values that steps
     captured from their output, and `prepared` are the steps in `done` that pghalab ran.
 
-    If the user continues the course on the new data, pass the result of `list_surviving_steps` as `lasting`. Those
+    If the user continues the course on the new data, pass the steps of `list_lasting_lessons` as `lasting`. Those
     steps stay as they are. The others are reopened, but are remembered as the user's work.
     """
     saved = set(done)
@@ -188,3 +198,20 @@ def list_needed_steps(progress: Progress, lesson: Lesson) -> list[Step]:
         return []
     steps = [step for step in lesson.steps if step.needed_until and not progress.record(step.needed_until).done]
     return [step for step in steps if progress.record(step.id).done or progress.record(step.id).ran]
+
+
+def list_skipped_setup_steps(progress: Progress, lesson: Lesson, before: Step) -> list[Step]:
+    """Return the setup steps before a step that have not run, although the command that they follow is done."""
+    skipped = []
+    is_reached = False
+    for step in lesson.steps[: lesson.steps.index(before)]:
+        record = progress.record(step.id)
+        if not step.kind.acts or record.skipped or (step.optional and not record.done):
+            continue
+        if record.done:
+            is_reached = True
+        elif is_page(step):
+            is_reached = False
+        elif is_reached:
+            skipped.append(step)
+    return skipped if is_unfinished(progress, lesson) or not lesson.end else []

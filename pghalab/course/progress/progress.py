@@ -180,10 +180,16 @@ class Progress:
         """If this instance is read-only, read the file again, because another console may have written it."""
         if self.read_only and self.path.exists():
             saved = Progress.load(self.path, read_only=True)
-            self.stored_version = saved.stored_version
-            self._records = saved._records
-            self._last_by_course = saved._last_by_course
+            self.replace_with(saved)
             self.notices = saved.notices
+
+    def replace_with(self, other: Progress) -> None:
+        """Take over all records and positions of another progress, and the cluster to which they belong."""
+        self.stored_version = other.stored_version
+        self._records = other._records
+        self._last_by_course = other._last_by_course
+        self.cluster = other.cluster
+        self.nodes = other.nodes
 
     def _set_aside(self, reason: str) -> None:
         _log.warning("progress %s cannot be used: %s", self.path, reason)
@@ -210,6 +216,10 @@ class Progress:
     def has_record(self, step: str) -> bool:
         """Return whether anything is saved about a step."""
         return self._records.get(step, _BLANK) != _BLANK
+
+    def has_work(self) -> bool:
+        """Return whether anything is saved about any step."""
+        return any(map(self.has_record, self._records))
 
     def put_back(self, step: str, record: Record) -> None:
         """Replace a step's record with an earlier one, to undo a reset."""
@@ -334,14 +344,18 @@ class Progress:
         self._records = {step: record for step, record in self._records.items() if get_course_id(step) != self.course}
         self.last = ""
 
+    def to_text(self) -> str:
+        """Return the content of the file."""
+        steps = {step: _omit_defaults(record) for step, record in self._records.items() if record != _BLANK}
+        last = {course: step for course, step in self._last_by_course.items() if step}
+        data = {"last_by_course": last, "nodes": self.nodes, "cluster": self.cluster, "steps": steps}
+        return format_versioned(VERSION, data)
+
     def save(self) -> None:
         """Write the file if something changed. If that fails, add a notice."""
         if self.read_only:
             return
-        steps = {step: _omit_defaults(record) for step, record in self._records.items() if record != _BLANK}
-        last = {course: step for course, step in self._last_by_course.items() if step}
-        data = {"last_by_course": last, "nodes": self.nodes, "cluster": self.cluster, "steps": steps}
-        text = format_versioned(VERSION, data)
+        text = self.to_text()
         if text == self._saved:
             return
         if len(text.encode()) > MAX_STATE_BYTES:

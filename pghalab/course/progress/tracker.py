@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import cast
 
@@ -14,15 +14,18 @@ from pghalab.course.progress.exercises import note_solution
 from pghalab.course.progress.lesson_progress import (
     find_exercise,
     has_ended,
+    is_unfinished,
+    list_lasting_lessons,
     list_required_commands,
     restore_progress,
 )
-from pghalab.course.progress.migration import migrate_steps
+from pghalab.course.progress.migration import migrate_position, migrate_steps
 from pghalab.course.progress.own_measurements import keep_own_measurement, list_experiments
-from pghalab.course.progress.progress import CapturedValues, Progress
+from pghalab.course.progress.progress import Progress
 from pghalab.course.progress.step_status import StepStatus, StepStatuses
 from pghalab.course.run import Run
 from pghalab.course.steps import CommandTarget
+from pghalab.lab.snapshots.store import CoursePosition
 from pghalab.lab.types import User
 
 
@@ -88,13 +91,35 @@ class ProgressTracker:
         self.progress.reopen(step.id for step in steps if step.kind.acts)
         self.save()
 
-    def reset_to(
-        self, done: Collection[str], last: str, values: CapturedValues, prepared: Collection[str] = ()
-    ) -> list[str]:
+    def get_position(self, before: str = "") -> CoursePosition:
+        """Return the progress to store with a snapshot; `before` is the id of the lesson that is about to begin."""
+        return to_position(self.progress, before)
+
+    def reset_to(self, position: CoursePosition) -> list[str]:
         """Return to the progress that was saved with a snapshot, and return the steps that are no longer done."""
-        steps = restore_progress(self.progress, self.course, done, last, values, prepared)
+        saved = migrate_position(position, self.course)
+        steps = restore_progress(self.progress, self.course, saved.done or (), saved.last, saved.values, saved.prepared)
         self.save()
         return steps
+
+    def reset_to_start(self, lesson: Lesson, position: CoursePosition) -> None:
+        """Reset a lesson, and reopen the steps whose effect the data of `position` lacks although steps need it."""
+        saved = migrate_position(position, self.course)
+        lessons = list_lasting_lessons(self.progress, self.course, lesson)
+        lasting = {step.id for other in lessons for step in other.steps}
+        commands = {step.id for step in lesson.steps if step.kind.acts}
+        self.progress.forget_runs(commands)
+        done = set(saved.done or ()) - commands
+        first = lesson.steps[0].id
+        restore_progress(self.progress, self.course, done, first, saved.values, saved.prepared, lasting=lasting)
+        self.save()
+
+    def replace_progress(self, saved: Progress) -> None:
+        """Return to a complete earlier progress, with its answers and measurements."""
+        self.progress.replace_with(saved)
+        self.progress.resets += 1
+        migrate_steps(self.progress, self.course)
+        self.save()
 
     def mark_cleanup_due(self, step: Step, at: float) -> None:
         """Mark the lesson's cleanup step as due again if `step` ran after it, at the time `at`."""
@@ -135,18 +160,36 @@ class ProgressTracker:
             if exercise is not None and not self.progress.record(exercise.id).done:
                 # The time of the exercise starts now, also if the step was done before.
                 record.at = time.time()
-            self._reopen_swapped(run.step)
+            lesson = self.course.lesson_of(run.step)
+            if lesson.own_cluster and run.step == lesson.end:
+                self._reopen_swapped(lesson)
             self.progress.save()
         elif run.code == "checks":
             self.statuses.update({run.step: replace(self.statuses[run.step], results=run.results)})
 
-    def _reopen_swapped(self, step_id: str) -> None:
+    def note_swap(self, lesson: Lesson, *, is_swapped: bool) -> None:
+        """Let the progress of a lesson with `own_cluster` match the cluster that the nodes have in place."""
+        progress = self.progress
+        first = lesson.steps[0].id
+        if is_swapped and not is_unfinished(progress, lesson):
+            progress.mark_done(first, prepared=True)
+            progress.record(lesson.end).is_due_again = progress.record(lesson.end).done
+            self.save()
+        elif not is_swapped and progress.record(first).done:
+            if not has_ended(progress, lesson):
+                self.mark_done(lesson.end)
+                progress.save()
+            self._reopen_swapped(lesson)
+
+    def _reopen_swapped(self, lesson: Lesson) -> None:
         """Reopen a lesson that has ended before the learner's own cluster was finished.
 
         It then continues with its first step, which brings that cluster back.
         """
-        lesson = self.course.lesson_of(step_id)
-        if not lesson.own_cluster or step_id != lesson.end:
-            return
         if not all(self.progress.record(step.id).done for step in list_required_commands(lesson)):
             self.reopen(step for step in lesson.steps if step.id != lesson.end)
+
+
+def to_position(progress: Progress, before: str = "") -> CoursePosition:
+    """Return the part of a progress that a snapshot stores."""
+    return CoursePosition(before, progress.last, progress.done(), progress.values(), progress.prepared())

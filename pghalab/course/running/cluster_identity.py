@@ -12,12 +12,13 @@ from contextlib import aclosing
 from hashlib import sha256
 
 from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.diagnostics.base import UNKNOWN, query_nodes
 from pghalab.course.models import Course, Step
-from pghalab.course.progress.lesson_progress import forget_cluster, has_ended
+from pghalab.course.progress.lesson_progress import forget_cluster, has_ended, is_unfinished, records_swap
 from pghalab.course.progress.progress import Progress
 from pghalab.course.progress.tracker import ProgressTracker
 from pghalab.course.running.evaluator import StepEvaluator
-from pghalab.image.node_programs.paths import ETCD_YAML, PATRONI_YAML
+from pghalab.image.node_programs.paths import ETCD_YAML, PATRONI_YAML, SWAP_STATE, SWAP_STATE_BACKUP
 from pghalab.lab.types import LabError
 
 CHECKING_IDENTITY = "Checking whether the lab has a new cluster"
@@ -39,6 +40,23 @@ class ClusterIdentity:
         await self.check_removed()
         if not self._progress.read_only and await _forget_other_cluster(self._course, self._evaluator):
             self._tracker.save()
+
+    async def follow_swap(self) -> None:
+        """Read from the nodes whether the learner's own cluster is in place, and let the progress match that.
+
+        The progress alone cannot tell: it can be reset, and the nodes finish a swap after pghalab was killed.
+        """
+        progress = self._progress
+        lessons = list(filter(records_swap, self._course.lessons))
+        if not lessons or progress.read_only:
+            return
+        lesson = next((lesson for lesson in lessons if is_unfinished(progress, lesson)), lessons[0])
+        before = progress.resets, progress.done()
+        async with aclosing(self._evaluator.new_probe()) as probe:
+            is_swapped = await _read_swap(probe)
+        # A swap that has ended meanwhile makes the answer outdated.
+        if is_swapped is not None and before == (progress.resets, progress.done()):
+            self._tracker.note_swap(lesson, is_swapped=is_swapped)
 
     async def check_removed(self) -> bool:
         """Return whether the cluster was deleted with its data. The result is also noted in the progress."""
@@ -85,6 +103,15 @@ async def _forget_other_cluster(course: Course, evaluator: StepEvaluator) -> boo
     forget_cluster(progress, course)
     progress.set_cluster(mark, nodes)
     return True
+
+
+async def _read_swap(probe: ClusterProbe) -> bool | None:
+    """Return whether any node has begun to put the learner's own cluster in place; None if that is unknown."""
+    paths = [SWAP_STATE, SWAP_STATE_BACKUP]
+    answers = await query_nodes(list(probe.lab.nodes.values()), lambda node: probe.find_existing(node, paths))
+    if any(existing is not UNKNOWN and not existing.isdisjoint(paths) for existing in answers.values()):
+        return True
+    return None if UNKNOWN in answers.values() else False
 
 
 async def _is_removed(evaluator: StepEvaluator) -> bool:

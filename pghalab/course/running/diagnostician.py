@@ -28,8 +28,10 @@ from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.course.running.intended_changes import create_difference_filter, list_intended_mistakes
 
 _PROGRAM_ERRORS: Final = (*service_errors.MISTAKES, "server-not-starting", "server-error")
-SETTING_ERRORS: Final = (*dynamic_config.MISTAKES, "setting-ignored", "reload-failed")
+_SETTING_ERRORS: Final = (*dynamic_config.MISTAKES, "setting-ignored", "reload-failed")
 """Mistakes with which `patronictl edit-config` still succeeds, so that only a diagnosis reveals them."""
+DIFFERENCES_AFTER_SECONDS = 15.0
+"""Seconds without a change after which a waiting step shows the files that differ, even if no program logs an error."""
 
 
 class Diagnostician:
@@ -84,12 +86,22 @@ class Diagnostician:
         """
         names = list(_PROGRAM_ERRORS)
         if with_settings and not self._conceals_cause(step):
-            names += SETTING_ERRORS
+            names += _SETTING_ERRORS
         diagnoses, drifts = await self._find(step, names)
         errors = self._select_unintended(step, [diagnosis for diagnosis in diagnoses if diagnosis.name in MISTAKES])
         if with_differences and not any(error.has_drift for error in errors):
             return errors + describe_other_drift((), drifts)
         return errors
+
+    async def find_wait_causes(
+        self, step: Step, quiet_seconds: float, *, is_typed: bool = False
+    ) -> Sequence[Diagnosis]:
+        """Return what may hold up a step whose cluster has not changed for some seconds.
+
+        A typed `patronictl edit-config` succeeds even with a wrong setting, so those are checked with `is_typed`.
+        """
+        with_differences = quiet_seconds >= DIFFERENCES_AFTER_SECONDS
+        return await self.find_program_errors(step, with_settings=is_typed, with_differences=with_differences)
 
     async def find_differences(self, step: Step) -> tuple[Diagnosis, ...]:
         """Return a notice for each configuration file that differs from its last known-good copy."""

@@ -112,6 +112,15 @@ class StepEvaluator:
 
         return await self.wait_for_results(lambda: self.run_checks(specs), list_unknown)
 
+    async def check_effect(self, step: Step) -> list[CheckResult]:
+        """Run the checks of a step, apart from those of its output."""
+        specs = [spec for spec in step.checks if not spec.reads_output]
+        return list(chain.from_iterable(await self.wait_for_checks(specs)))
+
+    async def is_effect_gone(self, step: Step) -> bool:
+        """Return whether a check of a step fails, apart from its output. A node that does not answer proves nothing."""
+        return any(result.verdict == "fails" for result in await self.check_effect(step))
+
     async def _run_checks(self, specs: Sequence[CheckSpec], probe: ClusterProbe, output: str | None) -> Results:
         context = CheckContext(probe, self.names, output, may_write=not self.progress.read_only)
         return tuple(await asyncio.gather(*(self._run_check(spec, context) for spec in specs)))

@@ -11,13 +11,15 @@ from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import Diagnosis
 from pghalab.course.diagnostics.fixes import REPAIR_KEY
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab
+from pghalab.course.diagnostics.persistence import is_permanent, without_restart_advice
 from pghalab.course.models import Step
 from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.run import Run
-from pghalab.course.running.preparation import find_precondition, is_effect_gone
+from pghalab.course.running.preconditions import find_precondition
+from pghalab.course.running.repair import describe_broken_login
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.slow_machine import SLOW_ADVICE
-from pghalab.course.running.waiting import is_permanent, without_restart_advice
+from pghalab.course.steps import is_page
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.types import Lab, LabError
@@ -25,6 +27,7 @@ from pghalab.lab.wait import SLOW_PROBLEM
 from pghalab.suggested_commands import complete_commands
 
 UNPREPARED = "left-out"
+SLOW_MACHINE = "slow-machine"
 
 
 async def find_causes(runner: Runner, step_id: str) -> tuple[Diagnosis, ...]:
@@ -37,6 +40,8 @@ async def find_causes(runner: Runner, step_id: str) -> tuple[Diagnosis, ...]:
 
 async def _find_missing_preparation(runner: Runner, step_id: str) -> tuple[Diagnosis, ...]:
     lesson = runner.course.lesson_of(step_id)
+    if problem := await describe_broken_login(runner):
+        return (Diagnosis(UNPREPARED, problem, f"If you cannot correct that, press {REPAIR_KEY}.", (), "warning"),)
     condition = find_precondition(runner.course, lesson)
     # Once a lesson has begun, its own steps change the cluster.
     missing = ""
@@ -61,7 +66,7 @@ async def find_causes_while_preparing(runner: Runner, run: Run) -> tuple[Diagnos
     # The other mistakes only describe the work that the step has not finished.
     if lasting := tuple(filter(is_permanent, mistakes)):
         return lasting
-    return (Diagnosis("slow-machine", SLOW_PROBLEM, SLOW_ADVICE, (), "warning"),)
+    return (Diagnosis(SLOW_MACHINE, SLOW_PROBLEM, SLOW_ADVICE, (), "warning"),)
 
 
 async def _find_left_out_step(runner: Runner, step: Step) -> tuple[Diagnosis, ...]:
@@ -74,8 +79,12 @@ async def _find_left_out_step(runner: Runner, step: Step) -> tuple[Diagnosis, ..
     for earlier in lesson.steps[: lesson.steps.index(step)]:
         if not earlier.kind.acts or earlier.optional or earlier.disrupts or runner.statuses[earlier.id].done:
             continue
-        if earlier.keeps or not earlier.checks or await is_effect_gone(runner, earlier):
+        if earlier.keeps or not earlier.checks or await runner.evaluator.is_effect_gone(earlier):
             title = runner.names.adapt_text(earlier.title)
+            if not is_page(earlier):
+                return (
+                    Diagnosis(UNPREPARED, f"The setup step “{title}” has not run.", f"Press {REPAIR_KEY} to run it."),
+                )
             problem = f"Step {lesson.get_page_number(earlier)} of this lesson is not done: “{title}”."
             return (Diagnosis(UNPREPARED, problem, "Go back and run it first."),)
     return ()

@@ -136,8 +136,7 @@ async def _require_no_commits(evaluator: StepEvaluator, lockout: RewindLockout) 
                 loss = f"{server.name} has {commits} committed {'transaction' if commits == 1 else 'transactions'}"
             raise LabError(
                 f"{loss} that {lockout.leader.name} never got, which a rewind would drop. Nothing was changed.",
-                # Only a named snapshot is never pruned.
-                fix=f"To keep a copy, run `pghalab snapshot before-rewind`. To rewind it, press {REPAIR_KEY}.",
+                fix=f"To rewind it anyway, press {REPAIR_KEY}. pghalab saves the lab first.",
             )
 
 

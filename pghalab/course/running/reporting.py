@@ -8,7 +8,8 @@ from __future__ import annotations
 import time
 from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import aclosing, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partial
 from textwrap import indent
 from typing import TextIO
 
@@ -30,15 +31,14 @@ from pghalab.course.output_diff.models import OutputComparison, summarize
 from pghalab.course.progress.lesson_progress import list_needed_steps, needs_lab
 from pghalab.course.run import Run
 from pghalab.course.running.activity import ActivityBar
-from pghalab.course.running.cluster_restart import restart_cluster
-from pghalab.course.running.failure_causes import find_causes, find_causes_while_preparing
-from pghalab.course.running.preparation import Preparation
+from pghalab.course.running.failure_causes import SLOW_MACHINE, find_causes, find_causes_while_preparing
+from pghalab.course.running.preparation import Preparation, StepFailedError
+from pghalab.course.running.repair import find_repair_step
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.running.runner import Runner
-from pghalab.course.running.stall import StallWatch, can_stall
-from pghalab.course.running.stall_diagnosis import follow_errors, poll_in_background
+from pghalab.course.running.wait_watcher import WaitStatus
 from pghalab.course.step_lookup import find_typed_step
-from pghalab.lab.types import Report, ReportText, report_nothing
+from pghalab.lab.types import DeclinedError, LabError, Report, report_nothing
 from pghalab.lab.wait import Wait
 from pghalab.out import say_error, say_json
 from pghalab.text import HeadTailBuffer, clean, one_line, shorten
@@ -73,6 +73,8 @@ class StepReport:
     """The end of the output of its command on a node, without secrets. A program prints its error there."""
     skipped: str = ""
     """Why `run --prove` could not test the step; empty if it did."""
+    has_fix: bool = False
+    """The reason for its failure already names what to do."""
 
     @property
     def outcome(self) -> Outcome:
@@ -98,6 +100,8 @@ def quote_output(report: StepReport) -> list[str]:
 class Reporter:
     """Reports the progress of a run. A method that is not overridden does nothing."""
 
+    _wait_status = WaitStatus()
+
     def on_event(self, event: RunEvent) -> None:
         """Handle an event of the running step."""
 
@@ -112,10 +116,14 @@ class Reporter:
         """Yield the function that takes the output of a task that is not a step, such as a snapshot."""
         yield report_nothing
 
-    def show_cause(self, cause: Diagnosis | None) -> None:
-        """Print why the lab is not ready, and how to fix that. None means that this problem is gone."""
-        if cause is not None:
-            self.print_line(f"why: {one_line(cause.problem)}\n{indent(cause.advice, '    ')}")
+    def show_wait(self, status: WaitStatus) -> None:
+        """Print the new causes of a wait with their fixes, and the beginning of a stall."""
+        for cause in status.causes:
+            if cause.problem not in [shown.problem for shown in self._wait_status.causes]:
+                self.print_line(f"why: {one_line(cause.problem)}\n{indent(cause.advice, '    ')}".rstrip())
+        if status.stall is not None and self._wait_status.stall is None:
+            self.print_line(indent(status.stall.describe(), "    "))
+        self._wait_status = status
 
 
 @dataclass(slots=True)
@@ -151,21 +159,15 @@ class TextReporter(ActivityBar, Reporter):
         self._numbers: dict[str, int] = {}
         self._titles: dict[str, str] = {}
         """The titles of the running steps, or the current part of those that report their progress."""
-        self._cause: Diagnosis | None = None
 
     def expect_more(self, steps: int) -> None:
         """Set the total to the number of finished steps plus `steps`."""
         self.set_total(len(self._numbers) + steps)
 
-    @property
-    def running(self) -> Collection[str]:
-        """The ids of the running steps."""
-        return self._titles.keys()
-
     def describe_activity(self) -> str:
         """Return why the lab is not ready if that is known, else the titles of the running steps."""
-        if self._cause is not None:
-            return self._cause.problem
+        if self._wait_status.causes:
+            return self._wait_status.causes[0].problem
         return ", ".join(self._titles.values()) or super().describe_activity()
 
     @contextmanager
@@ -177,11 +179,6 @@ class TextReporter(ActivityBar, Reporter):
             yield self.wait.report
         finally:
             self.wait = before
-
-    def show_cause(self, cause: Diagnosis | None) -> None:
-        """Print the cause, and keep it beside the bar."""
-        self._cause = cause
-        super().show_cause(cause)
 
     def on_event(self, event: RunEvent) -> None:
         """Show the running step next to the bar."""
@@ -232,24 +229,13 @@ async def run_step(runner: Runner, step: Step, reporter: Reporter, options: RunO
     run = Run(step.id)
     output = HeadTailBuffer()
     comparison = None
-    running = runner.run(step.id, options)
-
-    def is_waiting() -> bool:
-        # While the lab is being prepared, another background task looks for errors.
-        return bool(run.results) and not options.concurrent and not isinstance(reporter, SilentReporter)
-
-    watch = StallWatch(runner.evaluator)
-
-    async def report_stall() -> None:
-        # A preparation's step ends at a stall, and reports it itself.
-        if can_stall(step) and not options.concurrent and not isinstance(reporter, SilentReporter):
-            reporter.print_line(indent((await watch.wait()).describe(), "    "))
-
-    search = poll_in_background(follow_errors(runner, step, is_waiting, reporter.show_cause))
-    async with search, poll_in_background(report_stall()), aclosing(running) as events:
+    if not isinstance(reporter, SilentReporter):
+        # A preparation's step ends at a stall, which is then its reason.
+        show_wait = partial(_show_causes, reporter) if options.concurrent else reporter.show_wait
+        options = replace(options, show_wait=show_wait)
+    async with aclosing(runner.run(step.id, options)) as events:
         async for event in events:
             run.apply(event)
-            watch.note_event(event)
             if isinstance(event, OutputPrinted):
                 output.add(event.output.text)
             elif isinstance(event, CommandEnded) and event.ended.how == "exited":
@@ -257,14 +243,13 @@ async def run_step(runner: Runner, step: Step, reporter: Reporter, options: RunO
                 if comparison is not None:
                     runner.journal.record_comparison(step.id, comparison)
             reporter.on_event(event)
-    if not options.concurrent:
-        reporter.show_cause(None)
     run.output = clean(output.text())
     report = StepReport(step, run, runner.names.adapt_text(step.title), comparison=comparison)
     if run.node:
         report.last_lines = _list_last_lines(runner.journal.secrets.redact(run.output))
     if not report.ok and options.concurrent:
         report.diagnoses = await find_causes_while_preparing(runner, run)
+        report.has_fix = any(diagnosis.name == SLOW_MACHINE for diagnosis in report.diagnoses)
     elif not report.ok:
         report.diagnoses = await find_causes(runner, step.id)
     reporter.on_step_end(report)
@@ -278,38 +263,59 @@ def _list_last_lines(output: str) -> tuple[str, ...]:
     return tuple(lines)
 
 
+def _show_causes(reporter: Reporter, status: WaitStatus) -> None:
+    reporter.show_wait(replace(status, stall=None))
+
+
 async def prepare(
     runner: Runner,
     place: str,
     reporter: Reporter,
     reports: list[StepReport],
-    report: ReportText,
     *,
+    waiting: Step | None = None,
+    only_repairs: bool = False,
     report_total: Callable[[int], object] = lambda steps: None,
-    report_problem: ReportText | None = None,
     without: Collection[str] = (),
     free_subnet: bool = False,
 ) -> bool:
-    """Prepare the lab for a lesson or a step, and return whether it is ready.
+    """Prepare the lab for the lesson or step with the id `place`, and return whether it is ready; raises DeclinedError.
 
-    `place` is the id of the lesson or step. The result of each step that ran is appended to `reports`, and `report`
-    receives all other progress messages. The other arguments are as in `Preparation` and `RunOptions`.
+    The result of each step that runs is appended to `reports`. Another failure is reported as that of the step
+    `waiting`, by default of the target step. The other arguments are as in `Preparation` and `RunOptions`.
     """
 
     async def run(step: Step, again: bool) -> bool:
         options = RunOptions(again=again, free_subnet=free_subnet, without=without, concurrent=True)
-        reports.append(await run_step(runner, step, reporter, options))
-        return reports[-1].ok
+        report = await run_step(runner, step, reporter, options)
+        reports.append(report)
+        return report.ok
 
     with reporter.follow("Preparing the lab") as show_part:
 
         def report_line(line: str) -> None:
             show_part(line)
-            report(line)
+            reporter.print_line(line)
 
-        return await Preparation(
-            runner, place, run, report_line, report_total=report_total, report_problem=report_problem, without=without
-        ).prepare()
+        show_wait = partial(_show_causes, reporter)
+        preparation = Preparation(
+            runner, place, run, report_line, report_total=report_total, show_wait=show_wait, without=without
+        )
+        try:
+            if only_repairs:
+                await preparation.start_stopped()
+            else:
+                await preparation.prepare()
+        except StepFailedError:
+            return False
+        except DeclinedError:
+            raise
+        except LabError as error:
+            step = waiting or preparation.goal
+            reports.append(_report_end(runner, step, StepEnded(step.id, "failed", 0.0, str(error), "lab"), reporter))
+            reports[-1].has_fix = bool(error.fix)
+            return False
+    return True
 
 
 async def run_steps(
@@ -323,8 +329,8 @@ async def run_steps(
 ) -> None:
     """Run steps in order until one fails, and add the result of each to `reports`.
 
-    The lab is prepared for each lesson before its first step that is not done yet. If all steps are done, only the
-    cluster's stopped services are started again. Patroni is started even if the nodes in `without` are unreachable.
+    The lab is prepared for each lesson before its first step that is not done yet. If all steps are done, the
+    lab is only repaired. Patroni is started even if the nodes in `without` are unreachable.
     `repeats` returns whether a step runs although it is done.
     """
     printed_notices = len(runner.progress.notices)
@@ -333,9 +339,10 @@ async def run_steps(
         await runner.identity.forget_removed()
     on_lab = [step for step in steps if step.kind.acts and needs_lab(runner.course.lesson_of(step.id))]
     is_finished = on_lab and all(runner.statuses[step.id].done or _is_superseded(runner, step) for step in on_lab)
-    if is_finished and (problem := await restart_cluster(runner, reporter.print_line, without)):
-        reports.append(_report_unprepared(runner, on_lab[-1], [problem], reporter))
-        return
+    if is_finished:
+        place = find_repair_step(runner).id
+        if not await prepare(runner, place, reporter, reports, waiting=on_lab[-1], only_repairs=True, without=without):
+            return
     for step in steps:
         if _is_superseded(runner, step):
             reason = "This optional step needs the cluster as it was before the later steps."
@@ -344,14 +351,9 @@ async def run_steps(
         lesson = runner.course.lesson_of(step.id).id
         if lesson != prepared and step.kind.acts and not runner.statuses[step.id].done:
             prepared = lesson
-            lines: list[str] = []
             # A lesson that has to start again is run up to this step.
             place = step.id if list_needed_steps(runner.progress, runner.course.lesson_of(step.id)) else lesson
-            if not await prepare(
-                runner, place, reporter, reports, reporter.print_line, report_problem=lines.append, without=without
-            ):
-                if not reports or reports[-1].ok:
-                    reports.append(_report_unprepared(runner, step, lines, reporter))
+            if not await prepare(runner, place, reporter, reports, waiting=step, without=without):
                 return
         again = repeats is not None and runner.statuses[step.id].done and await repeats(step)
         reports.append(await run_step(runner, step, reporter, RunOptions(again=again, without=without)))
@@ -374,11 +376,6 @@ def _is_superseded(runner: Runner, step: Step) -> bool:
     builds = any(course.lesson_of(step.id).id in lesson.needs for lesson in course.lessons)
     later = course.steps[course.steps.index(step) + 1 :]
     return builds and any(other.kind.acts and runner.statuses[other.id].done for other in later)
-
-
-def _report_unprepared(runner: Runner, step: Step, lines: Sequence[str], reporter: Reporter) -> StepReport:
-    """Report that a step cannot run, because the lab is not ready for its lesson."""
-    return _report_end(runner, step, StepEnded(step.id, "failed", 0.0, "\n".join(lines), "lab"), reporter)
 
 
 def _report_end(runner: Runner, step: Step, ended: StepEnded, reporter: Reporter) -> StepReport:

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass
-from typing import Final
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from pghalab.course.running.wait_watcher import ShowWait
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -23,6 +26,8 @@ class RunOptions:
     """Start Patroni even if these nodes are unreachable. Rows that exist only there may be lost."""
     concurrent: bool = False
     """The step runs only to prepare the lab: it may run in parallel with others, and is not the user's progress."""
+    show_wait: ShowWait | None = None
+    """Gets the causes that hold the step up, and its stall."""
 
 
 DEFAULT_OPTIONS: Final = RunOptions()

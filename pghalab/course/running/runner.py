@@ -6,12 +6,13 @@ A replay is a subclass of `Runner` that plays back recorded runs instead of usin
 from __future__ import annotations
 
 import time
-from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Iterable, Mapping
 from contextlib import aclosing
 from dataclasses import replace
 from functools import partial
 from itertools import chain
 from pathlib import Path
+from typing import Literal
 
 from pghalab.course.checks.sources import ProbeSources
 from pghalab.course.checks.stuck_programs import quote_stuck_programs
@@ -44,16 +45,24 @@ from pghalab.course.run import Run
 from pghalab.course.running.cluster_identity import CHECKING_IDENTITY, ClusterIdentity
 from pghalab.course.running.diagnostician import Diagnostician
 from pghalab.course.running.evaluator import StepEvaluator, list_failures
+from pghalab.course.running.intended_faults import NO_FAULTS, IntendedFaults
 from pghalab.course.running.preconditions import PRECONDITIONS
 from pghalab.course.running.reference_update import update_references
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
-from pghalab.course.running.service_start import Service, list_stopped, start_only, start_services
+from pghalab.course.running.service_start import revive_nodes, start_services
 from pghalab.course.running.start_order_guard import StartOrderGuard
 from pghalab.course.running.step_execution import StepExecution, fetch_target, fill_target
 from pghalab.course.running.wait_notice import report_wait
 from pghalab.course.steps import ActionStep, CommandTarget
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandResult, Lab, ReportText
+
+Replaced = Literal["files", "progress", "both"]
+"""What an operation is about to replace: files and data on the nodes, the progress, or both."""
+
+
+async def _save_nothing(_: Replaced) -> None:
+    """Save no undo point."""
 
 
 class Runner:
@@ -70,6 +79,8 @@ class Runner:
         self.tracker = ProgressTracker(course, progress)
         self.statuses = self.tracker.statuses
         """The latest status of each step, at first from the saved progress."""
+        self.save_undo: Callable[[Replaced], Awaitable[None]] = _save_nothing
+        """Await it before anything of the user is replaced; raises DeclinedError. `session.undo.undoable` sets it."""
         self._sources = sources
         self._running: list[str] = []
         self._versions_noted = False
@@ -168,23 +179,25 @@ class Runner:
         groups = await self.evaluator.run_checks(PRECONDITIONS[condition])
         return list_failures(chain.from_iterable(groups), self.evaluator.links())
 
-    async def list_stopped(self) -> list[str]:
-        """Return the nodes or services that `start_services` would start; raises LabError."""
-        return await list_stopped(self.evaluator)
+    async def revive_nodes(self, report: ReportText, without: Collection[str] = ()) -> list[str]:
+        """Start or restart the nodes that do not answer, and return their names; raises LabError."""
+        return await revive_nodes(self.evaluator, report, without)
 
-    async def start_services(self, report: ReportText, without: Collection[str] = ()) -> bool:
-        """Start the stopped nodes and services that have data, and return whether there were any; raises LabError.
+    async def start_services(
+        self, report: ReportText, without: Collection[str] = (), faults: IntendedFaults = NO_FAULTS
+    ) -> bool:
+        """Start or wake the services that have data, and return whether there were any; raises LabError.
 
         Patroni is started even if the nodes in `without` are unreachable. Rows that exist only there may then be lost.
         """
-        started = await start_services(self.evaluator, self._start_order, report, without)
+        started = await start_services(self.evaluator, self._start_order, report, without, faults)
         with report_wait(report, CHECKING_IDENTITY):
             await self.recognise_cluster()
         return started
 
-    async def start_only(self, services: Sequence[Service], report: ReportText) -> None:
-        """Start some stopped services, and nothing else; raises LabError."""
-        await start_only(self.evaluator, self._start_order, services, report)
+    async def follow_swap(self) -> None:
+        """Let the progress match the cluster that the nodes have in place."""
+        await self.identity.follow_swap()
 
     async def recognise_cluster(self) -> None:
         """Reset the progress that was made on an earlier cluster, if that cluster has been replaced by a new one."""
@@ -280,6 +293,8 @@ class Runner:
         is_done = None if options.again or options.command is not None else partial(self._is_done_already, step)
         try:
             await self.recognise_cluster()
+            if not options.concurrent:
+                await self.follow_swap()
             await self.save_versions()
             self._node_files.forget_failures()
             await self._copy_files()
@@ -311,7 +326,10 @@ class Runner:
             self.progress.save()
 
     def _create_execution(self, step: Step, options: RunOptions = DEFAULT_OPTIONS) -> StepExecution:
-        return StepExecution(step, self.course, self.evaluator, self._start_order, self.journal, options)
+        save_undo = partial(self.save_undo, "files")
+        return StepExecution(
+            step, self.evaluator, self._start_order, self.diagnostician, self.journal, options, save_undo
+        )
 
     def _execute(
         self, execution: StepExecution, is_done: Callable[[], Awaitable[bool]] | None

@@ -1,4 +1,4 @@
-"""Start the stopped containers, etcd members and Patroni instances that already have data.
+"""Make the nodes answer, and start or wake the etcd members and Patroni instances that already have data.
 
 Starting also removes added firewall rules, but deletes no data and gives no server another role. The last leader starts
 first, so that no row is lost.
@@ -8,20 +8,20 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import aclosing
-from dataclasses import dataclass
 from functools import partial
-from typing import Final
+from typing import Any, Final
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.patroni import SCOPE
 from pghalab.course.checks.base import or_error
 from pghalab.course.checks.patroni_start_order import read_start_context
 from pghalab.course.checks.stuck_programs import quote_stuck_programs
+from pghalab.course.diagnostics.base import UNKNOWN, query_nodes, result_or_unknown
 from pghalab.course.models import Step
 from pghalab.course.running.evaluator import CONNECT_TIMEOUT_SECONDS, StepEvaluator
-from pghalab.course.running.stall import StalledError, StallWatch, end_at_stall
+from pghalab.course.running.intended_faults import IntendedFaults, Service
 from pghalab.course.running.start_order_guard import (
     ANSWER_TIMEOUT_SECONDS,
     LEADER_TIMEOUT_SECONDS,
@@ -29,10 +29,11 @@ from pghalab.course.running.start_order_guard import (
     StartOrderGuard,
 )
 from pghalab.course.running.wait_notice import report_wait
+from pghalab.course.running.wait_watcher import ShowWait, StalledError, WaitWatcher
 from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
 from pghalab.lab.polling import poll
 from pghalab.lab.speed import Deadline
-from pghalab.lab.types import Container, LabError, Node, ReportLine, ReportText, report_nothing
+from pghalab.lab.types import Container, LabError, Node, ReportLine, ReportText, User, report_nothing
 from pghalab.text import join_words
 
 _COMMAND_SECONDS: Final = 20.0
@@ -47,6 +48,10 @@ _START_ETCD: Final = f"""if [ -d {ETCD_MEMBER_DIR} ] && ! pgrep -x etcd > /dev/n
 fi"""
 _START_PATRONI: Final = f"""{_DETACHED} patroni {PATRONI_YAML} > /var/log/patroni/patroni.out 2>&1 < /dev/null &
 echo started Patroni"""
+
+_WAKE: Final = """for name in etcd patroni postgres; do
+  pids=$(pgrep -r T -x $name) && kill -CONT $pids && echo "woke $name, which was frozen"
+done"""
 
 _REMOVED: Final = "removed an incomplete database"
 # While Patroni creates a cluster, its key `initialize` in etcd is empty. Later, it has the id of the data.
@@ -65,23 +70,75 @@ fi"""
 _SERVER_QUERY: Final = "select system_identifier::text, pg_is_in_recovery() from pg_control_system()"
 
 
-@dataclass(frozen=True, slots=True)
-class Service:
-    """etcd or Patroni on one node."""
-
-    name: str
-    """`etcd` or `Patroni`."""
-    node: str
-
-
 class ServiceError(LabError):
     """Patroni cannot start on a node, because etcd or the server that must start first is unavailable."""
 
+    def __init__(self, what: str, *, is_stall: bool = False) -> None:
+        super().__init__(what)
+        self.is_stall = is_stall
+
+
+async def revive_nodes(evaluator: StepEvaluator, report: ReportText, without: Collection[str] = ()) -> list[str]:
+    """Create the missing nodes of a lab that has data, start the stopped ones, and restart those that do not answer.
+
+    Return their names; raises LabError. The nodes in `without` may stay unreachable.
+    """
+    lab = evaluator.lab
+    containers = await lab.containers()
+    states = {container.state for container in containers}
+    if states == {"absent"} and not await lab.data_created():
+        return []
+
+    def report_text(line: ReportLine) -> None:
+        # A message without text only moves a progress bar.
+        if str(line).strip():
+            report(str(line).rstrip("\n"))
+
+    stopped = [container.name for container in containers if _needs_start(container)]
+    # Only `up` connects a container to the network again.
+    unplugged = [container.name for container in containers if not container.address and container.name not in without]
+    if "absent" in states or set(unplugged) - set(stopped):
+        await lab.up(report_text)
+    elif stopped:
+        await lab.start(report_text)
+    nodes = [node for node in lab.nodes.values() if node.name not in without]
+    if mute := await _list_mute_nodes(evaluator, nodes, report):
+        report(f"{join_words(mute)} cannot be reached, and will be restarted")
+        await lab.restart(report_text, nodes=mute)
+    return [name for name in lab.nodes if name in (*stopped, *unplugged, *mute)]
+
+
+def _needs_start(container: Container) -> bool:
+    """Return whether a node is not running, is of another release, or lacks its published SSH port."""
+    if container.state != "running" or container.outdated:
+        return True
+    return bool(container.address) and container.ssh_port is None
+
+
+async def _list_mute_nodes(evaluator: StepEvaluator, nodes: Sequence[Node], report: ReportText) -> list[str]:
+    """Return the nodes that answer no command for `CONNECT_TIMEOUT_SECONDS`, which is longer on a slow machine."""
+
+    async def list_mute() -> list[str]:
+        async with aclosing(evaluator.new_probe()) as probe:
+            answers = await query_nodes(nodes, probe.processes)
+        return [node.name for node, answer in answers.items() if answer is UNKNOWN]
+
+    if not await list_mute():
+        return []
+    # A firewall rule can block SSH, and removing it costs no failover. No lesson needs such a rule.
+    await evaluator.lab.remove_firewall_rules(lambda line: report(str(line)))
+    deadline = Deadline(CONNECT_TIMEOUT_SECONDS, evaluator.lab.speed)
+    return await poll(list_mute, deadline, RETRY_EVERY, until=lambda names: not names)
+
 
 async def start_services(
-    evaluator: StepEvaluator, start_order: StartOrderGuard, report: ReportText, without: Collection[str] = ()
+    evaluator: StepEvaluator,
+    start_order: StartOrderGuard,
+    report: ReportText,
+    without: Collection[str],
+    faults: IntendedFaults,
 ) -> bool:
-    """Start everything that has stopped, and return whether anything had; raises LabError if it cannot start.
+    """Wake and start the services of the running nodes, and return whether there were any; raises LabError.
 
     Patroni starts although the nodes in `without` are unreachable. Rows that exist only there may be lost.
     """
@@ -92,44 +149,57 @@ async def start_services(
         has_changed = True
         report(str(line))
 
-    with report_wait(report, "Waiting for the nodes"):
-        if not await start_nodes(evaluator, report_change):
-            return False
-    with report_wait(report, "Checking the firewall rules of the nodes"):
-        await evaluator.lab.remove_firewall_rules(report_change)
+    if not any(container.state == "running" for container in await evaluator.lab.containers()):
+        return False
+    if not faults.keeps_firewall_rules:
+        with report_wait(report, "Checking the firewall rules of the nodes"):
+            await evaluator.lab.remove_firewall_rules(report_change)
     nodes = [node for node in evaluator.lab.nodes.values() if node.link in _REACHABLE]
-    with report_wait(report, "Checking whether etcd has stopped on a node"):
-        await _run_on_all(nodes, _START_ETCD, report_change)
+    with report_wait(report, "Checking whether a service is frozen, or etcd has stopped"):
+        if not faults.keeps_frozen:
+            await _run_on_all(nodes, _WAKE, report_change, user="root")
+        members = [node for node in nodes if not faults.keeps_stopped(Service("etcd", node.name))]
+        await _run_on_all(members, _START_ETCD, report_change)
     with report_wait(report, "Checking whether Patroni has stopped on a node"):
         stopped = await evaluator.wait_for_answer(partial(_find_stopped_servers, evaluator))
-        if not stopped:
+        servers = [node for node in stopped if not faults.keeps_stopped(Service("Patroni", node.name))]
+        if not servers:
             return has_changed
         await evaluator.wait_for_answer(partial(_refuse_second_leader, evaluator))
-    await _start_servers(evaluator, start_order, stopped, report, without)
+    watcher = WaitWatcher(evaluator)
+    try:
+        async with watcher.watch():
+            await _start_servers(evaluator, start_order, servers, report, without, watcher)
+    except StalledError as error:
+        raise ServiceError(error.what, is_stall=True) from error
     return True
 
 
-async def wait_until_started(evaluator: StepEvaluator, report: ReportText) -> None:
-    """Wait until each Patroni reports a running PostgreSQL; raises LabError after a stall, or if a service stops."""
-    late: list[str] = []
+async def wait_until_started(evaluator: StepEvaluator, faults: IntendedFaults, since: float, show: ShowWait) -> None:
+    """Wait until the services that were started after `since` (`time.monotonic`) are leading or following.
+
+    Raises LabError if a service stops again, or at a stall. A stall is no error during a lesson's failure, which may
+    keep a server from working.
+    """
+    watcher = WaitWatcher(evaluator, show)
     stopped_before: set[Service] = set()
     try:
-        async with end_at_stall(evaluator):
+        async with watcher.watch():
             while True:
-                stopped = await find_stopped_services(evaluator)
+                stopped = await find_unintended_stops(evaluator, faults)
                 # A process that was just started may not be listed yet, so only a second sight counts.
                 if again := [service for service in stopped if service in stopped_before]:
                     raise await _describe_stopped_again(evaluator, again)
                 stopped_before = set(stopped)
-                late_before = late
-                late = await _list_late_servers(evaluator)
+                late = await _list_late_services(evaluator, time.monotonic() - since)
                 if not stopped and not late:
                     return
-                if late and late != late_before:
-                    report(f"Waiting for PostgreSQL on {join_words(late)}")
+                if late:
+                    watcher.note_progress(f"Waiting for {join_words(describe_services(late))}")
                 await asyncio.sleep(_SETTLE_SECONDS if stopped else RETRY_EVERY)
-    except StalledError as error:
-        raise LabError(error.stall.describe(f"PostgreSQL has not started on {join_words(late)}")) from error
+    except StalledError:
+        if not faults.failures:
+            raise
 
 
 async def _describe_stopped_again(evaluator: StepEvaluator, services: Sequence[Service]) -> LabError:
@@ -138,32 +208,39 @@ async def _describe_stopped_again(evaluator: StepEvaluator, services: Sequence[S
     return LabError("\n".join([f"{join_words(describe_services(services))} stopped again.", *quotes]))
 
 
-async def _list_late_servers(evaluator: StepEvaluator) -> list[str]:
-    """Return the nodes whose Patroni is running, but does not report a running PostgreSQL."""
+async def _list_late_services(evaluator: StepEvaluator, max_age: float) -> list[Service]:
+    """Return the services of at most this age that may still exit, or are neither the leader nor streaming."""
 
-    async def is_late(node: Node) -> bool:
-        try:
-            has_patroni = any(process.name == "patroni" for process in await probe.processes(node))
-            return has_patroni and (await probe.patroni(node)).get("state") != "running"
-        except LabError:
-            # No answer does not show that it has started.
-            return True
+    async def list_late(node: Node) -> list[Service]:
+        processes = await probe.processes(node)
+        late = []
+        if any(process.name == "etcd" and process.age < _SETTLE_SECONDS for process in processes):
+            late.append(Service("etcd", node.name))
+        ages = [process.age for process in processes if process.name == "patroni"]
+        if ages and max(ages) <= max_age + 1:
+            status = await result_or_unknown(probe.patroni(node))
+            if status is UNKNOWN or not _is_member(status):
+                late.append(Service("Patroni", node.name))
+        return late
 
     async with aclosing(evaluator.new_probe()) as probe:
-        nodes = probe.data_nodes()
-        answers = await asyncio.gather(*map(is_late, nodes))
-    return [node.name for node, answer in zip(nodes, answers, strict=True) if answer]
+        answers = await query_nodes(list(evaluator.lab.nodes.values()), list_late)
+    return [service for services in answers.values() if services is not UNKNOWN for service in services]
 
 
-async def start_only(
-    evaluator: StepEvaluator, start_order: StartOrderGuard, services: Sequence[Service], report: ReportText
-) -> None:
-    """Start some stopped services, and leave the nodes and their firewall rules as they are; raises LabError."""
-    nodes = evaluator.lab.nodes
-    await _run_on_all([nodes[service.node] for service in services if service.name == "etcd"], _START_ETCD, report)
-    if servers := [nodes[service.node] for service in services if service.name == "Patroni"]:
-        await evaluator.wait_for_answer(partial(_refuse_second_leader, evaluator))
-        await _start_servers(evaluator, start_order, servers, report, ())
+def _is_member(status: Mapping[str, Any]) -> bool:
+    is_following = status.get("replication_state") == "streaming"
+    return status.get("state") == "running" and (status.get("role") != "replica" or is_following)
+
+
+async def is_any_running(evaluator: StepEvaluator) -> bool:
+    """Return whether etcd or Patroni is running on any node, or may be."""
+    async with aclosing(evaluator.new_probe()) as probe:
+        answers = await query_nodes(list(evaluator.lab.nodes.values()), probe.processes)
+    return any(
+        processes is UNKNOWN or any(process.name in ("etcd", "patroni") for process in processes)
+        for processes in answers.values()
+    )
 
 
 async def _start_servers(
@@ -172,13 +249,13 @@ async def _start_servers(
     waiting: list[Node],
     report: ReportText,
     without: Collection[str],
+    watcher: WaitWatcher,
 ) -> None:
     """Start Patroni on some nodes, the last leader first; raises ServiceError."""
     speed = evaluator.lab.speed
     began = time.monotonic()
     leader_deadline = Deadline(LEADER_TIMEOUT_SECONDS, speed)
     answer_deadline = Deadline(ANSWER_TIMEOUT_SECONDS, speed)
-    watch = StallWatch(evaluator)
     reported = False
     while waiting:
         names = [node.name for node in waiting]
@@ -208,30 +285,18 @@ async def _start_servers(
                 awaited = join_words(decision.unreachable) if decision.verdict == "refuse" else "the leader"
                 report(f"Waiting for {awaited} before Patroni starts on {join_words(names)}")
                 reported = True
+            watcher.note_progress(decision.reason)
             if time.monotonic() - began >= _SETTLE_SECONDS:
                 await _require_etcd(evaluator)
-                if (stall := await watch.check()) is not None:
-                    raise ServiceError(stall.describe(decision.reason))
             await asyncio.sleep(RETRY_EVERY)
 
 
-async def list_stopped(evaluator: StepEvaluator) -> list[str]:
-    """Return what `start_services` would start, such as `Patroni on pgha1`; raises LabError."""
-    containers = await evaluator.lab.containers()
-    if nodes := [container.name for container in containers if _needs_start(container)]:
-        return nodes if await evaluator.lab.data_created() else []
-    # A probe does not wait for a node that is still connecting.
-    connecting = [node for node in evaluator.lab.nodes.values() if node.link == "connecting"]
-    await _run_on_all(connecting, "true", report_nothing)
-    return describe_services(await find_stopped_services(evaluator))
-
-
-async def find_stopped_services(evaluator: StepEvaluator) -> list[Service]:
-    """Return the services that have data but no process, on the nodes that answer; raises LabError."""
+async def find_unintended_stops(evaluator: StepEvaluator, faults: IntendedFaults) -> list[Service]:
+    """Return the services that have data but no process, although no lesson needs that; raises LabError."""
     members = [Service("etcd", name) for name, runs in (await _check_etcd(evaluator)).items() if runs is False]
     stopped = await evaluator.wait_for_answer(partial(_find_stopped_servers, evaluator))
     servers = [Service("Patroni", node.name) for node in stopped]
-    return [*members, *servers]
+    return [service for service in (*members, *servers) if not faults.keeps_stopped(service)]
 
 
 def describe_services(services: Sequence[Service]) -> list[str]:
@@ -269,38 +334,8 @@ async def undo_start(evaluator: StepEvaluator, step: Step, report: ReportText) -
         await _run_on_all(nodes, _STOP_REPLICA, report)
 
 
-async def start_nodes(evaluator: StepEvaluator, report: ReportText) -> bool:
-    """Create the missing nodes of a lab that has data, and start the stopped ones. Return whether there are nodes."""
-    lab = evaluator.lab
-    containers = await lab.containers()
-    states = {container.state for container in containers}
-    if not any(map(_needs_start, containers)):
-        return True
-    if states == {"absent"} and not await lab.data_created():
-        return False
-
-    def report_text(line: ReportLine) -> None:
-        # A message without text only moves a progress bar.
-        if str(line).strip():
-            report(str(line).rstrip("\n"))
-
-    if "absent" in states:
-        await lab.up(report_text)
-    else:
-        await lab.start(report_text)
-    return True
-
-
-def _needs_start(container: Container) -> bool:
-    """Return whether a node is not running, is of another release, or lacks its published SSH port."""
-    if container.state != "running" or container.outdated:
-        return True
-    # A container that is disconnected from the network has no port either, but a start does not connect it.
-    return bool(container.address) and container.ssh_port is None
-
-
-async def _run_on_all(nodes: list[Node], command: str, report: ReportText) -> None:
-    """Run a command as postgres on some nodes at once, and report what each prints.
+async def _run_on_all(nodes: list[Node], command: str, report: ReportText, *, user: User = "postgres") -> None:
+    """Run a command on some nodes at once, and report what each prints.
 
     A busy node may answer late. One that does not answer is reported, but is not an error: pghalab checks afterwards
     whether the cluster is in the state that the lesson needs.
@@ -308,7 +343,7 @@ async def _run_on_all(nodes: list[Node], command: str, report: ReportText) -> No
 
     async def run(node: Node) -> None:
         result = await poll(
-            lambda: or_error(node.run(command, user="postgres", timeout=_COMMAND_SECONDS)),
+            lambda: or_error(node.run(command, user=user, timeout=_COMMAND_SECONDS)),
             Deadline(CONNECT_TIMEOUT_SECONDS, node.speed),
             RETRY_EVERY,
             until=lambda result: not isinstance(result, LabError),

@@ -15,6 +15,7 @@ from functools import partial
 from itertools import chain
 
 from pghalab.course.captured_values import describe_unknown_value, quote_values
+from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.events import (
     CheckResult,
     ChecksEvaluated,
@@ -33,10 +34,11 @@ from pghalab.course.events import (
 )
 from pghalab.course.figures import Figures, fetch_figures
 from pghalab.course.journal import Journal
-from pghalab.course.models import Course, Step
+from pghalab.course.models import Step
 from pghalab.course.progress.lesson_progress import describe_unfinished_lesson, find_unfinished_lesson
 from pghalab.course.progress.progress import Record
 from pghalab.course.run import Run
+from pghalab.course.running.diagnostician import Diagnostician
 from pghalab.course.running.evaluator import (
     CONNECT_TIMEOUT_SECONDS,
     StepEvaluator,
@@ -50,8 +52,8 @@ from pghalab.course.running.program_exit import CHECK_EXIT_EVERY, describe_await
 from pghalab.course.running.reference_update import update_references
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.slow_machine import describe_timeout
-from pghalab.course.running.stall import Stall, StalledError, can_stall, end_at_stall, follow_until_stall
 from pghalab.course.running.start_order_guard import StartOrderGuard
+from pghalab.course.running.wait_watcher import DIAGNOSE_AFTER_SECONDS, Stall, StalledError, WaitWatcher, can_stall
 from pghalab.course.step_lookup import is_measuring_step
 from pghalab.course.steps import EVERY_NODE, ActionStep, CommandStep, CommandTarget, EditStep
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, LabNames, fill_placeholders, find_placeholders
@@ -64,6 +66,7 @@ from pghalab.lab.speed import (
 from pghalab.lab.types import (
     CommandResult,
     CommandStream,
+    DeclinedError,
     Lab,
     LabAction,
     LabError,
@@ -149,16 +152,19 @@ class StepExecution:
     def __init__(
         self,
         step: Step,
-        course: Course,
         evaluator: StepEvaluator,
         start_order: StartOrderGuard,
+        diagnostician: Diagnostician,
         journal: Journal,
         options: RunOptions,
+        save_undo: Callable[[], Awaitable[None]],
     ) -> None:
         self.step = step
         self.run = Run(step.id)
         """All that is known about the run so far."""
-        self._course = course
+        self._course = evaluator.course
+        self._diagnostician = diagnostician
+        self._save_undo = save_undo
         self._evaluator = evaluator
         self._start_order = start_order
         self._journal = journal
@@ -207,12 +213,13 @@ class StepExecution:
             if (refusal := await self.find_refusal()) is not None:
                 yield refusal
                 return
-            work = self._act_and_check()
-            if self._ends_at_stall:
-                work = follow_until_stall(self._evaluator, work)
-            async with aclosing(work) as events:
+            if await self._needs_undo():
+                await self._save_undo()
+            async with aclosing(self._watch(self._act_and_check())) as events:
                 async for event in events:
                     yield event
+        except DeclinedError:
+            raise
         except StalledError as error:
             # The step can end while the stall is being detected.
             if self.run.outcome is None:
@@ -227,6 +234,28 @@ class StepExecution:
     def _ends_at_stall(self) -> bool:
         """Whether the step is a part of a preparation. The user's own step keeps its timeouts."""
         return self._options.concurrent and can_stall(self.step)
+
+    async def _needs_undo(self) -> bool:
+        """Return whether the step may replace something, or creates a lab in which later steps have nothing to save."""
+        if isinstance(self.step.kind, ActionStep):
+            return self.step.kind.action == "up" and not await self._evaluator.lab.data_created()
+        return bool(self.step.kind.target.command)
+
+    def _watch(self, events: AsyncGenerator[RunEvent, None]) -> AsyncGenerator[RunEvent, None]:
+        show_wait = self._options.show_wait
+        if show_wait is None and not self._ends_at_stall:
+            return events
+        find_causes = None if show_wait is None else self._find_causes
+        watcher = WaitWatcher(self._evaluator, show_wait, find_causes, partial(can_stall, self.step))
+        return watcher.follow(events, ends_at_stall=self._ends_at_stall)
+
+    async def _find_causes(self, quiet_seconds: float) -> Sequence[Diagnosis] | None:
+        if not self._options.concurrent:
+            is_due = bool(self.run.results)
+        else:
+            # A lesson that reverts its changes can cause a fault for the user to find.
+            is_due = quiet_seconds >= DIAGNOSE_AFTER_SECONDS and not self._course.lesson_of(self.step.id).end
+        return await self._diagnostician.find_wait_causes(self.step, quiet_seconds) if is_due else None
 
     async def _act_and_check(self) -> AsyncGenerator[RunEvent, None]:
         for phase in (self._act(), self.run_checks()):
@@ -266,7 +295,7 @@ class StepExecution:
                 return self.end("refused", message, code=code)
         if not self.step.kind.starts_patroni_on:
             return None
-        async with end_at_stall(self._evaluator) if self._ends_at_stall else nullcontext():
+        async with WaitWatcher(self._evaluator).watch() if self._ends_at_stall else nullcontext():
             decision = await self._start_order.wait_for_decision(self.step, self._options.without)
         if decision.verdict == "start":
             return None

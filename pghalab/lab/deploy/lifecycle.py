@@ -10,7 +10,7 @@ import asyncio
 import logging
 import re
 import time
-from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterable, Sequence
 from typing import Any
 
 from pghalab.lab.deploy import node_dns, node_files
@@ -124,9 +124,12 @@ async def stop(
     await run_sequentially(stop_container(name, container) for name, container in running.items())
 
 
-async def restart(engine: Engine, settings: LabSettings, report: Report, can_log_in: LoginCheck) -> None:
-    """Restart all nodes and wait for SSH; raises LabError."""
-    existing = await _require_nodes(engine, settings)
+async def restart(
+    engine: Engine, settings: LabSettings, report: Report, can_log_in: LoginCheck, names: Collection[str] = ()
+) -> None:
+    """Restart the nodes with these names, by default all, and wait for SSH; raises LabError."""
+    nodes = await _require_nodes(engine, settings)
+    existing = {name: container for name, container in nodes.items() if not names or name in names}
     progress = ProgressReporter(report, len(existing) + 2)
     progress.next("restarting the nodes")
 
@@ -173,14 +176,24 @@ async def remove_containers(
     await run_sequentially(map(remove_container, holders_last))
 
 
+async def wake_nodes(engine: Engine, settings: LabSettings) -> None:
+    """Start or resume the nodes that have run before, without waiting for SSH, which may be broken; raises LabError."""
+    nodes = await fetch_nodes(engine, settings)
+    await run_all(_wake(engine, container) for container in nodes.values())
+
+
+async def _wake(engine: Engine, container: FoundContainer) -> None:
+    await _unpause(engine, container, container.name)
+    if container.state == "exited":
+        await engine.start_node(container.id)
+
+
 async def _save_files(engine: Engine, container: FoundContainer, *more_folders: str) -> None:
     """Archive a node's files before its container is removed, and start or resume it for that; raises LabError."""
     if container.state == "created":  # It never ran, so it has none.
         return
     try:
-        await _unpause(engine, container, container.name)
-        if container.state == "exited":
-            await engine.start_node(container.id)
+        await _wake(engine, container)
         await node_files.save_files(engine, container, *more_folders)
     except LabError as error:
         if error.kind == "not-found":  # Another program removed it.

@@ -74,6 +74,7 @@ async def clone_snapshot(engine: Engine, settings: LabSettings, source: Snapshot
             lab=settings.name,
             origin=source.lab,
             automatic=False,
+            undo="",
             size=size,
             network=settings.network,
             settings=dict(recorded_settings.to_labels(fitted)),

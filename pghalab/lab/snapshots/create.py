@@ -64,13 +64,14 @@ async def create_snapshot(
     *,
     versions: Mapping[str, str] | None,
     position: CoursePosition,
-    automatic: bool = False,
+    undo: str = "",
 ) -> SnapshotInfo:
     """Create a snapshot of the lab and return its metadata; raises LabError.
 
-    If `name` is empty, a name is generated from the lesson or the time, and `automatic` is implied. An automatic
-    snapshot is pruned once there are newer ones. `versions` are the program versions in the image, and `position` is
-    the user's position in the course; both are stored in the metadata.
+    If `name` is empty, a name is generated from the lesson or the time, and the snapshot is pruned once there are newer
+    ones. `versions` are the program versions in the image, and `position` is the user's position in the course; both
+    are stored in the metadata. For an `undo`, paused and stopped nodes are started, because their files outside the
+    volumes are about to be lost.
 
     If this fails or is cancelled, the nodes are resumed and the incomplete snapshot is removed.
     """
@@ -82,14 +83,16 @@ async def create_snapshot(
             fix=f"Choose another name, or remove the snapshot: pghalab snapshot --remove {name}",
             kind="taken",
         )
-    if not name:
-        automatic = True
+    automatic = not name
+    if automatic:
         name = automatic_name(time.time(), existing, position.before)
     purpose = settings.purpose
     data_purposes = store.list_data_purposes(volumes, settings.name)
     if automatic and position.before and len(data_purposes) == 1:
         # The user has not asked for this copy, so it belongs to the owner of the data.
         purpose = data_purposes.pop() or purpose
+    if undo:
+        await lifecycle.wake_nodes(engine, settings)
     nodes = await lifecycle.fetch_nodes(engine, settings)
     lab_volumes = tuple(
         volume.name for volume in volumes if volume.lab == settings.name and not _belongs_to_snapshot(volume.labels)
@@ -135,13 +138,15 @@ async def create_snapshot(
             place=position,
             pghalab=__version__,
             purpose=purpose,
+            undo=undo,
         )
         await finish_snapshot(engine, settings, snapshot)
     except BaseException:
         await finish_uncancelled(remove_unfinished(engine, settings))
         raise
     progress.next("checking for old automatic snapshots")
-    pruned = await store.prune(engine, settings.name, free=free - size)
+    # The operation that follows an undo's snapshot may restore an old one.
+    pruned = [] if undo else await store.prune(engine, settings.name, free=free - size)
     report(f"snapshot {name}: {format_size(size)}\n")
     for removed in pruned:
         report(f"old automatic snapshot {removed} removed\n")

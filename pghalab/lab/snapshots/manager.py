@@ -52,13 +52,13 @@ class SnapshotManager:
         engine = await self._engine()
         return tuple(store.list_finished(await engine.volumes(), self._settings().name).values())
 
-    async def create(self, name: str, position: CoursePosition, automatic: bool, report: Report) -> None:
+    async def create(self, name: str, position: CoursePosition, undo: str, report: Report) -> None:
         """Take a snapshot, and store the user's `position` in the course with it; raises LabError."""
         engine = await self._engine()
         versions = await self._versions()
         with self._ignore_pauses():
             await create.create_snapshot(
-                engine, self._settings(), name, report, versions=versions, position=position, automatic=automatic
+                engine, self._settings(), name, report, versions=versions, position=position, undo=undo
             )
 
     async def restore(self, name: str, on_start: OnStart, report: Report) -> None:

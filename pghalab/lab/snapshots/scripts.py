@@ -37,7 +37,8 @@ _SERVICES = " ".join(("etcd", "patroni", *PROXIES, "writer"))
 def _build_leader_check(seconds: float) -> str:
     """Return a command that succeeds if the local Patroni holds the leader key; it tries HTTP, then HTTPS."""
     ask = f"curl -fsk -m {seconds:g} -o /dev/null"
-    return f"{{ {ask} http://localhost:8008/primary || {ask} https://localhost:8008/primary; }}"
+    # Status 28 is a timeout: a frozen Patroni would not answer the second request either.
+    return f"{{ {ask} http://localhost:8008/primary || {{ [ $? != 28 ] && {ask} https://localhost:8008/primary; }}; }}"
 
 
 # Prints the name of each running service, and `leader` if Patroni holds the leader key. On a node root has no ptrace

@@ -32,6 +32,8 @@ MAX_AUTOMATIC_SNAPSHOTS = 5
 MIN_FREE_BYTES_TO_KEEP_ALL = 5 * 1024**3
 """With this much free space, each lesson keeps the automatic snapshot of its start, which takes about 150 MB."""
 FORMAT = 1
+CLASS_MOVE = "Move by the instructor"
+"""The value of `SnapshotInfo.undo` before a class moves a lab to a lesson."""
 _NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,40}")
 
 
@@ -95,6 +97,8 @@ class SnapshotInfo:
     """The lab from which it was copied, or empty."""
     purpose: str = USER_PURPOSE
     """The snapshot's owner: `user`, or a command such as `drill`."""
+    undo: str = ""
+    """The title of the operation before which it was saved for an undo, or empty."""
 
     @property
     def belongs_to_user(self) -> bool:
@@ -138,6 +142,11 @@ def _migrate(stored: Any) -> dict[str, Any]:
         # Up to pghalab 0.7, only its name shows that a command has cached its initial state in a snapshot.
         cached = re.fullmatch(r"(drill|night|play|try)-.+-[0-9a-f]{8}", str(data.get("name")))
         data["purpose"] = cached[1] if cached else USER_PURPOSE
+    # Up to pghalab 0.9, a class saved a lab as an automatic snapshot before it moved it.
+    place = data.get("place")
+    is_lesson_start = isinstance(place, dict) and bool(place.get("before"))
+    if str(data.get("name")).startswith("before-move") and data.get("automatic") and not is_lesson_start:
+        data |= {"undo": CLASS_MOVE, "automatic": False}
     return data
 
 
@@ -240,12 +249,20 @@ def find_unfinished_restore(volumes: Iterable[FoundVolume], lab: str) -> str:
     return next((labels[RESTORE_LABEL] for labels in lab_labels if RESTORE_LABEL in labels), "")
 
 
+def find_newest(snapshots: Iterable[SnapshotInfo], lab: str) -> SnapshotInfo:
+    """Return the snapshot that a restore without a name uses, which is never that of an undo; raises LabError."""
+    saved = [snapshot for snapshot in snapshots if not snapshot.undo]
+    if not saved:
+        raise LabError(f"Lab {lab} has no snapshots.", fix="Take one: pghalab snapshot", kind="not-found")
+    return saved[-1]
+
+
 def find(volumes: Iterable[FoundVolume], lab: str, name: str) -> SnapshotInfo:
     """Return the snapshot of this name, by default the newest; raises LabError that lists the available ones."""
     volumes = tuple(volumes)
     snapshots = list_finished(volumes, lab)
-    if not name and snapshots:
-        return next(reversed(snapshots.values()))
+    if not name:
+        return find_newest(snapshots.values(), lab)
     if name in snapshots:
         return snapshots[name]
     for other in sorted({volume.lab for volume in volumes if volume.lab} - {lab}):

@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
-from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
 from textual.worker import Worker
 
-from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.events import Outcome
 from pghalab.course.models import Step
-from pghalab.course.running.stall_diagnosis import follow_errors
 from pghalab.screens.lesson.controller import LessonController
 from pghalab.session.live_run import LiveRun
 from pghalab.session.shells.command_tracker import TYPED_ELSEWHERE
@@ -33,7 +29,7 @@ class HintController(LessonController):
         self._diagnosed_run: tuple[LiveRun, Outcome | None] | None = None
         self._diagnosis: Worker[None] | None = None
         self._diagnosed_step: Step | None = None
-        self._watch: Worker[None] | None = None
+        self._wait_causes: set[tuple[str, tuple[str, ...]]] = set()
         self._asked = False
         """Whether the user asked for the last diagnosis. Then an empty result is reported too."""
         self._repeat = False
@@ -73,33 +69,26 @@ class HintController(LessonController):
     def watch_programs(self) -> None:
         """Watch for errors of etcd, Patroni or PostgreSQL while the step waits for its checks to pass."""
         step = self._screen.step
-        if step.kind.acts and not self._session.state.recorded:
-            work = partial(self._watch_programs, step)
-            self._watch = self._screen.run_worker(work, exclusive=True, group="watch programs", exit_on_error=False)
+        is_lab_command = self._session.task_runner.busy and self._session.task_runner.active is None
+        if step.kind.acts and not is_lab_command and not self._session.state.is_done(step.id):
+            self._session.step_wait.follow(step)
 
-    async def _watch_programs(self, step: Step) -> None:
-        state = self._session.state
-        if state.backend is None:
-            return
-
-        def is_waiting() -> bool:
-            run = self._session.task_runner.runs.get(step.id)
-            is_acting = run is not None and run.active and not run.results
-            is_open = step is self._screen.step and self._screen.is_active and not state.is_done(step.id)
-            return is_open and not is_acting and not state.in_exercise
-
-        with suppress(TimeoutError):
-            async with asyncio.timeout(step.kind.timeout + step.max_wait()):
-                clear = partial(self._screen.step_view.show_error, "")
-                await follow_errors(state.backend.runner, step, is_waiting, self._show_error, clear, with_settings=True)
-
-    def _show_error(self, error: Diagnosis) -> None:
+    def show_wait_causes(self) -> None:
+        """Show the errors that hold up the step, if they have changed."""
         screen = self._screen
-        if screen.step_view.concealed:
+        wait = self._session.state.wait
+        causes = () if wait is None else wait.causes
+        names = {(cause.name, cause.nodes) for cause in causes}
+        is_new = not names <= self._wait_causes
+        self._wait_causes = names
+        if not causes:
+            screen.step_view.show_error("")
+        elif screen.step_view.concealed:
             # In an exercise, show only the program's error message, so that the learner finds the cause.
+            error = causes[0]
             text = error.evidence[0] if error.evidence and not error.has_drift else error.problem
             screen.step_view.show_error(text, is_notice=error.severity == "notice")
-        else:
+        elif is_new:
             self.diagnose()
 
     def diagnose(self, *, asked: bool = False) -> None:

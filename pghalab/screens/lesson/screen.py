@@ -30,8 +30,8 @@ from pghalab.screens.lesson.navigation import Navigator
 from pghalab.screens.lesson.shells import ShellArea
 from pghalab.screens.lesson.step import StepController
 from pghalab.screens.pane_screen import PaneScreen
-from pghalab.screens.rebuild_dialog import offer_lab_reset
 from pghalab.screens.resize_guard import ResizeGuard
+from pghalab.screens.restart_dialog import offer_lab_reset
 from pghalab.session.events import (
     ClusterUpdated,
     CommandTyped,
@@ -49,6 +49,7 @@ from pghalab.session.events import (
     StatesChanged,
     StepAttempted,
     TaskStarted,
+    WaitChanged,
 )
 from pghalab.session.steps.conclusion import find_due_conclusion
 from pghalab.session.steps.exercise_log import list_typed_commands
@@ -316,6 +317,12 @@ class LessonScreen(PaneScreen):
     @on(PaneScreen.Notified)
     @on_session_event(ObstacleChanged, TaskStarted, SetupProgressChanged)
     def _update_display(self) -> None:
+        self.display_controller.update()
+
+    @on_session_event(WaitChanged)
+    def _wait_changed(self) -> None:
+        if not self.is_covered:
+            self.hint_controller.show_wait_causes()
         self.display_controller.update()
 
     def apply_layout(self) -> None:

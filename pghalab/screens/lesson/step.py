@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
-from functools import partial
 
-from pghalab.course.models import Lesson
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.steps import EVERY_NODE, ReadStep, is_page
 from pghalab.lab.types import LabError
@@ -14,7 +12,7 @@ from pghalab.screens.dialogs import Confirm, ConfirmChange, EditCommandDialog
 from pghalab.screens.lesson.controller import LessonController
 from pghalab.screens.lesson.keys import EnterAction, LessonPageState, PageKind, decide_enter
 from pghalab.screens.lesson.shells import ShellArea
-from pghalab.screens.rebuild_dialog import offer_lab_reset
+from pghalab.screens.restart_dialog import ask_to_restart, offer_lab_reset
 from pghalab.session.live_run import LiveRun
 from pghalab.session.steps.run_decision import decide_run
 
@@ -76,7 +74,8 @@ class StepController(LessonController):
             case "refuse":
                 screen.notify(decision.reason, markup=False)
             case "run" if screen.step_view.concealed:
-                console.confirm("Show and run the solution? It can overwrite your work.", "Run the solution", self._run)
+                question = "Show and run the solution? It can overwrite your work, but you can undo that."
+                console.confirm(question, "Run the solution", self._run)
             case "run":
                 self._run()
 
@@ -89,16 +88,12 @@ class StepController(LessonController):
         press = self._screen.console.last_press
         lesson = self._screen.lesson
         if session.has_ended(lesson):
-            question = "This lesson has ended, and its changes are undone. To run a step again, restart the lesson."
-            self._screen.console.confirm(question, "Restart lesson", partial(self._restart, lesson))
+            problem = "This lesson has ended, and its changes are reverted. To run a step again, restart the lesson."
+            await ask_to_restart(self._screen.console, press, lesson, problem)
             return
         question = await session.describe_finished_step(self._step)
         if await self._screen.console.open_dialog(press, Confirm(f"{question} Run it again?", "Run again")):
             self._run(RunOptions(again=True))
-
-    def _restart(self, lesson: Lesson) -> None:
-        if self._session.restart_lesson(lesson):
-            self._screen.go_to(lesson.steps[0].id)
 
     def _confirm_change(self, run: LiveRun) -> None:
         """Ask whether to apply a change of the configuration."""

@@ -6,18 +6,9 @@ runs those steps automatically, and the building lessons then have nothing left 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
-
-from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.progress import lesson_progress
+from pghalab.course.models import Course, Step
 from pghalab.course.progress.lesson_progress import find_building_lessons
-from pghalab.course.progress.migration import migrate_position
 from pghalab.session.state import SessionState
-
-if TYPE_CHECKING:
-    from pghalab.course.running.runner import Runner
-    from pghalab.lab.snapshots.store import SnapshotInfo
 
 
 def is_prebuilt_from(state: SessionState, step: Step) -> bool:
@@ -34,21 +25,6 @@ def is_prebuilt_from(state: SessionState, step: Step) -> bool:
         for other in lesson.steps[lesson.steps.index(step) :]
     )
     return is_left and any(state.statuses[other.id].prepared for other in ahead)
-
-
-def find_snapshot(course: Course, lesson: Lesson, snapshots: Sequence[SnapshotInfo]) -> SnapshotInfo | None:
-    """Return the newest snapshot from before a building lesson, in which no command from that lesson on has run."""
-    ahead = {step.id for step in _list_building_steps_from(course, lesson.steps[0]) if step.kind.acts}
-    for snapshot in reversed(snapshots):
-        done = migrate_position(snapshot.place, course).done
-        if snapshot.before == lesson.id and done is not None and ahead.isdisjoint(done):
-            return snapshot
-    return None
-
-
-def list_steps_staying_done(runner: Runner) -> set[str]:
-    """Return the steps that stay done when the cluster is replaced, because no other lesson relies on their effect."""
-    return lesson_progress.list_surviving_steps(runner.progress, runner.course)
 
 
 def _list_building_steps_from(course: Course, step: Step) -> list[Step]:

@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from pghalab.course.journal.journal import Answered, Estimated
-from pghalab.course.models import Lesson, Step
+from pghalab.course.models import Step
 from pghalab.course.progress.course_progress import next_step
 from pghalab.course.progress.exercises import note_solution
 from pghalab.course.progress.step_status import StepStatus
@@ -218,23 +218,6 @@ class ProgressActions:
             runner.journal.append(Estimated(step_id, value))
 
         self._save(step_id, save, done=True)
-
-    def reset_progress(self, lesson: Lesson | None = None) -> bool:
-        """Reset the progress of a lesson, by default of all, without changing the lab.
-
-        Return False, with a notice, if that is not possible now.
-        """
-        state = self._state
-        backend = self._task_runner.request_backend()
-        if backend is None:
-            return False
-        steps = [step.id for step in (lesson or state.course).steps]
-        backend.runner.tracker.reset(steps)
-        self.forget_results(steps)
-        self._step_watcher.check_soon()
-        subject = "Progress" if lesson is None else "Lesson progress"
-        state.bus.notice(f"{subject} reset. The lab was not changed.")
-        return True
 
     def forget_results(self, steps: Collection[str]) -> None:
         """Forget the runs, the typed commands and the check results of steps that were reset."""

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Literal
 
 from pghalab.course.models import Lesson, Step
-from pghalab.course.progress.lesson_progress import has_begun
+from pghalab.course.progress.lesson_progress import has_begun, list_skipped_setup_steps
 from pghalab.course.steps import is_page
 from pghalab.session.events import LabCommandFinished, RunFinished, SessionEvent, SetupProgressChanged
 from pghalab.session.repair import find_obstacle
@@ -39,8 +39,8 @@ class SetupProgress:
 def list_due_setup_steps(state: SessionState, lesson: Lesson, before: Step | None) -> list[Step]:
     """Return the setup steps that still have to run before a step, or before the lesson's end if `before` is None.
 
-    These are all setup steps since the previous command. Those that follow a command are due only if the lesson has
-    begun, because a user who only reads a lesson has nothing to clean up.
+    These are all setup steps since the previous command, and since the last done one. Those that follow a command are
+    due only if the lesson has begun, because a user who only reads a lesson has nothing to clean up.
     """
     if state.backend is None or (before is not None and before.kind.acts and state.is_done(before.id)):
         return []
@@ -50,10 +50,23 @@ def list_due_setup_steps(state: SessionState, lesson: Lesson, before: Step | Non
     for step in reversed([step for step in earlier if step.kind.acts]):
         # Enter passes a page that is done, so one that is due again runs on the way.
         if not state.is_due(step.id) or (is_page(step) and not state.is_done(step.id)):
-            return due if has_begun(progress, lesson) else []
+            return [*_list_passed_over(state, lesson, step), *due] if has_begun(progress, lesson) else []
         if not progress.record(step.id).skipped:
             due.insert(0, step)
     return due
+
+
+def _list_passed_over(state: SessionState, lesson: Lesson, page: Step) -> list[Step]:
+    """Return the setup steps after the lesson's last done command, if the user has skipped from there to a page."""
+    if state.backend is None:
+        return []
+    steps = lesson.steps
+    last_done = max((index for index, step in enumerate(steps) if step.kind.acts and state.is_done(step.id)), default=0)
+    return [
+        step
+        for step in list_skipped_setup_steps(state.backend.runner.progress, lesson, page)
+        if step in steps[last_done:]
+    ]
 
 
 class SetupStepQueue:

@@ -20,7 +20,7 @@ from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import has_begun, needs_lab
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.running.evaluator import is_node_slow
-from pghalab.course.running.preparation import find_precondition
+from pghalab.course.running.preconditions import find_precondition
 from pghalab.course.steps import WaitStep
 from pghalab.lab.polling import Backoff, sleep_after_attempt
 from pghalab.session.backend import Backend
@@ -266,6 +266,7 @@ class StepWatcher:
         # The menu or another terminal may have created new nodes. A running task may be about to replace them.
         if not self._task_runner.busy:
             await backend.runner.recognise_cluster()
+            await backend.runner.follow_swap()
         if (unfinished := self._state.find_blocking_lesson(lesson)) is not None:
             return self._state.text(f"The lesson “{unfinished.title}” is unfinished")
         condition = find_precondition(self._state.course, lesson)

@@ -174,6 +174,10 @@ class FakeLab:
         """Return for whom the volumes were created."""
         return {self.settings.purpose} if self.created else set()
 
+    async def is_restoring(self) -> bool:
+        """Return False: a restore is never interrupted."""
+        return False
+
     async def image_versions(self) -> Mapping[str, str] | None:
         """Return the versions in the image."""
         return self.versions
@@ -203,9 +207,11 @@ class FakeLab:
         """Stop the nodes."""
         await self._told(report, "stop", "exited")
 
-    async def restart(self, report: Report = report_nothing) -> None:
-        """Stop and start the nodes."""
-        await self._told(report, "restart", "running")
+    async def restart(self, report: Report = report_nothing, *, nodes: Sequence[str] = ()) -> None:
+        """Stop and start some nodes, by default all."""
+        if nodes:
+            self.put("exited", *nodes)
+        await self._told(report, " ".join(("restart", *nodes)), "running")
 
     async def rm(self, report: Report = report_nothing) -> None:
         """Remove the containers."""
@@ -233,6 +239,7 @@ class FakeLab:
         *,
         remove: bool = False,
         place: CoursePosition = NO_POSITION,
+        undo: str = "",
     ) -> None:
         """Save or remove a snapshot."""
         if not remove and self.states and all(each.state == "absent" for each in self.states.values()):
@@ -242,27 +249,10 @@ class FakeLab:
             await self._told(report, f"remove snapshot {name}")
             return
         called = name or (f"before-{place.before}" if place.before else f"kept-{len(self.kept) + 1}")
-        about = SnapshotInfo(
-            name=called,
-            lab=self.name,
-            format=1,
-            automatic=name is None,
-            made=1e9 + 3600 * len(self.kept),
-            frozen=1.0,
-            size=42_000_000,
-            image="",
-            versions={},
-            network="",
-            settings={},
-            running=(),
-            etcd=(),
-            patroni=(),
-            leader="",
-            place=place,
-            purpose=self.settings.purpose,
-        )
+        about = replace(create_snapshot_info(self, called, place), automatic=name is None, undo=undo)
         self.kept.append(about)
-        await self._told(report, f"snapshot before {place.before}" if place.before else f"snapshot {called}")
+        verb = f"snapshot before {place.before}" if place.before else f"snapshot {'for undo' if undo else called}"
+        await self._told(report, verb)
 
     async def restore(
         self,
@@ -289,6 +279,29 @@ class FakeLab:
         report(f"{verb}: {', '.join(self.nodes)}\n")
         # Like a real command, it can be cancelled.
         await asyncio.sleep(0)
+
+
+def create_snapshot_info(lab: FakeLab, name: str, place: CoursePosition) -> SnapshotInfo:
+    """Return the metadata of a new snapshot."""
+    return SnapshotInfo(
+        name=name,
+        lab=lab.name,
+        format=1,
+        automatic=False,
+        made=1e9 + 3600 * len(lab.kept),
+        frozen=1.0,
+        size=42_000_000,
+        image="",
+        versions={},
+        network="",
+        settings={},
+        running=(),
+        etcd=(),
+        patroni=(),
+        leader="",
+        place=place,
+        purpose=lab.settings.purpose,
+    )
 
 
 def lab_of(*nodes: FakeNode) -> FakeLab:

@@ -88,6 +88,8 @@ class FakeNode:
         for part, answer in self.answers.items():
             if part in command:
                 return CommandOutput(0, answer, "", 0.0) if isinstance(answer, str) else answer
+        if command.endswith("echo ready"):
+            return CommandOutput(0, "ready\n", "", 0.0)
         if command in IMAGE_FOLDERS and not self.recorded:
             return MOMENT.commands["pgha1"][command]
         return self.recorded.get(command, CommandOutput(0, "", "", 0.0))

@@ -119,6 +119,8 @@ class FakeSources:
         for (name, part), rows in self.rows.items():
             if name == node.name and part in sql:
                 return rows
+        if sql == "show default_transaction_read_only":
+            return [("off",)]
         return MOMENT.rows.get((node.name, database, sql), [])
 
     async def login(

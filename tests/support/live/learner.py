@@ -27,7 +27,7 @@ async def prepare(app, lesson):
     await open_step(app, lesson.steps[0])
     end = time.monotonic() + MAX_WAIT_SECONDS
     while True:
-        await until(lambda: app.session.prepare_lesson(lesson) or runner.busy)
+        await until(lambda: app.session.operations.prepare(lesson.id) or runner.busy)
         await runner.wait()
         if not runner.lab_outcome()[1]:
             return

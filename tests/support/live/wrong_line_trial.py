@@ -15,8 +15,8 @@ from pghalab.course.config_files.reference import PATHS, SAVED_FOLDER
 from pghalab.course.config_files.setup_scripts import render_etcd_yaml, render_patroni_yaml
 from pghalab.course.diagnostics.config_drift import FILE_DIFFERS
 from pghalab.course.diagnostics.lab_diagnosis import to_findings
+from pghalab.course.running.diagnostician import DIFFERENCES_AFTER_SECONDS
 from pghalab.course.running.reporting import TextReporter, run_step
-from pghalab.course.running.stall_diagnosis import SILENT_SECONDS
 from pghalab.lab.polling import sleep_after_attempt
 from pghalab.redact import MARK
 from tests.support.course.wrong_lines import WrongLine, list_wrong_lines
@@ -65,12 +65,12 @@ class Reader(TextReporter):
         self.limit = asyncio.timeout(None)
         super().__init__(0, self.printed)
 
-    def show_cause(self, cause):
-        super().show_cause(cause)
-        if cause is not None:
+    def show_wait(self, status):
+        super().show_wait(status)
+        for cause in status.causes:
             self.has_seen_problem |= cause.name != FILE_DIFFERS
             if cause.has_drift:
-                patience = 0 if self.has_seen_problem else HARM_SECONDS - SILENT_SECONDS
+                patience = 0 if self.has_seen_problem else HARM_SECONDS - DIFFERENCES_AFTER_SECONDS
                 self.limit.reschedule(asyncio.get_running_loop().time() + patience)
 
 

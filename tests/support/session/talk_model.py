@@ -5,7 +5,6 @@ The model knows only what the presenter and the audience can see, and which comm
 
 import logging
 
-from hypothesis import HealthCheck, Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
@@ -13,14 +12,6 @@ from pghalab.presenter.position import STOPS
 from tests.support.fake_lab.stage_course import ANSWERING_PAGES, TALK
 from tests.support.session.stage import Stage, read_stage_course
 
-SETTINGS = settings(
-    stateful_step_count=25,
-    deadline=None,
-    database=None,
-    suppress_health_check=list(HealthCheck),
-    phases=[Phase.generate, Phase.shrink],
-    report_multiple_bugs=False,
-)
 LESSON_IDS = st.sampled_from(["extra", "crash", "switch", "build", "intro"])
 MAX_KEYS_TO_A_COMMAND = 6
 MAX_KEYS_TO_THE_END = 120

@@ -6,12 +6,7 @@ import sys
 import pytest
 
 from pghalab import cli
-from pghalab.commands import down, lab_context, rmvolumes
-
-
-class Typed(io.StringIO):
-    def isatty(self):
-        return True
+from pghalab.commands import down, rmvolumes
 
 
 @pytest.fixture
@@ -29,21 +24,21 @@ def ran(monkeypatch):
 
 
 @pytest.mark.parametrize("command", [["down", "-f"], ["rmvolumes"]])
-@pytest.mark.parametrize(("answer", "deletes"), [("y\n", True), ("\n", False), ("n\n", False), ("", False)])
-def test_deletion_on_a_terminal_is_confirmed(ran, monkeypatch, capsys, command, answer, deletes):
-    monkeypatch.setattr(lab_context, "is_terminal", lambda: True)
-    monkeypatch.setattr(sys, "stdin", Typed(answer))
+@pytest.mark.parametrize(("answer", "deletes"), [("y\n", True), ("\n", False), ("n\n", False), ("\x04", False)])
+def test_deletion_on_a_terminal_is_confirmed_although_the_output_is_piped(
+    ran, type_answer, capsys, command, answer, deletes
+):
+    type_answer(answer)
     assert cli.main(command) == (0 if deletes else 1)
     assert bool(ran) == deletes
-    assert "of the lab pgha? [y/N]" in capsys.readouterr().out
+    assert "of the lab pgha? [y/N]" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("command", [["down", "-f", "--yes"], ["rmvolumes", "--yes"], ["down"]])
-def test_confirmed_and_harmless_commands_do_not_ask(ran, monkeypatch, capsys, command):
-    monkeypatch.setattr(lab_context, "is_terminal", lambda: True)
-    monkeypatch.setattr(sys, "stdin", Typed(""))
+def test_confirmed_and_harmless_commands_do_not_ask(ran, type_answer, capsys, command):
+    type_answer("")
     assert cli.main(command) == 0
-    assert ran and capsys.readouterr().out == ""
+    assert ran and capsys.readouterr() == ("", "")
 
 
 @pytest.mark.parametrize("command", [["down", "-f"], ["rmvolumes"]])

@@ -8,16 +8,16 @@ import re
 import signal
 import subprocess
 import sys
-from unittest.mock import AsyncMock
 from xml.etree import ElementTree
 
 import pytest
 
 from pghalab import cli
 from pghalab.course.diagnostics import Diagnosis
-from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
-from pghalab.course.running import reporting, stall_diagnosis
+from pghalab.course.running import reporting
+from pghalab.course.running.preparation import Preparation
 from pghalab.course.running.runner import Runner
+from pghalab.course.running.wait_watcher import WaitStatus
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
 from tests.support.course.shipped import shipped_course
@@ -154,21 +154,16 @@ def test_output_for_programs_has_no_activity(monkeypatch, capsys, option, first)
     assert printed.startswith(first) and " s: " not in printed
 
 
-def test_goto_shows_why_it_waits(monkeypatch):
-    out = io.StringIO()
+def test_goto_shows_why_it_waits(monkeypatch, capsys):
     cause = Diagnosis("server-not-starting", "The lock file is empty.", "Correct the cause.", explains=("leader",))
 
-    async def wait_for_cause(*arguments, **options):
-        await until(lambda: " s: The lock file is empty.\n" in out.getvalue())
-        return True
+    async def wait_for_cause(preparation):
+        for progress in ("Waiting for etcd", "Waiting for the leader"):
+            preparation._publish_wait(WaitStatus(progress, (cause,)))
 
-    monkeypatch.setattr(sys, "stdout", out)
-    monkeypatch.setattr("pghalab.lab.wait.MAX_SILENCE_SECONDS", 0.01)
-    monkeypatch.setattr(stall_diagnosis, "STALL_SECONDS", 0.0)
-    monkeypatch.setattr(Runner, "diagnose_lab", AsyncMock(return_value=LabDiagnosis((cause,))))
-    monkeypatch.setattr(reporting, "prepare", wait_for_cause)
+    monkeypatch.setattr(Preparation, "prepare", wait_for_cause)
     assert cli.main(["goto", "welcome"]) == 0
-    assert out.getvalue().count("why: The lock file is empty.\n    Correct the cause.\n") == 1
+    assert capsys.readouterr().out.count("why: The lock file is empty.\n    Correct the cause.\n") == 1
 
 
 def test_steps_that_prepare_a_lesson_are_not_counted(monkeypatch, capsys):

@@ -6,7 +6,8 @@ import sys
 import pytest
 
 from pghalab import cli
-from pghalab.commands import restore, snapshot, snapshots
+from pghalab.commands import restore, snapshots
+from pghalab.lab.local_lab import LocalLab
 from tests.support.waiting import until
 
 
@@ -18,22 +19,25 @@ def no_engine(tmp_path, monkeypatch):
 
 @pytest.fixture
 def calls(monkeypatch):
-    """The options of each command that reached the lab."""
+    """The commands that reached the lab."""
     recorded = []
 
-    async def record(lab, report, **options):
-        recorded.append(options)
+    async def save(lab, name, report, *, remove, place):
+        recorded.append(("remove" if remove else "save", name))
 
-    monkeypatch.setattr(snapshot, "save_without_console", record)
-    monkeypatch.setattr(restore, "restore_without_console", record)
+    async def restore_snapshot(lab, runner, name, report):
+        recorded.append(("restore", name))
+
+    monkeypatch.setattr(LocalLab, "snapshot", save)
+    monkeypatch.setattr(restore, "restore_snapshot", restore_snapshot)
     return recorded
 
 
 def test_snapshot_list_lists_and_saves_nothing(calls, monkeypatch, capsys):
-    async def read_snapshots(name, notify):
+    async def read_snapshots(name):
         return []
 
-    monkeypatch.setattr(snapshots, "read_snapshots", read_snapshots)
+    monkeypatch.setattr(snapshots, "_read_snapshots", read_snapshots)
     assert cli.main(["--lab", "second", "snapshot", "list"]) == 0
     assert capsys.readouterr().out.startswith("The lab second has no snapshots.")
     assert calls == []
@@ -42,23 +46,23 @@ def test_snapshot_list_lists_and_saves_nothing(calls, monkeypatch, capsys):
 def test_snapshot_named_list_can_be_restored_and_removed(calls):
     assert cli.main(["restore", "list"]) == 0
     assert cli.main(["snapshot", "--remove", "list"]) == 0
-    assert calls == [{"name": "list"}, {"name": "list", "remove": True}]
+    assert calls == [("restore", "list"), ("remove", "list")]
 
 
 @pytest.mark.parametrize(
     ("command", "function", "text"),
     [
-        ("snapshot", "save_without_console", "Saving the snapshot"),
-        ("restore", "restore_without_console", "Restoring the snapshot"),
+        ("snapshot", "pghalab.lab.local_lab.LocalLab.snapshot", "Saving the snapshot"),
+        ("restore", "pghalab.commands.restore.restore_snapshot", "Restoring the snapshot"),
     ],
 )
 def test_silent_command_shows_its_activity(monkeypatch, command, function, text):
     out = io.StringIO()
 
-    async def wait_for_line(lab, report, **options):
+    async def wait_for_line(*arguments, **options):
         await until(lambda: f" s: {text}\n" in out.getvalue())
 
     monkeypatch.setattr(sys, "stdout", out)
     monkeypatch.setattr("pghalab.lab.wait.MAX_SILENCE_SECONDS", 0.01)
-    monkeypatch.setattr(f"pghalab.commands.{command}.{function}", wait_for_line)
-    assert cli.main([command]) == 0
+    monkeypatch.setattr(function, wait_for_line)
+    assert cli.main([command, "mine"]) == 0

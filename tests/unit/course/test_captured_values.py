@@ -15,6 +15,7 @@ from tests.support.course.preparation import prepare
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.setup_step_lesson import LESSON, play_on
 from tests.support.fake_lab.sources import FakeSources
+from tests.support.virtual_time import on_virtual_clock
 
 
 def load(folder, text=LESSON):
@@ -64,12 +65,12 @@ async def test_goto_leaves_out_no_output_that_only_the_failure_gives(tmp_path, l
 async def test_snapshot_brings_its_values_back(open_runner, lab):
     runner = open_runner()
     await run(runner, "choose")
-    saved = runner.progress.done(), "", runner.progress.values()
+    saved = runner.tracker.get_position()
     runner.tracker.reset(["choose"])
     assert runner.values == {}
     play_on(lab, "pgha3")
     await run(runner, "choose")
-    runner.tracker.reset_to(*saved)
+    runner.tracker.reset_to(saved)
     assert runner.values == {"old_member": "pgha2"}
 
 
@@ -172,11 +173,12 @@ async def test_failure_that_cannot_be_checked_is_kept_and_reported(open_runner, 
     await prepare(runner, "solve")
     lab.nodes["pgha2"].link = "down"
     lab.nodes["pgha2"].link_reason = "it does not answer"
-    _, ran, (line,) = await prepare(runner, "solve")
-    assert not ran and line.startswith("Nothing was started") and "cannot be checked" in line
+    _, ran, (*_, line) = await prepare(runner, "solve")
+    assert not ran and line.startswith("Cannot tell whether the lesson can continue") and "cannot be checked" in line
 
 
-async def test_lesson_starts_again_if_its_effect_is_gone_once_the_node_answers(tmp_path, lab):
+@on_virtual_clock
+async def test_lesson_starts_again_if_its_effect_is_gone_once_the_node_is_restarted(tmp_path, lab):
     play_on(lab)
     text = LESSON.replace("drill: true\n", "").replace("end: clean", "end: clean\nbegins_with: nodes")
     runner = runner_on(lab, FakeSources(), tmp_path / "state", load(tmp_path, text))
@@ -185,10 +187,4 @@ async def test_lesson_starts_again_if_its_effect_is_gone_once_the_node_answers(t
     node.link = "down"
     node.link_reason = "it does not answer"
     node.processes = {}
-
-    async def start(report, without):
-        node.link = "up"
-        return True
-
-    runner.start_services = start
     assert (await prepare(runner, "solve"))[:2] == (True, ["clean", "choose", "start"])

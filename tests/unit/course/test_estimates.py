@@ -16,6 +16,7 @@ from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.step_durations import THINKING_SECONDS, talk_time
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.reporting import SilentReporter, run_step
+from pghalab.lab.snapshots.store import CoursePosition
 from pghalab.lab.types import CommandResult, Output
 from pghalab.session.events import EstimatesReceived, QuestionHidden, QuestionShown
 from tests.support.course.sample_steps import GUESS, MEASURES, READ
@@ -104,7 +105,7 @@ async def test_estimate_is_shown_with_the_measured_value(make, lab, tmp_path):
     await run_step(runner, runner.course.step("measures"), SilentReporter())
     assert predict(runner).describe() == "You said 5 s. It was 30.6 s. That is the lease."
     # Restoring a snapshot keeps the answer; the measurement belongs to a step that is to do again.
-    runner.tracker.reset_to([], "guess", {})
+    runner.tracker.reset_to(CoursePosition(last="guess", done=()))
     again = make(GUESS, MEASURES)
     assert (await again.evaluate("guess")).state == "done"
     assert predict(again) == EstimateOutcome("guess", again.course.step("guess").kind, 5.0, None)

@@ -11,15 +11,14 @@ from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.talk import talk
 
 READY = "✓ The lab is ready for lesson 4."
+SAVED = ["snapshot for undo", "snapshot before crash"]
 
 
 async def test_lab_is_prepared_and_saved_behind_the_title_page(talk_harness):
     async with talk(talk_harness, "intro", "crash", titled=True) as tester:
         assert tester.is_at("title") and tester.notes.readiness.startswith("◐")
         await tester.until(lambda: tester.notes.readiness == READY)
-        assert "haproxy" in talk_harness.lab.nodes["pgha1"].processes and talk_harness.lab.acted == [
-            "snapshot before crash"
-        ]
+        assert "haproxy" in talk_harness.lab.nodes["pgha1"].processes and talk_harness.lab.acted == SAVED
         tester.advance(600.0)
         assert (tester.notes.phase, tester.notes.elapsed, tester.notes.next_step) == ("title", 0.0, "hello")
         tester.presentation.press("next")
@@ -28,7 +27,7 @@ async def test_lab_is_prepared_and_saved_behind_the_title_page(talk_harness):
         assert tester.presentation.position.step.id == "predict" and tester.is_at("text"), (
             "the audience waits for nothing"
         )
-        assert tester.notes.readiness == "" and talk_harness.lab.acted == ["snapshot before crash"]
+        assert tester.notes.readiness == "" and talk_harness.lab.acted == SAVED
 
 
 async def test_slow_list_of_snapshots_causes_no_second_snapshot(talk_harness, monkeypatch):
@@ -48,7 +47,7 @@ async def test_slow_list_of_snapshots_causes_no_second_snapshot(talk_harness, mo
         saved.set()
         await tester.until(lambda: listings)
         await tester.go_to("kill", "ready")
-        assert talk_harness.lab.acted == ["snapshot before crash"]
+        assert talk_harness.lab.acted == SAVED
 
 
 async def test_lesson_without_a_command_does_not_wait_for_the_lab(talk_harness):
@@ -82,7 +81,8 @@ async def test_failed_preparation_is_reported_and_repeated(talk_harness):
         node.script = script
         tester.presentation.press("repair")
         await tester.until(lambda: tester.notes.readiness == READY)
-        assert tester.is_at("title") and tester.notes.warnings == ()
+        (warning,) = tester.notes.warnings
+        assert tester.is_at("title") and "failed" not in warning and warning.endswith("To undo this, press `u`.")
 
 
 async def test_only_a_new_talk_waits_on_the_title_page(talk_harness):

@@ -7,11 +7,11 @@ from unittest.mock import AsyncMock
 import pytest
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
-from pghalab.course.running.in_place_repair import asks_for_pause, find_unintended_stops, repair_in_place
-from pghalab.course.running.service_start import Service
+from pghalab.course.running import preparation, wait_watcher
+from pghalab.course.running.intended_faults import Service, asks_for_pause, find_intended_faults
+from pghalab.course.running.repair import repair_in_place
+from pghalab.course.running.service_start import find_unintended_stops
 from pghalab.lab.types import LabError
-from pghalab.presenter import findings, lab_preparation
-from pghalab.presenter.lab_preparation import NOT_REPEATED
 from pghalab.presenter.warnings import PAUSED
 from tests.support.cluster import views
 from tests.support.course.shipped import shipped_course
@@ -46,8 +46,14 @@ def reach(runner, step_id):
     return step
 
 
+async def find_faults(runner, step_id, *, has_run):
+    """Return the faults that a step needs, if the earlier steps have left their effects."""
+    runner.evaluator.check_effect = AsyncMock(return_value=[])
+    return await find_intended_faults(runner.evaluator, reach(runner, step_id), has_run=has_run)
+
+
 async def test_pause_is_ended_and_the_step_gets_its_result(talk_harness, monkeypatch):
-    monkeypatch.setattr(findings, "STALL_SECONDS", 0.01)
+    monkeypatch.setattr(wait_watcher, "POLL_SECONDS", 0.03)
     node = talk_harness.lab.nodes["pgha1"]
     async with talk(talk_harness, "crash") as tester:
         await tester.go_to("recover", "ready")
@@ -80,7 +86,7 @@ async def test_failure_is_repeated_only_after_a_yes(talk_harness, yes):
         await tester.wait_for("text" if yes else "refused", "explain")
         assert ("pgbouncer" in processes) == yes
         if not yes:
-            assert NOT_REPEATED in tester.notes.warnings[0]
+            assert "No step was repeated" in tester.notes.warnings[0]
             tester.presentation.press("back")
             assert tester.is_at("text") and "pgbouncer" not in processes
 
@@ -105,29 +111,28 @@ async def test_services_of_the_lessons_failure_stay_stopped(runner, lab, step_id
     del lab.nodes["pgha1"].processes["patroni"]
     del lab.nodes["pgha2"].processes["patroni"]
     del lab.nodes["pgha4"].processes["etcd"]
-    assert await find_unintended_stops(runner, reach(runner, step_id), has_run=has_run) == expected
+    assert (
+        await find_unintended_stops(runner.evaluator, await find_faults(runner, step_id, has_run=has_run)) == expected
+    )
 
 
 async def test_failure_without_a_process_check_starts_nothing(runner, lab):
     del lab.nodes["pgha4"].processes["etcd"]
-    assert await find_unintended_stops(runner, reach(runner, "member-disk"), has_run=True) == []
+    assert await find_unintended_stops(runner.evaluator, await find_faults(runner, "member-disk", has_run=True)) == []
 
 
 @pytest.mark.parametrize(("step_id", "has_run"), [("failover-list", False), ("member-disk", True)])
-async def test_stopped_node_is_started_and_the_failure_stays(runner, lab, step_id, has_run):
-    del lab.nodes["pgha1"].processes["patroni"]
+async def test_services_of_a_stopped_node_are_started_and_the_failure_stays(runner, lab, step_id, has_run):
+    del lab.nodes["pgha1"].processes["etcd" if has_run else "patroni"]
     lab.nodes["pgha3"].processes.clear()
-    lab.states = {name: lab.container(name, "exited" if name == "pgha3" else "running") for name in lab.nodes}
-    runner.start_only = AsyncMock()
-    await repair_in_place(runner, reach(runner, step_id), print, has_run=has_run)
-    assert lab.acted == ["start"]
-    assert runner.start_only.await_args.args[0] == [Service("etcd", "pgha3"), Service("Patroni", "pgha3")]
+    faults = replace(await find_faults(runner, step_id, has_run=has_run), revived_nodes=["pgha3"])
+    stopped = await find_unintended_stops(runner.evaluator, faults)
+    assert stopped == [Service("etcd", "pgha3"), Service("Patroni", "pgha3")]
 
 
 @pytest.mark.parametrize("yes", [False, True])
-async def test_failed_repair_offers_to_start_over(talk_harness, monkeypatch, yes):
-    monkeypatch.setattr(lab_preparation, "repair_in_place", AsyncMock(side_effect=LabError("No leader.")))
-    monkeypatch.setattr(lab_preparation, "can_start_over", AsyncMock(return_value=True))
+async def test_failed_repair_offers_to_restart_the_lesson(talk_harness, monkeypatch, yes):
+    monkeypatch.setattr(preparation.Preparation, "repair", AsyncMock(side_effect=LabError("No leader.")))
     async with talk(talk_harness, "crash") as tester:
         await tester.go_to("kill", "ready")
         tester.presentation.press("repair")
@@ -139,14 +144,14 @@ async def test_failed_repair_offers_to_start_over(talk_harness, monkeypatch, yes
 async def test_pause_of_a_lesson_stays(runner, lab, sources):
     pause(lab, sources)
     pausing = next(step for step in runner.course.steps if "patronictl pause" in step.kind.target.command)
-    assert await repair_in_place(runner, pausing, print, has_run=False) == []
+    assert not await repair_in_place(runner, await find_intended_faults(runner.evaluator, pausing), print)
     assert RESUME not in lab.nodes["pgha1"].ran
-    assert not asks_for_pause(runner.course, runner.course.step("failover-return"))
+    assert not asks_for_pause(runner.course.lesson_of("failover-return"), runner.course.step("failover-return"))
 
 
 async def test_refused_resume_is_no_repair(runner, lab, sources):
     pause(lab, sources)
     lab.nodes["pgha1"].answers[RESUME] = "Failed: resume cluster management status code=503\n"
     lines = []
-    assert await repair_in_place(runner, reach(runner, "failover-list"), lines.append, has_run=False) == []
+    assert not await repair_in_place(runner, await find_faults(runner, "failover-list", has_run=False), lines.append)
     assert "pgha1: Failed: resume cluster management status code=503" in lines

@@ -36,7 +36,7 @@ class Stage:
 
         async def start_services(*_):
             self.starts.append(self.tester.notes.warnings)
-            harness.lab.put("running")
+            return False
 
         monkeypatch.setattr(runner_module, "start_services", start_services)
 
@@ -93,7 +93,7 @@ async def test_failure_of_an_interrupted_step_stays(stage, lab, lesson):
     )
     tester = await stage.present(lesson)
     assert (tester.presentation.position.step.title, tester.presentation.position.phase) == ("Look", "text")
-    assert stage.starts == [] and stage.harness.runner.ran == [] and "etcd" in lab.nodes["pgha2"].processes
+    assert stage.harness.runner.ran == [] and "etcd" in lab.nodes["pgha2"].processes
 
 
 async def test_step_without_its_effect_is_presented_again(stage):
@@ -113,15 +113,16 @@ async def test_restart_of_the_lesson_is_announced_first(stage, lab):
     lab.nodes["pgha2"].processes.clear()
     tester = await stage.present(SPANNING)
     assert stage.starts == [(RESTART,)]
-    assert tester.notes.warnings == ("The cluster was repaired, and set up for this step.", CONTINUED)
+    assert tester.notes.warnings[:2] == ("The cluster was repaired, and set up for this step.", CONTINUED)
     tester.presentation.press("next")
-    assert tester.notes.warnings == ()
+    (notice,) = tester.notes.warnings
+    assert notice.endswith("To undo this, press `u`.")
 
 
 async def test_start_of_a_stopped_node_is_announced_first(stage, lab):
     lab.states["pgha3"] = lab.container("pgha3", "exited")
     await stage.present(PLAIN)
-    assert stage.starts[0][0] == "Repairing the cluster first. pgha3 must be started again."
+    assert stage.starts[0][0] == "Repairing the cluster first. A node had stopped, or did not answer."
 
 
 async def test_healthy_lab_has_no_repair(stage):

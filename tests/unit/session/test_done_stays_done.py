@@ -32,7 +32,7 @@ def choose_move(learner, rng):
         ("check", session.step_watcher.check_soon, 1),
         ("run", lambda: session.task_runner.run_step(step.id), 1),
         ("edit and run", lambda: session.task_runner.run_step(step.id, RunOptions(command=command)), 1),
-        ("prepare", lambda: session.prepare_lesson(learner.course.lesson_of(step.id)), 1),
+        ("prepare", lambda: session.operations.prepare(learner.course.lesson_of(step.id).id), 1),
         ("commands hang", learner.may_run.clear, 1),
         ("commands continue", learner.may_run.set, 3),
     ]

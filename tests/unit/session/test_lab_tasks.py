@@ -20,6 +20,8 @@ from tests.support.session.lifecycle import opened
 from tests.support.waiting import until
 
 STEPS = (READ, starts("pgha1"), starts("pgha2"), starts("pgha3"))
+SAVING = "Saving the lab, so that you can undo this"
+UNDO = "To undo this, choose “Undo…” in the lab menu."
 
 
 @pytest.fixture
@@ -39,7 +41,13 @@ async def jumped(session):
 async def test_missing_steps_are_run(harness):
     async with opened(harness, *STEPS) as (session, published):
         session.progress_actions.open_step("pgha3")
-        assert await jumped(session) == ["2 steps are missing before “Step 4”", "1/2  Step 2", "2/2  Step 3"]
+        assert await jumped(session) == [
+            "2 steps are missing before “Step 4”",
+            "1/2  Step 2",
+            SAVING,
+            "2/2  Step 3",
+            UNDO,
+        ]
         part = session.task_runner.lab_wait.progress
         assert (part.number, part.of, part.words) == (2, 2, "Step 3")
         assert session.task_runner.lab_outcome()[1] is False
@@ -65,8 +73,10 @@ async def test_waiting_steps_are_not_counted(harness):
         assert session.task_runner.lab_output.lines == [
             "2 steps are missing before “Step 4”",
             "1/2  Step 1",
+            SAVING,
             "    Step 2",
             "2/2  Step 3",
+            UNDO,
         ]
 
 
@@ -75,8 +85,8 @@ async def test_failed_step_ends_the_jump(harness):
     async with opened(harness, *STEPS) as (session, _):
         session.progress_actions.open_step("pgha3")
         lines = await jumped(session)
-        assert lines[1] == "1/2  Step 2" and lines[2].startswith("    Step 2: failed: ")
-        assert lines[3:] == ["Run the step again."]
+        assert lines[1] == "1/2  Step 2" and lines[3].startswith("    Step 2: failed: ")
+        assert lines[4:] == ["Run the step again.", UNDO]
         assert session.task_runner.lab_outcome()[1] is True
         assert harness.lab.nodes["pgha2"].ran.count("start etcd") == 0
 
@@ -102,7 +112,7 @@ async def test_activity_shows_a_slow_machine(harness):
     harness.lab.speed.clock = lambda: 0.0
     async with opened(harness, *STEPS) as (session, _):
         await harness.lab.speed.is_slow()
-        assert session.run_prerequisites("pgha3")
+        assert session.operations.prepare("pgha3")
         assert " · slow machine · " in session.task_runner.activity()
 
 

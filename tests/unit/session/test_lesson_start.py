@@ -9,7 +9,7 @@ from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.parsing.discovery import NIGHTS_FOLDER
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.running import stall_diagnosis
+from pghalab.course.running import wait_watcher
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.snapshots.store import require_name
@@ -19,6 +19,7 @@ from pghalab.oncall.night import list_nights
 from pghalab.session import lesson_start
 from pghalab.session.lesson_start import LessonStart, return_to_start
 from pghalab.session.overall_progress import OverallProgress
+from pghalab.session.undo import UndoPolicy, undoable
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.waiting import until
 
@@ -150,23 +151,14 @@ async def test_data_of_the_user_is_not_deleted(folder, lab):
         await go(lab, load_start(folder))
 
 
-async def test_users_data_is_saved_before_each_restore(folder, lab):
+async def test_users_data_is_saved_before_the_restore(folder, lab):
     start = load_start(folder)
     await go(lab, start)
-    lines = []
-    for _ in range(2):
-        assert await go(lab, start, report=lines.append) == (["snapshot", "restore", "wait"], [])
-    assert [(saved.name, saved.automatic) for saved in lab.kept[1:]] == [("before-try", False), ("before-try-2", False)]
-    assert lab.acted[1] == f"restore {start.snapshot}"
-    assert any("restore before-try-2" in str(line) for line in lines)
-
-
-async def test_users_data_is_not_replaced_if_it_cannot_be_saved(folder, lab, monkeypatch):
-    await go(lab, load_start(folder))
-    monkeypatch.setattr(lab, "snapshot", AsyncMock(side_effect=LabError("The disk is full.")))
-    with pytest.raises(LabError, match="The disk is full"):
-        await go(lab, load_start(folder))
-    assert lab.acted == []
+    runner = Runner.open(lab, state_dir(lab.name), course=start.course)
+    lab.acted.clear()
+    async with undoable(lab, runner, "Try lesson 2", print, UndoPolicy()):
+        await return_to_start(lab, runner, start)
+    assert lab.acted == ["snapshot for undo", f"restore {start.snapshot}", "wait"]
 
 
 async def test_users_snapshot_with_the_name_of_a_start_is_kept(folder, lab):
@@ -224,16 +216,18 @@ async def test_failed_build_names_the_reason_and_the_next_command(folder, lab, m
     assert fix.startswith("Start it again.") and fix.endswith("pghalab doctor")
 
 
-async def test_cause_is_reported_while_a_start_waits(folder, lab, monkeypatch):
+async def test_cause_is_reported_while_a_restore_waits(folder, lab, monkeypatch):
     cause = Diagnosis("server-not-starting", "The lock file is empty.", "", explains=("leader",))
     lines = []
 
     async def wait_for_cause(*arguments):
         await until(lambda: StallReason("The lock file is empty.\n") in lines)
 
-    monkeypatch.setattr(stall_diagnosis, "STALL_SECONDS", 0.0)
+    await go(lab, load_start(folder))
+    monkeypatch.setattr(wait_watcher, "POLL_SECONDS", 0.01)
+    monkeypatch.setattr(lesson_start, "DIAGNOSE_AFTER_SECONDS", 0.0)
     monkeypatch.setattr(Runner, "diagnose_lab", AsyncMock(return_value=LabDiagnosis((cause,))))
-    monkeypatch.setattr(lesson_start, "run_prerequisites", wait_for_cause)
+    monkeypatch.setattr(lesson_start, "restore_snapshot", wait_for_cause)
     await go(lab, load_start(folder), report=lines.append)
     assert [line.text for line in lines if isinstance(line, StallReason)] == ["The lock file is empty.\n", ""]
 

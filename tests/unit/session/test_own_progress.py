@@ -17,7 +17,7 @@ def list_own(state):
 
 
 async def prepare(session, place):
-    assert session.run_prerequisites(place)
+    assert session.operations.prepare(place)
     await session.task_runner.wait()
     assert not session.task_runner.lab_outcome()[1], session.task_runner.lab_output.lines
 
@@ -60,7 +60,7 @@ async def test_own_step_counts_after_a_preparation_has_repeated_it(harness):
             session.task_runner.run_step(step)
             await session.task_runner.wait()
         harness.lab.nodes["pgha2"].processes.clear()
-        assert session.run_prerequisites("solve")
+        assert session.operations.prepare("solve")
         await until(lambda: session.task_runner.question)
         session.task_runner.confirm(True)
         await session.task_runner.wait()
@@ -75,7 +75,9 @@ async def test_snapshot_knows_the_prepared_steps(harness):
         await learner.type_step("one-repair")
         assert session.snapshot_controller.save("later")
         await session.task_runner.wait()
-        assert session.progress_actions.reset_progress() and session.snapshot_controller.restore("later")
+        assert session.operations.reset_progress()
+        await session.task_runner.wait()
+        assert session.operations.restore("later")
         await session.task_runner.wait()
         assert learner.state.is_done("one-kill") and list_own(learner.state) == ["one-open", "one-repair"]
 

@@ -306,6 +306,6 @@ async def test_stopped_lab_is_started_again(harness):
         harness.lab.put("exited")
         harness.feed(views.nodes(containers=0))
         assert has_stopped(session.state.cluster)
-        assert session.start_services()
+        assert session.operations.repair()
         await session.task_runner.wait()
         assert harness.lab.acted == ["start"] and session.task_runner.lab_outcome()[1] is False

@@ -1,24 +1,21 @@
-"""Snapshots and progress: restore, restart of a lesson, and automatic snapshots."""
+"""Snapshots and progress: restore, and automatic snapshots."""
 
 from __future__ import annotations
 
-import argparse
 import asyncio
-import io
-import sys
 from dataclasses import replace
 from unittest.mock import AsyncMock
 
 import pytest
 
-from pghalab.commands import lab_context, reset, restore
-from pghalab.course.journal import Journal
 from pghalab.course.parsing.discovery import use_course
 from pghalab.course.progress.progress import Progress
+from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import lab_folder
-from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
+from pghalab.lab.snapshots.store import CoursePosition
 from pghalab.lab.types import CommandResult, LabError, ProgressLine
-from pghalab.session.snapshots import DISABLE_VARIABLE, plan_restart, restore_without_console, save_without_console
+from pghalab.session.lesson_restart import plan_restart
+from pghalab.session.snapshots import DISABLE_VARIABLE, read_position, restore_snapshot
 from pghalab.session.steps import step_watcher
 from tests.support.course.preparation import starts, starts_etcd
 from tests.support.course.sample_steps import READ
@@ -52,7 +49,7 @@ def etcd_is_gone(harness, *nodes):
 
 
 async def restored(session, name):
-    assert session.snapshot_controller.restore(name)
+    assert session.operations.restore(name)
     await session.task_runner.wait()
     return session.task_runner.lab_output.lines
 
@@ -68,7 +65,7 @@ async def test_restore_resets_the_progress(harness):
         session.progress_actions.mark_read("read")
         etcd_is_gone(harness, "pgha2")
         lines = await restored(session, "mine")
-        assert lines[-1] == ("1 step is marked as not done")
+        assert "1 step is marked as not done" in lines
         assert session.state.steps == {"read": "done", "pgha1": "done", "pgha2": "todo"}
         assert set(session.task_runner.runs) == {"pgha1"}
         assert Progress.load(harness.folder / "progress.json").record("pgha2").done is False
@@ -92,33 +89,38 @@ async def test_evaluation_before_a_restore_is_ignored(harness, monkeypatch):
         monkeypatch.setattr(node, "run", slow)
         look = asyncio.create_task(runner.evaluate("pgha1"))
         await looking.wait()
-        assert runner.tracker.reset_to((), "", {}) == ["pgha1"]
+        assert runner.tracker.reset_to(CoursePosition(done=())) == ["pgha1"]
         etcd_is_gone(harness, "pgha1")
         go_on.set()
         assert not (await look).done and runner.progress.done() == ()
+
+
+async def restarted(session):
+    backend = session.state.backend
+    plan = await plan_restart(backend.lab, backend.runner.course, backend.runner.course.lessons[0])
+    assert session.operations.restart_lesson(plan)
+    await session.task_runner.wait()
+    assert session.task_runner.lab_outcome()[1] is False
+    return plan
 
 
 async def test_restarted_lesson_has_one_snapshot(harness, monkeypatch):
     monkeypatch.delenv("PGHALAB_NO_SNAPSHOTS", raising=False)
     async with opened(harness, *STEPS) as (session, published):
         await finished(session, published, "pgha1")
-        assert [each.name for each in harness.lab.kept] == ["before-one"]
         etcd_is_gone(harness, "pgha1")
-        plan = await session.snapshot_controller.plan_restart()
-        assert plan.snapshot is not None and plan.lesson.id == "one" and plan.others == ()
-        await restored(session, plan.snapshot.name)
+        assert (await restarted(session)).snapshot.name == "before-one"
         assert session.state.steps["pgha1"] == "todo"
         await finished(session, published, "pgha1")
-        assert [each.name for each in harness.lab.kept] == ["before-one"]
+        assert [saved.name for saved in harness.lab.kept if not saved.undo] == ["before-one"]
 
 
-async def test_lesson_without_a_snapshot_resets_only_progress(harness):
+async def test_lesson_without_a_snapshot_or_a_precondition_resets_only_progress(harness):
     async with opened(harness, *STEPS) as (session, published):
         await finished(session, published, "pgha1")
-        plan = await session.snapshot_controller.plan_restart()
-        assert plan.snapshot is None and "the changes that “A lesson” made in the lab remain" in plan.describe(str)
         etcd_is_gone(harness, "pgha1")
-        assert session.progress_actions.reset_progress(plan.lesson)
+        plan = await restarted(session)
+        assert "The lab does not change" in plan.describe(harness.runner)
         assert set(session.state.steps.values()) == {"todo"} and harness.lab.acted == []
 
 
@@ -137,7 +139,7 @@ async def test_restart_forgets_typed_commands_and_failed_runs(harness, has_snaps
         if has_snapshot:
             await restored(session, "mine")
         else:
-            assert session.progress_actions.reset_progress(session.state.course.lessons[0])
+            await restarted(session)
         assert await session.diagnose("pgha1") == () and session.task_runner.runs == {}
 
 
@@ -151,14 +153,12 @@ async def test_no_snapshot_or_restore_while_a_step_runs(harness):
         assert session.task_runner.run_lab_command("Something", runs)
         assert (
             not session.snapshot_controller.save("mine")
-            and not session.snapshot_controller.restore("mine")
+            and not session.operations.restore("mine")
             and not session.snapshot_controller.remove("mine")
         )
         assert len(published.notices()) == 3 and all(
             "is still running. Wait until it is done." in said for said in published.notices()
         )
-        with pytest.raises(LabError, match="is still running"):
-            await session.snapshot_controller.plan_restart()
         until.set()
         await session.task_runner.wait()
         assert harness.lab.acted == []
@@ -183,20 +183,24 @@ def progress(tmp_path, monkeypatch):
     return made.path
 
 
+async def save(lab, name=None):
+    await lab.snapshot(name, place=read_position(lab))
+
+
+async def restore_newest(lab, report=print):
+    await restore_snapshot(lab, Runner.open(lab, lab_folder(lab.name), course=COURSE), lab.kept[-1].name, report)
+
+
 async def test_commands_save_and_restore_the_progress(progress):
     lab = FakeLab()
-    await save_without_console(lab, name="mine")
+    await save(lab, "mine")
     since = Progress.load(progress)
     since.mark_done("etcd-alone")
     since.record("welcome").read = True
     since.mark_done("welcome")
     since.save()
-    assert "1 step is marked as not done" in await output_of(restore_without_console, lab)
-    noted = list(Journal(progress.parent / "journal").entries())
-    assert [(entry["event"], entry["title"], entry["well"]) for entry in noted] == [("VerbRan", "Restore mine", True)]
+    assert "1 step is marked as not done" in await output_of(restore_newest, lab)
     assert set(Progress.load(progress).done()) == {"etcd-start-pgha1", "welcome"}
-    await save_without_console(lab, name="mine", remove=True)
-    assert lab.kept == []
 
 
 async def test_position_in_another_course_is_saved(progress):
@@ -206,95 +210,20 @@ async def test_position_in_another_course_is_saved(progress):
     since.save()
     lab = FakeLab()
     with use_course(str(ROOT / "examples" / "acme-rules")):
-        await save_without_console(lab)
+        await save(lab)
     assert lab.kept[-1].place.last == "idle-limit"
 
 
 async def test_unreadable_progress_is_not_saved(progress):
     progress.write_text("{")
     lab = FakeLab()
-    await save_without_console(lab)
+    await save(lab)
     assert lab.kept[-1].place.done is None
     since = Progress.load(progress)
     since.mark_done("etcd-alone")
     since.save()
-    await restore_without_console(lab)
+    await restore_newest(lab)
     assert Progress.load(progress).done() == ("etcd-alone",)
-
-
-def about(name, before, *done):
-    made = {"a": 1e9, "b": 2e9}.get(name, 3e9)
-    return SnapshotInfo(
-        name, "pgha", 1, True, made, 1.0, 1, "", {}, "", {}, (), (), (), "", place=CoursePosition(before, "", done)
-    )
-
-
-def test_restart_names_the_lessons_that_lose_changes():
-    kept = [about("a", "etcd-start"), about("b", "etcd-start", "deploy-up"), about("c", "leader")]
-    done = ["deploy-up", "etcd-start-pgha1", "leader-start", "welcome"]
-    lesson = COURSE.lesson_of("etcd-start-pgha1")
-    plan = plan_restart(COURSE, lesson, done, kept)
-    assert plan.snapshot.name == "b"
-    (other,) = plan.others
-    assert other.id == COURSE.lesson_of("leader-start").id
-    words = plan.describe(str)
-    assert (
-        f"including those of “{other.title}”. Texts you read and questions you answered still count." in words
-        and "(snapshot b)" in words
-    )
-    # Without the completed steps of a snapshot, every later lesson may lose changes.
-    unknown = [replace(kept[0], place=CoursePosition("etcd-start"))]
-    assert len(plan_restart(COURSE, lesson, done, unknown).others) == 2
-
-
-class Asked:
-    def __init__(self, monkeypatch, answer, *kept):
-        self.driven: list[str] = []
-
-        async def snapshots(_):
-            return list(kept)
-
-        def drive(arguments):
-            self.driven.append(f"restore {arguments.name}")
-            return 0
-
-        monkeypatch.setattr(reset, "read_snapshots", snapshots)
-        monkeypatch.setattr(restore, "run", drive)
-        stdin = io.StringIO(answer or "")
-        monkeypatch.setattr(stdin, "isatty", lambda: answer is not None)
-        monkeypatch.setattr(sys, "stdin", stdin)
-        monkeypatch.setattr(lab_context, "is_terminal", lambda: True)
-
-    def reset(self, lesson, *, yes=False):
-        options = {"lesson": None, "all": False, "yes": yes, "lab": "pgha"}
-        return reset.run(argparse.Namespace(start_over=lesson, **options))
-
-
-@pytest.mark.parametrize(("answer", "status"), [("y\n", 0), ("\n", 1), ("no\n", 1), ("", 1)])
-def test_reset_asks_before_it_restores(progress, monkeypatch, capsys, answer, status):
-    asked = Asked(monkeypatch, answer, about("b", "etcd-start"))
-    assert asked.reset("etcd-start") == status
-    assert asked.driven == (["restore b"] if status == 0 else [])
-    assert "(snapshot b). Later changes in the lab are lost." in capsys.readouterr().out
-    assert Progress.load(progress).done() == ("etcd-start-pgha1",)
-
-
-def test_reset_without_a_terminal_needs_yes(progress, monkeypatch):
-    asked = Asked(monkeypatch, None, about("b", "etcd-start"))
-    with pytest.raises(LabError, match="without a terminal"):
-        asked.reset("etcd-start")
-    assert asked.driven == []
-    assert asked.reset("etcd-start", yes=True) == 0 and asked.driven == ["restore b"]
-    with pytest.raises(LabError, match="no step `x`"):
-        asked.reset("x", yes=True)
-
-
-def test_reset_without_a_snapshot_resets_progress(progress, monkeypatch, capsys):
-    asked = Asked(monkeypatch, "n\n", about("c", "leader"))
-    assert asked.reset("etcd-start") == 1 and Progress.load(progress).done()
-    assert asked.reset("etcd-start", yes=True) == 0
-    assert asked.driven == [] and Progress.load(progress).done() == ()
-    assert "There is no snapshot from before this lesson" in capsys.readouterr().out
 
 
 KEPT = "snapshot before one"
@@ -543,11 +472,11 @@ async def test_idle_nested_shell_allows_a_snapshot(saving_harness):
 
 async def test_restore_does_not_count_setup_steps(harness):
     lesson = COURSE.first_failure
-    await output_of(save_without_console, harness.lab)
+    await save(harness.lab)
     progress = Progress(lab_folder(harness.lab.settings.name) / "progress.json")
     setup_step = next(step for step in lesson.steps if step not in lesson.pages)
     page = next(step for step in lesson.pages if step.kind.acts)
     for step in (setup_step, page):
         progress.mark_done(step.id)
     progress.save()
-    assert "1 step is marked as not done" in await output_of(restore_without_console, harness.lab)
+    assert "1 step is marked as not done" in await output_of(restore_newest, harness.lab)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -20,8 +21,10 @@ from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.node_pool import NodePool
 from pghalab.lab.settings import default_settings, load_settings
-from pghalab.lab.snapshots.store import MAX_AUTOMATIC_SNAPSHOTS, CoursePosition, restore_volume
+from pghalab.lab.snapshots.store import CLASS_MOVE, CoursePosition, restore_volume
 from pghalab.lab.types import LabError
+from pghalab.session import lesson_restart
+from pghalab.session.undo import MAX_POINTS, UndoHistory
 from tests.support.fake_lab.clone_source import SOURCE, nodes
 from tests.support.paths import ROOT
 
@@ -42,6 +45,19 @@ async def take_snapshot(settings, name, done=DONE):
 @pytest.fixture
 async def snapshot(disk):
     return await take_snapshot(SOURCE, "lesson-12")
+
+
+@pytest.fixture
+def movable(monkeypatch):
+    """The nodes in memory have no ssh, so a restored lab counts as ready."""
+    monkeypatch.setattr(NodePool, "start", lambda pool: None)
+    monkeypatch.setattr(LocalLab, "wait_for_connections", AsyncMock())
+    monkeypatch.setattr(lesson_restart, "is_past_start", AsyncMock(return_value=False))
+    monkeypatch.setattr(lesson_restart, "prepare_lab", AsyncMock())
+
+
+def at_start(snapshot, lesson="switchover"):
+    return replace(snapshot, place=replace(snapshot.place, before=lesson))
 
 
 def read_progress(lab):
@@ -99,7 +115,7 @@ async def test_one_failed_lab_does_not_stop_the_others(docker, snapshot):
     assert len(nodes(docker, "class-a2")) == 5
 
 
-async def test_moved_lab_keeps_its_state_as_a_snapshot(docker, disk, snapshot):
+async def test_move_can_be_undone(docker, disk, snapshot, movable):
     await clones.create_labs(NAMES[:1], snapshot, lambda _: None)
     # Another source may have another password, to which the data is tied.
     later = await take_snapshot(SOURCE, "lesson-15", (*DONE, "hba-proof"))
@@ -107,10 +123,13 @@ async def test_moved_lab_keeps_its_state_as_a_snapshot(docker, disk, snapshot):
     later = replace(
         later, settings={**later.settings, "pghalab.password": ""} | {"pghalab.password": fingerprint("other")}
     )
-    await EngineLabs().move(NAMES[0], later, lambda _: None)
+    await EngineLabs().move(NAMES[0], at_start(later), lambda _: None)
     assert load_settings(NAMES[0]).password == "other"
     assert "hba-proof" in read_progress(NAMES[0])
-    assert (await read_snapshots(NAMES[0])).keys() == {"before-move", "lesson-15"}
+    assert sorted(saved.undo or name for name, saved in (await read_snapshots(NAMES[0])).items()) == [
+        CLASS_MOVE,
+        "lesson-15",
+    ]
 
     disk.password = "secret"
     for _ in range(2):
@@ -119,7 +138,7 @@ async def test_moved_lab_keeps_its_state_as_a_snapshot(docker, disk, snapshot):
         assert set(read_progress(NAMES[0])) == set(DONE)
 
 
-async def test_moved_participant_keeps_finished_steps_of_other_lessons(docker, snapshot):
+async def test_moved_participant_keeps_finished_steps_of_other_lessons(docker, snapshot, movable):
     await clones.create_labs(NAMES[:1], snapshot, lambda _: None)
     saved = Progress.load(lab_folder(NAMES[0]) / "progress.json")
     for step in ("hba-proof", "failover-kill", "lost-crash"):
@@ -154,7 +173,7 @@ async def test_lab_of_the_instructor_forgets_its_deleted_cluster(disk, monkeypat
     assert read_progress("teacher") == EARLY
 
 
-async def test_move_to_an_earlier_lesson_opens_the_building_steps_until_the_class_returns(snapshot):
+async def test_move_to_an_earlier_lesson_opens_the_building_steps_until_the_class_returns(snapshot, movable):
     lab = NAMES[0]
     await clones.create_labs([lab], snapshot, print)
     finished_lesson = {"failover-kill", "quorum-writer-stop"}
@@ -179,26 +198,25 @@ async def test_move_that_leaves_the_data_leaves_the_progress(disk, snapshot):
     assert read_progress(NAMES[0]) == EARLY
 
 
-async def test_moves_keep_the_newest_states_and_the_participants_snapshots(docker, snapshot):
+async def test_moves_keep_the_newest_states_and_the_participants_snapshots(docker, snapshot, movable):
     await clones.create_labs(NAMES[:1], snapshot, lambda _: None)
-    await take_snapshot(load_settings(NAMES[0]), "before-move")
-    for _ in range(12):
-        await EngineLabs().move(NAMES[0], snapshot, lambda _: None)
+    await take_snapshot(load_settings(NAMES[0]), "mine")
+    for _ in range(MAX_POINTS + 3):
+        await EngineLabs().move(NAMES[0], at_start(snapshot), lambda _: None)
     kept = await read_snapshots(NAMES[0])
-    assert len(kept) == MAX_AUTOMATIC_SNAPSHOTS + 2 and kept.keys() >= {"before-move", "lesson-12"}
+    assert len(kept) == MAX_POINTS + 2 and kept.keys() >= {"mine", "lesson-12"}
 
 
-async def test_interrupted_move_does_not_hide_the_earlier_state(docker, snapshot):
+async def test_interrupted_move_does_not_hide_the_earlier_state(docker, snapshot, movable):
     await clones.create_labs(NAMES[:1], snapshot, lambda _: None)
-    await EngineLabs().move(NAMES[0], snapshot, lambda _: None)
+    await EngineLabs().move(NAMES[0], at_start(snapshot), lambda _: None)
     moved = time.time()
     for _ in range(2):
-        await EngineLabs().move(NAMES[0], snapshot, lambda _: None)
+        await EngineLabs().move(NAMES[0], at_start(snapshot), lambda _: None)
+    history = UndoHistory(lab_folder(NAMES[0]))
+    _, first_attempt, _ = history.read()
     await EngineLabs().move_back(NAMES[0], moved, lambda _: None)
-    journal = "".join(file.read_text() for file in (lab_folder(NAMES[0]) / "journal").glob("*.jsonl"))
-    assert [name for name in ("before-move", "before-move-2", "before-move-3") if f'Restore {name}"' in journal] == [
-        "before-move-2"
-    ]
+    assert history.read()[0].restores == first_attempt.name
 
 
 async def test_lab_whose_subnet_was_taken_gets_another(docker, disk, snapshot):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import errno
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -26,7 +27,7 @@ from pghalab.lab.node_pool import NodePool
 from pghalab.lab.settings import NodeLimits, load_settings
 from pghalab.lab.snapshots.store import list_finished
 from pghalab.lab.types import LabError, ProgressLine
-from pghalab.session import lesson_start
+from pghalab.session import lesson_restart, lesson_start
 from tests.support.fake_lab.clone_source import nodes
 from tests.support.reported import collect_text
 
@@ -46,7 +47,8 @@ def ran(monkeypatch, disk):
     async def connected(lab):
         pass
 
-    monkeypatch.setattr(lesson_start, "run_prerequisites", run)
+    monkeypatch.setattr(lesson_start, "prepare_lab", run)
+    monkeypatch.setattr(lesson_restart, "prepare_lab", AsyncMock())
     monkeypatch.setattr(NodePool, "start", lambda pool: None)
     monkeypatch.setattr(LocalLab, "wait_for_connections", connected)
     return found
@@ -75,7 +77,7 @@ async def test_lesson_is_prepared_once_and_is_the_start_of_later_ones(docker, di
     labs = EngineLabs()
     await labs.create(["class-a1"], snapshot, collect_text(said), collect_text(said))
     assert said[-1] == "class-a1" and nodes(docker, "class-a1")
-    with pytest.raises(LabError, match="was not moved yet"):
+    with pytest.raises(LabError, match="no state from before a move"):
         await labs.move_back("class-a1", 0.0, collect_text(said))
     await labs.move("class-a1", later, collect_text(said))
     await labs.move_back("class-a1", 0.0, collect_text(said))

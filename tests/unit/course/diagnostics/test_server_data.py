@@ -22,11 +22,14 @@ def wiped(lab, sources, doctor):
 
 
 async def test_snapshot_comes_before_a_new_cluster(lab, doctor, wiped):
-    lab.kept = [SimpleNamespace(name="no-cluster", leader="")]
+    lab.kept = [
+        SimpleNamespace(name="no-cluster", leader="", undo=""),
+        SimpleNamespace(name="undo", leader="pgha1", undo="Undo"),
+    ]
     (diagnosis,) = (await doctor()).diagnoses
     assert diagnosis.problem.startswith("etcd remembers a cluster, but no server has its data")
     assert "etcdctl del --prefix" in diagnosis.fix and "restore" not in diagnosis.fix
-    lab.kept.insert(0, SimpleNamespace(name="good", leader="pgha1"))
+    lab.kept.insert(0, SimpleNamespace(name="good", leader="pgha1", undo=""))
     (diagnosis,) = (await doctor()).diagnoses
     assert diagnosis.fix.endswith("pghalab restore good") and "etcdctl" not in diagnosis.fix
 

@@ -5,6 +5,7 @@ import pytest
 from pghalab.course.diagnostics.base import ETCD_YAML
 from pghalab.course.running import cluster_identity
 from pghalab.course.running.preparation import find_building_steps
+from pghalab.lab.snapshots.store import CoursePosition
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.containers import new_containers
@@ -66,7 +67,7 @@ async def test_silent_nodes_prove_nothing(runner, lab):
 
 async def test_mark_that_was_read_before_a_restore_is_not_saved(runner, monkeypatch):
     async def read_during_restore(probe):
-        runner.tracker.reset_to(["start"], "", {})
+        runner.tracker.reset_to(CoursePosition(done=("start",)))
         return "key:replaced"
 
     with monkeypatch.context() as patch:

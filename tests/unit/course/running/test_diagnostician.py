@@ -3,14 +3,12 @@
 import asyncio
 import io
 from dataclasses import replace
-from types import SimpleNamespace
-from unittest.mock import AsyncMock
 
 import pytest
 
 from pghalab.course.config_files.reference import SAVED_PATHS
 from pghalab.course.events import ChecksEvaluated
-from pghalab.course.running import reference_update, stall_diagnosis, step_execution
+from pghalab.course.running import reference_update, step_execution
 from pghalab.course.running.reporting import SilentReporter, TextReporter, run_step
 from pghalab.course.running.run_options import RunOptions
 from pghalab.image.node_programs.paths import PATRONI_YAML
@@ -19,6 +17,7 @@ from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.course import write_course
 from tests.support.fake_lab.files import edit_patroni_yaml, put_recorded_logs
 from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.virtual_time import on_virtual_clock
 from tests.support.waiting import until
 
 START = """id: start
@@ -33,7 +32,6 @@ checks:
 @pytest.fixture
 def node(lab, sources, monkeypatch):
     monkeypatch.setattr(step_execution, "CHECK_EXIT_EVERY", 0.0)
-    monkeypatch.setattr(stall_diagnosis, "ERROR_INTERVAL", 0.01)
     cluster_of_three(lab, sources)
     return lab.nodes["pgha2"]
 
@@ -67,6 +65,7 @@ async def test_step_ends_when_its_starting_program_is_killed(make, node):
 
 
 @pytest.mark.parametrize(("start", "age", "words"), [("etcd-v2", 0, "404 page"), ("data-dir", 900, "KeyError")])
+@on_virtual_clock
 async def test_error_or_earlier_exit_is_shown_while_the_step_waits(make, lab, sources, node, start, age, words):
     sources.silent.add("pgha2")
     if age:
@@ -80,27 +79,6 @@ async def test_error_or_earlier_exit_is_shown_while_the_step_waits(make, lab, so
     sources.silent.clear()
     node.processes["patroni"] = "postgres"
     assert (await running).ok
-
-
-async def test_logs_are_polled_less_often_only_while_they_have_no_error(make, node, monkeypatch):
-    monkeypatch.setattr(stall_diagnosis, "SILENT_SECONDS", 0)
-    runner = make(START)
-    delays = []
-
-    async def sleep(seconds):
-        delays.append(seconds)
-        if len(delays) == 2:
-            del node.processes["patroni"]
-            put_recorded_logs(node, "patroni", "data-dir")
-        elif len(delays) == 3:
-            raise TimeoutError
-
-    monkeypatch.setattr(stall_diagnosis, "asyncio", SimpleNamespace(sleep=sleep))
-    shown = []
-    with pytest.raises(TimeoutError):
-        await stall_diagnosis.follow_errors(runner, runner.course.step("start"), lambda: True, shown.append)
-    assert delays == [0.01, 0.01 * stall_diagnosis.QUIET_FACTOR, 0.01]
-    assert [diagnosis.name for diagnosis in shown] == ["patroni-exited"]
 
 
 @pytest.mark.parametrize(
@@ -169,11 +147,3 @@ async def test_change_that_the_lesson_asks_for_on_another_node_is_a_difference(m
     edit_patroni_yaml(lab, "pgha2", "INFO", "DEBUG")
     check = f"yaml: {{on: [pgha4], path: {PATRONI_YAML}, values: {{log.level: DEBUG}}}}"
     assert await make(f"{START}\n  - {check}", end="start").diagnose("start")
-
-
-@pytest.mark.parametrize(("error", "messages"), [(None, []), (ValueError(), ["the search for causes failed"])])
-async def test_background_search_is_logged_only_if_it_fails(caplog, error, messages):
-    search = AsyncMock(side_effect=error)
-    async with stall_diagnosis.poll_in_background(search()):
-        await until(lambda: search.await_count)
-    assert caplog.messages == messages

@@ -58,7 +58,7 @@ def list_done(runner):
 
 
 def refuse_services(runner, is_refused):
-    async def start_services(report, without=()):
+    async def start_services(report, without=(), faults=None):
         if is_refused():
             raise LabError("etcd has no quorum.")
         return False

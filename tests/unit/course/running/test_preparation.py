@@ -10,8 +10,9 @@ from pghalab import cli
 from pghalab.course.parsing.course_folder import parse_course
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.lesson_progress import find_unfinished_lesson, has_begun
-from pghalab.course.running import preparation, wait_notice, waiting
-from pghalab.course.running.preparation import Preparation, find_building_steps, find_precondition
+from pghalab.course.running import preparation, wait_notice
+from pghalab.course.running.preconditions import find_building_steps, find_precondition
+from pghalab.course.running.preparation import Preparation
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import CommandResult
@@ -23,6 +24,7 @@ from tests.support.fake_lab.course import LESSON, starts_patroni, write_course
 from tests.support.fake_lab.lab import FakeLab
 from tests.support.fake_lab.sources import FakeSources, cluster_of_three
 from tests.support.paths import ROOT
+from tests.support.virtual_time import on_virtual_clock, read_clock
 from tests.support.waiting import until
 
 COURSE = shipped_course()
@@ -51,7 +53,7 @@ async def test_nodes_of_another_release_run_no_step_until_they_are_started_again
     lab.states["pgha2"] = replace(lab.container("pgha2", "running"), outdated=True)
     result = await run_step(runner, runner.course.step("start-pgha1"), SilentReporter(), RunOptions())
     assert result.run.outcome == "refused" and "pgha2: created by another" in result.run.reason
-    await runner.start_services(lambda line: None)
+    await runner.revive_nodes(lambda line: None)
     assert lab.outdated_notice == ""
 
 
@@ -104,7 +106,7 @@ async def test_independent_steps_run_at_the_same_time(tmp_path, lab):
         return True
 
     async with asyncio.timeout(10):
-        assert await Preparation(runner, "a", run, print).prepare()
+        await Preparation(runner, "a", run, print).prepare()
     assert (order[0], {*order[1:3]}, order[3]) == ("pgha1", {"pgha2", "pgha3"}, "pgha4")
 
 
@@ -227,7 +229,7 @@ async def test_servers_that_a_lesson_has_killed_are_started(tmp_path, lab, sourc
     runner = runner_on(lab, sources, tmp_path / "state", COURSE)
     assert await runner.find_missing("cluster")
 
-    async def start(report, without):
+    async def start(report, without, faults):
         sources.patronis["pgha3"] = killed
         return True
 
@@ -315,21 +317,26 @@ async def test_running_cluster_does_not_wait_for_the_next_building_lesson(tmp_pa
         return True
 
     async with asyncio.timeout(30):
-        assert await Preparation(runner, "switchover", run, print).prepare()
+        await Preparation(runner, "switchover", run, print).prepare()
+    assert not await runner.find_missing("cluster")
 
 
-async def test_own_lesson_waits_for_the_restarted_cluster(tmp_path, lab, sources, monkeypatch):
-    monkeypatch.setattr(preparation, "RECOVERY_SECONDS", 3600.0)
-    monkeypatch.setattr(waiting, "RETRY_EVERY", 0.0)
+@on_virtual_clock
+async def test_own_lesson_waits_for_the_restarted_servers(tmp_path, lab, sources, monkeypatch):
+    """Its course may have changed the cluster, so no precondition describes it."""
     course = load_course(ROOT / "examples/acme-rules")
     cluster_of_three(lab, sources)
     runner = runner_on(lab, sources, tmp_path / "state", course)
     for step in find_building_steps(course, course.lesson_of("acme-rules/report")):
         runner.tracker.mark_done(step.id)
     monkeypatch.setattr(runner, "start_services", AsyncMock(return_value=True))
-    monkeypatch.setattr(runner, "find_missing", AsyncMock(side_effect=["no leader", ""]))
-    assert await prepare(runner, "acme-rules/on-call") == (True, [], ["Waiting for the cluster: no leader"])
-    assert runner.find_missing.await_count == 2
+    lab.nodes["pgha2"].ages["patroni"] = 0
+    streaming = sources.patronis["pgha2"]
+    sources.patronis["pgha2"] = {**streaming, "state": "starting"}
+    began = read_clock()
+    asyncio.get_running_loop().call_later(20, sources.patronis.update, {"pgha2": streaming})
+    assert await prepare(runner, "acme-rules/on-call") == (True, [], ["Waiting for Patroni on pgha2"])
+    assert 20 <= read_clock() - began < 25
 
 
 async def test_exercise_stays_done_if_the_step_before_it_ends_later(tmp_path, lab):
@@ -345,7 +352,7 @@ async def test_exercise_stays_done_if_the_step_before_it_ends_later(tmp_path, la
             solved.set()
         return report.ok
 
-    assert await Preparation(runner, "a", run, print).prepare()
+    await Preparation(runner, "a", run, print).prepare()
     assert runner.statuses["pgha3"].done
 
 
@@ -375,11 +382,12 @@ async def test_step_that_outlasts_another_is_reported(tmp_path, lab, monkeypatch
             await until(lambda: lines[-1] == "Waiting for “Step 2”")
         return True
 
-    assert await Preparation(runner, "a", run, lines.append).prepare()
+    await Preparation(runner, "a", run, lines.append).prepare()
+    assert "Waiting for “Step 2”" in lines
 
 
 async def test_reported_wait_does_not_count_as_a_start(tmp_path, lab, monkeypatch):
     monkeypatch.setattr(wait_notice, "NOTICE_AFTER_SECONDS", 0.0)
     lines = []
     assert not await open_runner(tmp_path, lab, READ).start_services(lines.append)
-    assert "Checking whether etcd has stopped on a node" in lines
+    assert "Checking whether Patroni has stopped on a node" in lines

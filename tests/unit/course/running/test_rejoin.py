@@ -4,12 +4,13 @@ import asyncio
 
 import pytest
 
+from pghalab.course.diagnostics.persistence import select_obstacle
 from pghalab.course.running import preparation, waiting
-from pghalab.course.running.preparation import find_building_steps
-from pghalab.course.running.waiting import select_obstacle, wait_for_precondition
+from pghalab.course.running.preconditions import find_building_steps
+from pghalab.course.running.waiting import wait_for_precondition
 from pghalab.lab.types import CommandOutput
-from pghalab.session.lab_tasks import rewind_old_leader, start_services
-from tests.support.course.preparation import prepare
+from pghalab.session.lab_tasks import rewind_old_leader
+from tests.support.course.preparation import prepare, repair
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.early_failover import ATTEMPTS, WAL_COUNTS, fail_over_early, rewind
@@ -25,7 +26,7 @@ def runner(tmp_path, lab, sources, monkeypatch):
     """The lab after lesson 11 and a failover."""
     monkeypatch.setattr(preparation, "RECOVERY_SECONDS", 0.0)
     monkeypatch.setattr(waiting, "RETRY_EVERY", 0.0)
-    monkeypatch.setattr(waiting, "DIAGNOSE_EVERY", 0.0)
+    monkeypatch.setattr(waiting, "POLL_SECONDS", 0.0)
     fail_over_early(lab, sources)
     runner = runner_on(lab, sources, tmp_path / "state", COURSE)
     for step in find_building_steps(COURSE, COURSE.lesson_of("hba-edit")):
@@ -70,7 +71,6 @@ async def test_rewind_that_may_drop_commits_needs_consent(runner, lab, sources, 
     ready, _, lines = await prepare(runner, "pg-hba")
     assert (ready, list_changes(lab)) == (False, [])
     assert f"pgha1 {loss}" in lines[-1] and "press `B`" in lines[-1]
-    assert "`pghalab snapshot before-rewind`" in lines[-1], "a snapshot without a name can be pruned"
     assert any("--timeline=1 --start=0/5000060;" in command for command in lab.nodes["pgha1"].ran)
     await rewind_old_leader(runner, print)
     assert list_changes(lab) == ["rule", "reload"]
@@ -78,16 +78,17 @@ async def test_rewind_that_may_drop_commits_needs_consent(runner, lab, sources, 
 
 async def test_key_that_repairs_lets_the_old_leader_rejoin(runner, lab, sources):
     on_rule(lab, lambda: rewind(lab, sources))
-    lines = []
-    await start_services(runner, lines.append)
-    assert list_changes(lab) == ["rule", "reload"] and "Nothing has stopped" not in "".join(lines)
+    done, _ = await repair(runner)
+    assert list_changes(lab) == ["rule", "reload"] and done.has_worked
 
 
 async def test_wait_names_the_old_leader_and_lets_it_rejoin(runner, lab, sources):
     on_rule(lab, lambda: rewind(lab, sources))
     lines = []
-    assert await wait_for_precondition(runner, "replicas", 5.0, lines.append) is None
-    assert lines[0] == "Waiting for the cluster: pgha1 is not streaming"
+    statuses = []
+    assert await wait_for_precondition(runner, "replicas", 5.0, lines.append, statuses.append) is None
+    assert statuses[0].progress == "Waiting for the cluster: pgha1 is not streaming"
+    assert lines[0].startswith("pgha3 is the leader after a failover")
 
 
 async def test_preparation_does_not_advise_a_preparation(runner):
@@ -134,7 +135,7 @@ async def test_stopped_preparation_withdraws_the_rule(runner, lab):
 
 async def test_rule_that_the_user_has_just_added_is_enough(runner, lab, sources):
     sources.logins["pgha1", "pgha3"] = (True, "")
-    await start_services(runner, print)
+    await repair(runner)
     assert list_changes(lab) == []
 
 

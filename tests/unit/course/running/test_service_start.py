@@ -8,6 +8,7 @@ import pytest
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.course.checks.patroni_start_order import StartDecision
 from pghalab.course.running import evaluator, service_start
+from pghalab.course.running.intended_faults import NO_FAULTS
 from pghalab.lab.types import CommandOutput, Container, LabError
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.control import SYSTEM, at
@@ -55,13 +56,11 @@ async def test_last_leader_starts_first(runner, order):
     assert not await runner.start_services(lines.append), "nothing has stopped"
 
 
-@pytest.mark.parametrize(("address", "is_started"), [("192.168.50.11", True), ("", False)])
-async def test_connected_node_without_a_port_is_started(runner, lab, monkeypatch, address, is_started):
-    container = Container("pgha2", "running", address, None)
-    monkeypatch.setattr(lab, "containers", AsyncMock(return_value=[container]))
-    monkeypatch.setattr(lab, "start", AsyncMock())
-    await service_start.start_nodes(runner.evaluator, print)
-    assert lab.start.called is is_started
+@pytest.mark.parametrize(("address", "action"), [("192.168.50.11", "start"), ("", "up")])
+async def test_node_without_a_port_is_started_and_one_without_an_address_connected(runner, lab, address, action):
+    lab.states["pgha2"] = Container("pgha2", "running", address, None)
+    assert await runner.revive_nodes(print) == ["pgha2"]
+    assert lab.acted == [action]
 
 
 async def test_unreachable_node_needs_consent(runner, order, lab):
@@ -84,7 +83,7 @@ async def test_lost_site_does_not_return_as_a_second_leader(runner, order, lab, 
 async def test_stopped_nodes_are_started(runner, lab):
     lab.put("exited")
     assert not lab.acted
-    await runner.start_services(print)
+    await runner.revive_nodes(print)
     assert lab.acted == ["start"]
     lab.put("absent")
     lab.created = ""
@@ -168,5 +167,5 @@ async def test_node_that_stays_late_gets_advice(runner, lab, monkeypatch, slowdo
     lab.slowdown = slowdown
     lab.nodes["pgha1"].slow = 100_000
     with pytest.raises(LabError, match="pgha1") as caught:
-        await runner.list_stopped()
+        await service_start.find_unintended_stops(runner.evaluator, NO_FAULTS)
     assert advice in caught.value.fix

@@ -93,7 +93,8 @@ async def test_failed_command_gets_no_more_time(runner, lab, result, reason):
 async def test_preparation_reports_a_slow_machine_once(runner, monkeypatch):
     monkeypatch.setattr(slow_machine, "MEASURE_EVERY_SECONDS", 0.0)
     lines = []
-    await prepare(runner, "goal", SilentReporter(), [], lines.append)
+    monkeypatch.setattr(SilentReporter, "print_line", lambda self, line: lines.append(line))
+    await prepare(runner, "goal", SilentReporter(), [])
     assert sum(line.startswith("This machine is slow") for line in lines) == 1
 
 

@@ -6,10 +6,12 @@ import pytest
 
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
 from pghalab.course.running import preparation, waiting
-from pghalab.course.running.preparation import Preparation, find_building_steps
+from pghalab.course.running.preconditions import find_building_steps
+from pghalab.course.running.preparation import Preparation
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.virtual_time import on_virtual_clock
 
 COURSE = shipped_course()
 BUILDING = find_building_steps(COURSE, COURSE.lesson_of("failover-kill"))
@@ -20,8 +22,6 @@ SERVERS = ("pgha1", "pgha2", "pgha3")
 def runner(tmp_path, lab, sources, monkeypatch):
     """A complete cluster that the user has built. No time limit ends a wait."""
     monkeypatch.setattr(preparation, "RECOVERY_SECONDS", 3600.0)
-    monkeypatch.setattr(waiting, "RETRY_EVERY", 0.0)
-    monkeypatch.setattr(waiting, "DIAGNOSE_EVERY", 0.0)
     cluster_of_three(lab, sources)
     runner = runner_on(lab, sources, tmp_path / "state", COURSE)
     for step in BUILDING:
@@ -41,6 +41,7 @@ def remove_servers(lab, sources, names):
     ("missing", "first", "kept"),
     [(SERVERS, "patroni-roles-copy", "etcd-start-rest"), (SERVERS[1:], "replicas-pgha2-empty", "leader-start")],
 )
+@on_virtual_clock
 async def test_servers_that_only_the_progress_has_are_built(runner, lab, sources, missing, first, kept):
     remove_servers(lab, sources, missing)
     ran = []
@@ -53,18 +54,19 @@ async def test_servers_that_only_the_progress_has_are_built(runner, lab, sources
         return True
 
     async with asyncio.timeout(30):
-        assert await Preparation(runner, "pg-hba", run, print).prepare()
+        await Preparation(runner, "pg-hba", run, print).prepare()
     assert ran[0] == first and kept not in ran
     assert not runner.statuses["hba-edit"].done, "the next lesson must not wait for its logins"
     assert runner.statuses["replicas-list-final"].done and not runner.progress.prepared(), "it stays the user's work"
 
 
+@on_virtual_clock
 async def test_wait_ends_at_a_server_that_nothing_has_started(runner, lab, sources):
     remove_servers(lab, sources, ["pgha3"])
     async with asyncio.timeout(30):
-        lack = await waiting.wait_for_precondition(runner, "replicas", 3600.0, print)
-    assert "Patroni is not running on pgha3, and has no data there" in lack.describe()
-    assert lack.describe() == f"The cluster is not ready: {lack.text}."
+        unmet = await waiting.wait_for_precondition(runner, "replicas", 3600.0, print, None)
+    assert "Patroni is not running on pgha3, and has no data there" in str(unmet.error)
+    assert not unmet.needs_user
 
 
 @pytest.mark.parametrize("state", ["running", "stopped", "silent"])

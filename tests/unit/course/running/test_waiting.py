@@ -8,14 +8,15 @@ import pytest
 
 from pghalab.course.diagnostics.base import NO_ETCD, START_AGAIN, Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
+from pghalab.course.diagnostics.persistence import select_permanent
 from pghalab.course.events import OutputPrinted, StepStarted
 from pghalab.course.run import Run
-from pghalab.course.running import preparation, waiting
-from pghalab.course.running.preparation import find_building_steps
+from pghalab.course.running import preparation
+from pghalab.course.running.preconditions import find_building_steps
 from pghalab.course.running.reporting import SilentReporter, StepReport, TextReporter, run_step
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.service_start import ServiceError
-from pghalab.course.running.waiting import select_permanent, wait_for_precondition
+from pghalab.course.running.waiting import wait_for_precondition
 from pghalab.lab.types import Output, ProgressLine
 from tests.support.course.preparation import prepare
 from tests.support.course.shipped import shipped_course
@@ -23,6 +24,7 @@ from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.files import put_logs
 from tests.support.fake_lab.node import format_log_line
 from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.virtual_time import on_virtual_clock
 from tests.support.waiting import until
 
 COURSE = shipped_course()
@@ -41,8 +43,6 @@ def found(cause, *effects):
 def runner(tmp_path, lab, sources, monkeypatch):
     """A cluster that was built, and whose services have just been started. Only a cause ends a wait."""
     monkeypatch.setattr(preparation, "RECOVERY_SECONDS", 3600.0)
-    monkeypatch.setattr(waiting, "RETRY_EVERY", 0.0)
-    monkeypatch.setattr(waiting, "DIAGNOSE_EVERY", 0.0)
     cluster_of_three(lab, sources)
     runner = runner_on(lab, sources, tmp_path / "state", COURSE)
     for step in find_building_steps(COURSE, COURSE.lesson_of("failover-kill")):
@@ -58,25 +58,29 @@ def runner(tmp_path, lab, sources, monkeypatch):
         (found(ENDED), "Starting it has not helped. The end of its log in /var/log/etcd shows why."),
     ],
 )
-async def test_known_cause_ends_the_preparation(runner, diagnosis, words):
+@on_virtual_clock
+async def test_known_cause_ends_the_preparation(runner, lab, diagnosis, words):
     runner.find_missing = AsyncMock(return_value="4 healthy members; etcd is not running on pgha5")
     runner.diagnose_lab = AsyncMock(return_value=diagnosis)
-    async with asyncio.timeout(60):
+    async with asyncio.timeout(20):
         ready, ran, (waits, problem) = await prepare(runner, "failover")
     assert (ready, ran, waits) == (False, [], "Waiting for the cluster: 4 healthy members")
     assert problem.endswith(words) and "`B`" not in problem
 
 
-async def test_service_that_was_not_listed_yet_is_no_cause(runner):
-    runner.find_missing = AsyncMock(side_effect=["no leader", "no leader", ""])
-    runner.diagnose_lab = AsyncMock(side_effect=[found(ENDED), LabDiagnosis(())])
-    assert await wait_for_precondition(runner, "cluster", 3600.0, print) is None
+@on_virtual_clock
+async def test_service_that_was_not_listed_yet_is_no_cause(runner, lab):
+    runner.find_missing = AsyncMock(side_effect=["no leader"] * 30 + [""])
+    runner.diagnose_lab = AsyncMock(side_effect=[found(ENDED)] * 2 + [LabDiagnosis(())] * 30)
+    assert await wait_for_precondition(runner, "cluster", 3600.0, print, None) is None
+    assert runner.diagnose_lab.await_count > 2
 
 
 def log(lab, lines):
     put_logs(lab.nodes["pgha1"], "patroni", (0, "".join(map(format_log_line, lines))))
 
 
+@on_virtual_clock
 async def test_lost_data_ends_the_preparation_with_patronis_line(runner, lab):
     log(lab, [WAITING, WAITING])
     runner.find_missing = AsyncMock(return_value="the cluster has no leader")
@@ -100,21 +104,22 @@ async def test_lost_data_ends_the_preparation_with_patronis_line(runner, lab):
         pytest.param("etcd", [WAITING, WAITING], found(DATA_LOST), id="needs-no-data"),
     ],
 )
+@on_virtual_clock
 async def test_wait_continues_unless_lost_data_blocks_it(runner, lab, condition, lines, diagnosis):
     log(lab, lines)
-    runner.find_missing = AsyncMock(side_effect=["not ready", "not ready", "not ready", ""])
+    runner.find_missing = AsyncMock(side_effect=["not ready"] * 30 + [""])
     runner.diagnose_lab = AsyncMock(return_value=diagnosis)
-    assert await wait_for_precondition(runner, condition, 3600.0, print) is None
+    assert await wait_for_precondition(runner, condition, 3600.0, print, None) is None
 
 
 def test_only_lasting_mistakes_of_the_condition_count():
     servers = ["pgha1", "pgha2", "pgha3"]
     ended = Diagnosis("patroni-ended", "", "", ("pgha2",))
-    assert select_permanent(found(ended), "cluster", servers) == (ended,)
-    assert not select_permanent(found(ended), "etcd", servers)
-    assert not select_permanent(found(Diagnosis("patroni-ended", "", "", ("pgha5",))), "cluster", servers)
-    assert not select_permanent(found(Diagnosis("patroni-no-majority", "", "")), "cluster", servers)
-    assert not select_permanent(found(DAMAGED), "cluster", servers), "etcd runs"
+    assert select_permanent(found(ended), servers) == (ended,)
+    assert not select_permanent(found(ended), [])
+    assert not select_permanent(found(Diagnosis("patroni-ended", "", "", ("pgha5",))), servers)
+    assert not select_permanent(found(Diagnosis("patroni-no-majority", "", "")), servers)
+    assert not select_permanent(found(DAMAGED), servers), "etcd runs"
 
 
 async def test_failed_start_names_its_cause(runner):

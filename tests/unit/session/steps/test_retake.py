@@ -53,7 +53,7 @@ def list_solved(harness):
 
 
 async def retake(session):
-    assert session.retake_exercise(session.state.course.step("repair"))
+    assert session.operations.retake_exercise(session.state.course.step("repair"))
     session.progress_actions.open_step("repair")
     await session.task_runner.wait()
 

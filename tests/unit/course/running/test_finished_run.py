@@ -3,10 +3,12 @@
 import io
 import json
 import re
+from unittest.mock import AsyncMock
 
 import pytest
 
-from pghalab.course.running import cluster_restart
+from pghalab.course.running import preparation
+from pghalab.course.running.intended_faults import Service
 from pghalab.course.running.reporting import JsonReporter, TextReporter, run_steps, select_steps
 from pghalab.lab.types import LabError
 from tests.support.course.shipped import shipped_course
@@ -41,8 +43,9 @@ class Services:
         for node in self.runner.lab.nodes.values():
             node.processes.clear()
 
-    async def start(self, report, without=()):
+    async def start(self, report, without=(), faults=None):
         self.starts.append(tuple(without))
+        self.faults = faults
         stopped = self.stopped
         self.stopped = {}
         for name in stopped:
@@ -52,6 +55,10 @@ class Services:
             for node, processes in self.processes.items():
                 node.processes.update(processes)
         return bool(stopped)
+
+    def list_commands(self):
+        """Return the steps of lessons after the build that were run."""
+        return [ran.step for ran in self.runner.ran if COURSE.lesson_of(ran.step).number > 13]
 
     async def run(self, without=(), **selection):
         """Return the reports of the failed steps, and the output."""
@@ -64,7 +71,7 @@ class Services:
 
 @pytest.fixture
 def services(tmp_path, lab, sources, monkeypatch):
-    monkeypatch.setattr(cluster_restart, "RECOVERY_SECONDS", 0.0)
+    monkeypatch.setattr(preparation, "RECOVERY_SECONDS", 0.0)
     cluster_of_three(lab, sources)
     sources.logins["pgha4", "pgha1"] = (True, "")
     made = Services(runner_on(lab, sources, tmp_path / "state", COURSE), sources)
@@ -100,7 +107,7 @@ async def test_cluster_that_does_not_return_fails_the_run(services):
 
 
 async def test_refused_start_fails_the_run(services, monkeypatch):
-    async def refuse(report, without):
+    async def refuse(*arguments):
         raise LabError("pgha3 is unreachable.")
 
     monkeypatch.setattr(services.runner, "start_services", refuse)
@@ -123,14 +130,14 @@ async def test_json_has_only_events(services, capsys):
     assert "pgha1: started Patroni" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize(("step", "lesson"), [("failover-list", 15), ("member-empty", 16), ("first-kill", 36)])
-async def test_fault_of_a_lesson_stays(services, step, lesson):
-    services.finish(step)
-    services.kill("pgha1")
-    for finished in (COURSE.lesson_of(step).id, "replication"):
-        failed, printed = await services.run(lessons=[finished], to=step)
-        assert not failed and not services.starts
-        assert printed.startswith(f"Lesson {lesson} has changed the cluster on purpose")
+async def test_failure_of_a_lesson_stays(services, monkeypatch):
+    services.finish("failover-list")
+    monkeypatch.setattr(services.runner.evaluator, "check_effect", AsyncMock(return_value=[]))
+    services.runner.progress.record("failover-shop").values = {"crashed_leader": "pgha1"}
+    for finished in ("failover", "replication"):
+        failed, printed = await services.run(lessons=[finished], to="failover-list")
+        assert not failed and services.faults.stops == {Service("Patroni", "pgha1")}
+        assert printed.startswith("Lesson 15 has caused a failure on purpose") and "reset failover" in printed
 
 
 async def test_restart_of_all_nodes_has_ended_the_fault(services):
@@ -138,16 +145,17 @@ async def test_restart_of_all_nodes_has_ended_the_fault(services):
     services.stop_all()
     failed, _ = await services.run(to="replication-stat")
     assert not failed and not await services.runner.find_missing("cluster")
+    assert services.runner.find_unfinished_lesson() and not services.list_commands(), "the failure is not caused again"
 
 
-async def test_drill_that_stops_everything_stays(services):
+async def test_drill_that_deletes_everything_is_not_ended(services):
     services.finish("lost-all-gone")
     services.stop_all()
     for node in services.runner.lab.nodes.values():
         node.recorded = {}
         node.answers = {}
     failed, _ = await services.run(lessons=["replication"])
-    assert not failed and not services.starts
+    assert not failed and not services.list_commands()
 
 
 async def test_first_lessons_need_no_engine(tmp_path, sources):
@@ -168,11 +176,13 @@ async def test_optional_step_that_a_preparation_has_left_behind_is_superseded(se
     assert not services.runner.statuses["etcd-three-away"].done and not services.stopped
 
 
-async def test_nodes_that_do_not_answer_do_not_prove_a_restart(services):
+async def test_nodes_that_do_not_answer_do_not_prove_that_the_failure_has_ended(services):
     services.finish("failover-kill")
+    services.runner.progress.record("failover-shop").values = {"crashed_leader": "pgha1"}
     services.stop_all()
     for node in services.runner.lab.nodes.values():
         node.link = "down"
         node.link_reason = "it does not answer"
-    await cluster_restart.restart_cluster(services.runner, print)
-    assert services.starts == []
+    services.runner.revive_nodes = AsyncMock(return_value=[])
+    (failed,), _ = await services.run(to="replication-stat")
+    assert failed.run.reason.startswith("Cannot tell whether") and services.faults.failures

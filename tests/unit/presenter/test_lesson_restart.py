@@ -1,15 +1,16 @@
-"""The offer to go back when the lab is past the start of a lesson."""
+"""The offer to restart a lesson when the lab is past the start of a lesson."""
 
 import pytest
 
-from pghalab.presenter.rollback import SNAPSHOT, find_first_lesson_using_nodes, is_past_start
+from pghalab.course.progress.lesson_progress import uses_nodes
+from pghalab.session.lesson_restart import is_past_start
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import runner_on
 from tests.support.fake_lab.sources import cluster_of_three
 from tests.support.fake_lab.talk import talk
 
-PAST_BUILD = "The lab is past the start of lesson 2, “Build”"
+PAST_BUILD = "The lab is past the start of lesson 2"
 
 
 async def rehearse(talk_harness):
@@ -34,19 +35,24 @@ async def test_lab_is_saved_and_then_restored(talk_harness):
     async with talk(talk_harness, "build", titled=True) as tester:
         await tester.answer(PAST_BUILD, yes=True)
         await tester.until(lambda: tester.notes.readiness.startswith("✓"))
-        assert talk_harness.lab.acted == [f"snapshot {SNAPSHOT}", "restore before-build"]
+        assert talk_harness.lab.acted == ["snapshot for undo", "restore before-build"]
         assert not tester.session.state.is_done("install")
-        assert any(f"restore {SNAPSHOT}" in warning for warning in tester.notes.warnings)
+        assert any("To undo this, press `u`." in warning for warning in tester.notes.warnings)
+        tester.presentation.press("undo")
+        await tester.answer("the lab before", yes=True)
+        await tester.until(lambda: tester.session.state.is_done("install"))
+        assert talk_harness.lab.acted[2:4] == ["snapshot for undo", f"restore {talk_harness.lab.kept[1].name}"]
 
 
 async def test_new_nodes_keep_all_snapshots(talk_harness, monkeypatch):
     monkeypatch.setenv(DISABLE_VARIABLE, "1")
-    await talk_harness.lab.snapshot(SNAPSHOT)
+    await talk_harness.lab.snapshot("mine")
     await rehearse(talk_harness)
     async with talk(talk_harness, "build", titled=True) as tester:
         await tester.answer(PAST_BUILD, yes=True)
         await tester.until(lambda: "remove data" in talk_harness.lab.acted)
-        assert talk_harness.lab.acted[:2] == [f"snapshot {SNAPSHOT}-2", "remove data"]
+        assert talk_harness.lab.acted[:2] == ["snapshot for undo", "remove data"]
+        assert talk_harness.lab.kept[0].name == "mine"
 
 
 async def test_unfinished_lesson_is_put_back(talk_harness):
@@ -56,7 +62,7 @@ async def test_unfinished_lesson_is_put_back(talk_harness):
         await tester.answer("past the start of lesson 4", yes=True)
         await tester.until(lambda: tester.notes.readiness.startswith("✓"))
         assert "pgbouncer" not in talk_harness.lab.nodes["pgha1"].processes and not tester.session.state.is_done("kill")
-        assert f"snapshot {SNAPSHOT}" in talk_harness.lab.acted
+        assert "snapshot for undo" in talk_harness.lab.acted
 
 
 @pytest.mark.parametrize("options", [{"auto": True}, {"loop": True}])
@@ -71,8 +77,9 @@ async def test_jump_backwards_offers_to_go_back(talk_harness):
         await tester.go_to("why")
         tester.presentation.jump("build")
         await tester.answer(PAST_BUILD, yes=True)
+        await tester.until(lambda: "restore before-build" in talk_harness.lab.acted)
         await tester.wait_for("text", "plan")
-        assert tester.presentation.position.suspension is None and "restore before-build" in talk_harness.lab.acted
+        assert tester.presentation.position.suspension is None
 
 
 async def test_built_cluster_is_found_without_any_progress(lab, sources, tmp_path):
@@ -86,4 +93,4 @@ async def test_built_cluster_is_found_without_any_progress(lab, sources, tmp_pat
 
 
 def test_image_is_no_reason_to_go_back():
-    assert find_first_lesson_using_nodes(shipped_course().lessons).id == "deploy"
+    assert next(filter(uses_nodes, shipped_course().lessons)).id == "deploy"
