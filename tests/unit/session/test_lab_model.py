@@ -1,0 +1,19 @@
+"""Random work on a lab keeps the invariants of `LabModel`. `make soak` runs the model longer, with new seeds."""
+
+import pytest
+
+from tests.support.session.lab_model import LabModel
+from tests.support.state_machines import run_model, soak_model
+
+SEED = 1
+EXAMPLES = 25
+
+
+def test_random_work_keeps_its_invariants():
+    run_model(LabModel, SEED, EXAMPLES)
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(0)
+def test_much_random_work_keeps_its_invariants():
+    soak_model(LabModel, EXAMPLES)
