@@ -58,8 +58,10 @@ def measure_lab(lab, parts, baselines):
         yield compare("goto pg-hba / plain docker", seconds, baselines.creation_seconds, "s", limit=2)
     if "restore" in parts:
         lab.pghalab("snapshot", "bench")
-        seconds = lab.pghalab("restore", "bench")
-        yield compare("restore / plain docker", seconds, baselines.restore_seconds, "s", limit=2)
+        rounds = [(lab.pghalab("restore", "bench", "--no-undo"), lab.pghalab("restore", "bench")) for _ in range(3)]
+        plain, with_undo = map(statistics.median, zip(*rounds, strict=True))
+        yield compare("restore --no-undo / plain docker", plain, baselines.restore_seconds, "s", limit=2)
+        yield compare("restore / restore --no-undo", with_undo, plain, "s", limit=1.5)
     if "idle" in parts:
         yield compare_idle("idle console", console.measure_idle(lab), baselines, limit=25)
 
