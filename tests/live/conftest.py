@@ -38,6 +38,7 @@ LONGEST = (
     "test_typed_tutorial",
     "test_answers",
     "test_drill",
+    "test_undo",
     "test_diagnoses",
     "test_tutorial",
     "test_lessons",

@@ -10,7 +10,7 @@ from tests.support.terminal.program import Terminal
 ENV = {"PYTHONPATH": str(ROOT), "PYTHONIOENCODING": "utf-8:strict"}
 """Standard input is strict in locales such as en_US.UTF-8."""
 START = """
-import fcntl, sys, termios
+import asyncio, fcntl, sys, termios
 from pghalab import cli, out
 from pghalab.commands.lab_context import confirm
 fcntl.ioctl(0, termios.TIOCSCTTY, 0)  # for /dev/tty
@@ -22,7 +22,7 @@ PASSWORD = "cli.main(['up', '-p', '-'])"
 @pytest.mark.parametrize(
     ("call", "typed", "result"),
     [
-        ("confirm('Delete:')", b"y\xfc\n", "False"),
+        ("asyncio.run(confirm('Delete:'))", b"y\xfc\n", "False"),
         ("out.read_key('Choose:', ['1'])", b"\xfc1", "1"),
         (PASSWORD, b"f\xfcr\n", "1"),
         (PASSWORD, b"\x04", "1"),

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import re
-from dataclasses import replace
 
 from textual.widgets import Checkbox, Input, OptionList, Static
 
@@ -20,6 +19,7 @@ from pghalab.screens.snapshots import SnapshotListDialog, SnapshotNameDialog
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.step_card import TaskProgressBar
 from tests.support.fake_lab.lab import FakeLab
+from tests.support.ui import screen_text
 from tests.support.ui.console import Console, at_step, held_back, notified, opened, shown, until
 
 
@@ -141,16 +141,12 @@ async def test_snapshots_are_saved_restored_and_removed(folder, monkeypatch):
             assert question in await asks(console, pilot)
             await pilot.press("y")
             await until(pilot, lambda acted=acted: console.lab.acted[-1] == acted and idle(console))
-        first, undo = console.lab.kept
+        _, undo = console.lab.kept
         await choose(console, pilot, "Undo…")
         await asks(console, pilot, Choose)
-        await until(pilot, lambda: "The lab before “Restore first”" in shown(console))
+        await until(pilot, lambda: "The lab before “Restore first”" in screen_text.text(console.app))
         await pilot.press("enter")
         await until(pilot, lambda: console.lab.acted[-1] == f"restore {undo.name}" and idle(console))
-        console.lab.kept = [replace(first, place=replace(first.place, before="first"))]
-        await choose(console, pilot, "Restart this lesson…")
-        assert "pghalab restores the lab as it was at" in await asks(console, pilot)
-        await pilot.press("n")
         # A dialog that took too long to prepare would take the next key.
         ready, late = held_back(FakeLab.snapshots)
         monkeypatch.setattr(FakeLab, "snapshots", late)
