@@ -8,7 +8,6 @@ from pghalab.course.models import Lesson, Step
 from pghalab.lab.types import LabError
 from pghalab.screens.dialogs import Confirm
 from pghalab.session.home.cluster_rebuild import is_prebuilt_from
-from pghalab.session.lesson_restart import RESTART, plan_restart
 
 if TYPE_CHECKING:
     from pghalab.screens.base_app import BaseApp, KeyPress
@@ -20,6 +19,9 @@ async def ask_to_restart(
     console: BaseApp, press: KeyPress, lesson: Lesson, problem: str = "", *, is_broken: bool = False
 ) -> bool | None:
     """Show a problem and the plan, and return whether the restart has begun; None if another key came first."""
+    # Imported late, so that the home screen does not wait for the code that runs steps.
+    from pghalab.session.lesson_restart import RESTART, plan_restart
+
     session = console.session
     backend = session.task_runner.request_backend()
     if backend is None:
