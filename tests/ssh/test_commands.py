@@ -206,7 +206,8 @@ async def test_cancelling_ends_every_process(node, tmp_path, user):
     assert [pid for pid in pids if is_alive(pid)] == []
 
 
-async def test_abandoned_and_late_probes_end_by_themselves(node, machine, tmp_path):
+async def test_abandoned_and_late_probes_end_by_themselves(node, machine, tmp_path, monkeypatch):
+    monkeypatch.setattr("pghalab.lab.ssh.node.ABANDONED_SECONDS", 60.0)
     path = tmp_path / "seen"
     task = asyncio.create_task(node.run(f"echo begun > {path}; sleep 0.2; echo done >> {path}"))
     await appears(path)
@@ -297,6 +298,14 @@ async def test_abandoned_probes_cost_no_connections_and_no_other_node(world, nod
     assert {type(result) for result in results} == {LabError}
     assert machine.logins == 1
     assert len(world.machines[1].environments) == 1
+
+
+async def test_hanging_probes_free_their_sessions_on_a_quiet_machine(node, monkeypatch):
+    monkeypatch.setattr("pghalab.lab.ssh.node.ABANDONED_SECONDS", 0.1)
+    monkeypatch.setattr("pghalab.lab.speed.MIN_SLOWDOWN", float("inf"))
+    probes = [node.run("sleep 1000", timeout=0.5) for _ in range(PROBES)]
+    await asyncio.gather(*probes, return_exceptions=True)
+    assert (await node.run("echo free")).stdout == "free\n"
 
 
 async def test_psql_is_interrupted_before_it_is_terminated(node, machine, tmp_path):

@@ -63,8 +63,10 @@ The checks take 2 s on an idle machine and longer on a busy one."""
 MAX_STOP_ATTEMPTS = 3
 MAX_QUOTED_CHARACTERS = 80
 """Characters of a command that a message quotes."""
+ABANDONED_SECONDS = 2.0
+"""The grace period in seconds before a cancelled or timed-out probe is killed, so that its session is free again."""
 MAX_ABANDONED_SECONDS = 60.0
-"""The grace period in seconds before a cancelled or timed-out probe is killed.
+"""The same on an overloaded machine.
 
 Most probes finish within 10 ms. On an overloaded machine they time out, and killing each would cost far more than the
 probe itself, because the node must scan all of its processes. A probe keeps its SSH session during the grace period,
@@ -232,8 +234,8 @@ class SshNode:
         """Run a shell command and yield its output, then one `CommandResult`; raises LabError if it cannot start.
 
         The command and all its processes, here and on nodes that it reached over SSH, are stopped at the timeout, and
-        if the generator is closed or its consumer cancelled. A `probe` first gets `MAX_ABANDONED_SECONDS` to finish,
-        in the background.
+        if the generator is closed or its consumer cancelled. A `probe` first gets a grace period to finish, in the
+        background.
         If the connection is lost, the command is stopped after the reconnect. Background processes of a command that
         has exited keep running. On an overloaded machine, the timeout is extended.
         """
@@ -457,7 +459,7 @@ class SshNode:
             self._get_slots(probe=probe).release()
 
     async def _finishes(self, session: CommandSession, opening: asyncio.Future[Any]) -> bool:
-        """Return whether a probe finishes within `MAX_ABANDONED_SECONDS`. The wait ends early if `close` is called."""
+        """Return whether a probe finishes within its grace period. The wait ends early if `close` is called."""
 
         async def finish() -> None:
             await asyncio.wait({opening})
@@ -466,7 +468,9 @@ class SshNode:
 
         session.discard()
         tasks = [asyncio.ensure_future(awaitable) for awaitable in (finish(), self._closing.wait())]
-        await asyncio.wait(tasks, timeout=MAX_ABANDONED_SECONDS, return_when=asyncio.FIRST_COMPLETED)
+        ended, _ = await asyncio.wait(tasks, timeout=ABANDONED_SECONDS, return_when=asyncio.FIRST_COMPLETED)
+        if not ended and await self._speed.is_slow():
+            await asyncio.wait(tasks, timeout=MAX_ABANDONED_SECONDS, return_when=asyncio.FIRST_COMPLETED)
         for task in tasks:
             task.cancel()
         # Without an exit status, the connection is lost.
