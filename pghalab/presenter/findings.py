@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from pghalab.course.diagnostics import Diagnosis
+from pghalab.course.diagnostics.persistence import SERVICE_FROZEN
 from pghalab.course.models import Step
 from pghalab.course.running.intended_faults import find_intended_faults
 from pghalab.course.running.runner import Runner
@@ -14,7 +15,7 @@ from pghalab.session.state import SessionState
 from pghalab.text import join_words
 
 _UNINTENDED_STOP = "unintended-stop"
-_REPAIRABLE_DIAGNOSES = ("paused", "etcd-ended", "patroni-ended", "node-stopped", _UNINTENDED_STOP)
+_REPAIRABLE_DIAGNOSES = ("paused", "etcd-ended", "patroni-ended", "node-stopped", SERVICE_FROZEN, _UNINTENDED_STOP)
 """The names of the diagnoses that the presenter's repair key can fix."""
 
 

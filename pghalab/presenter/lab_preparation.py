@@ -8,13 +8,11 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable
-from contextlib import aclosing
 from dataclasses import dataclass
 from functools import partial
 
-from pghalab.course.events import StepEnded
 from pghalab.course.models import Lesson, Step
-from pghalab.course.progress.lesson_progress import can_continue, needs_lab
+from pghalab.course.progress.lesson_progress import needs_lab
 from pghalab.course.running.repair import find_following, find_way_out
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import DeclinedError, LabError, Report
@@ -23,7 +21,7 @@ from pghalab.presenter.pages import is_typed
 from pghalab.presenter.position import Phase
 from pghalab.session.backend import Backend
 from pghalab.session.events import LabCommandFinished, RunFinished, SessionEvent
-from pghalab.session.lab_tasks import open_preparation, prepare_lab
+from pghalab.session.lab_tasks import finish_interrupted_step, has_lasting_effect, open_preparation, prepare_lab
 from pghalab.session.lesson_restart import RESTART, RestartPlan, is_past_start, plan_restart
 from pghalab.session.operations import REPAIR
 from pghalab.session.session import Session
@@ -102,14 +100,14 @@ class LabPreparation:
             if first is not None:
                 await first(backend, report)
             runner = backend.runner
-            is_done = bool(entered) and await _finish_interrupted_step(runner, step, max(0.0, time.time() - entered))
+            is_done = bool(entered) and await finish_interrupted_step(runner, step, max(0.0, time.time() - entered))
             # If the step is done, prepare for the next one, so that a failure it has caused counts as intended.
             goal = find_following(runner.course.lesson_of(step.id), step) if is_done else step
             with open_preparation(runner, goal.id, report, announce_repair=self._announce) as preparation:
                 await preparation.prepare()
             if is_done:
                 self._phase = "result"
-            elif entered and is_typed(step) and not _has_lasting_effect(step):
+            elif entered and is_typed(step) and not has_lasting_effect(step):
                 self._phase = "failed"
 
         def end(phase: Phase, problem: str) -> None:
@@ -155,7 +153,7 @@ class LabPreparation:
                     await preparation.repair(has_run=is_interrupted)
                 # If the repair changed nothing, the checks have already timed out, so do not wait again.
                 waited = 0.0 if preparation.has_worked else step.max_wait()
-                if is_interrupted and await _finish_interrupted_step(runner, step, waited):
+                if is_interrupted and await finish_interrupted_step(runner, step, waited):
                     self._phase = "result"
                     return
                 if is_interrupted and step.disrupts and not await self._confirm(REPEAT_FAILURE):
@@ -260,18 +258,3 @@ class LabPreparation:
             request.on_end(self._phase, UNKNOWN_RESULT if self._phase == "failed" else "")
         else:
             self._begin_waiting()
-
-
-def _has_lasting_effect(step: Step) -> bool:
-    """Return whether the checks can tell without a step's output that its command has run."""
-    return bool(step.checks) and (step.disrupts or not step.reads_output)
-
-
-async def _finish_interrupted_step(runner: Runner, step: Step, waited: float) -> bool:
-    """Wait for the checks of a step whose command was entered `waited` seconds ago, and return whether they pass."""
-    lesson = runner.course.lesson_of(step.id)
-    if not _has_lasting_effect(step) or not can_continue(runner.progress, runner.course, lesson):
-        return False
-    output = runner.get_output(step.id) or ""
-    async with aclosing(runner.judge(step.id, None, output, waited=waited)) as events:
-        return any([isinstance(event, StepEnded) and event.outcome == "done" async for event in events])

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from pghalab.course.events import SUCCESSFUL, StepEnded, cut_expectation
 from pghalab.course.models import Lesson, Step
+from pghalab.course.progress.lesson_progress import can_continue
 from pghalab.course.running.preparation import Preparation, StepFailedError, is_passive
 from pghalab.course.running.rejoin import rejoin_servers
 from pghalab.course.running.run_options import RunOptions
@@ -123,6 +124,21 @@ async def prepare_lab(runner: Runner, place: str, report: Report, *, ends_lesson
     """Prepare the lab for the lesson or step with the id `place` without a question; raises LabError."""
     with open_preparation(runner, place, report, ends_lesson=ends_lesson) as preparation:
         await preparation.prepare()
+
+
+def has_lasting_effect(step: Step) -> bool:
+    """Return whether the checks can tell without a step's output that its command has run."""
+    return bool(step.checks) and (step.disrupts or not step.reads_output)
+
+
+async def finish_interrupted_step(runner: Runner, step: Step, waited: float) -> bool:
+    """Wait for the checks of a step whose command was entered `waited` seconds ago, and return whether they pass."""
+    lesson = runner.course.lesson_of(step.id)
+    if not has_lasting_effect(step) or not can_continue(runner.progress, runner.course, lesson):
+        return False
+    output = runner.get_output(step.id) or ""
+    async with contextlib.aclosing(runner.judge(step.id, None, output, waited=waited)) as events:
+        return any([isinstance(event, StepEnded) and event.outcome == "done" async for event in events])
 
 
 async def revert_lesson(runner: Runner, lesson: Lesson, report: Report) -> None:

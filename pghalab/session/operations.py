@@ -17,7 +17,7 @@ from pghalab.session.events import (
     StatesChanged,
     TaskStarted,
 )
-from pghalab.session.lab_tasks import open_preparation, retake_exercise, rewind_old_leader
+from pghalab.session.lab_tasks import finish_interrupted_step, open_preparation, retake_exercise, rewind_old_leader
 from pghalab.session.lesson_restart import RestartPlan, restart_lesson
 from pghalab.session.repair import REWIND, describe_open_problem, has_cluster_problem
 from pghalab.session.snapshots import AutoSnapshots, restore_snapshot
@@ -84,6 +84,9 @@ class LabOperations:
             with open_preparation(runner, step.id, report, confirm_repeat=self._task_runner.ask) as preparation:
                 await preparation.repair(has_run=has_run and step.kind.acts)
             if preparation.has_worked:
+                # Running it again would cause a second failure.
+                if has_run and step.disrupts and not state.is_done(step.id):
+                    await finish_interrupted_step(runner, step, 0.0)
                 return
             if problem:
                 # A quote could name the fault that the learner has to find.

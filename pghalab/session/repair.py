@@ -31,7 +31,7 @@ class Repair:
     """`prepare`: prepare the open lesson; `continue`: bring back what the unfinished lesson needs; `start`: start what
     has stopped; `rejoin`: let an old leader log in for its rewind; `doctor`: look for the cause; `doctor or start`: the
     same, but no lesson explains it; `lesson`: the open lesson has caused it, and continues with it; `stall`: repair the
-    lab for a step that has stalled; `failed`: take the way out of `SessionState.failed_repair`."""
+    lab for a step that is stuck; `failed`: take the way out of `SessionState.failed_repair`."""
 
 
 def find_repair(state: SessionState) -> Repair | None:
@@ -40,7 +40,7 @@ def find_repair(state: SessionState) -> Repair | None:
 
 
 def find_ordinary_repair(state: SessionState) -> Repair | None:
-    """Return the repair like `find_repair`, but without regard to a failed repair or a stalled step."""
+    """Return the repair like `find_repair`, but without regard to a failed repair or a stuck step."""
     is_building = _is_building(state)
     # No lesson stops the whole lab, so this gives no exercise away.
     if is_lab_stopped(state.cluster) and not is_building:
@@ -71,16 +71,27 @@ def _is_midway(state: SessionState) -> bool:
 
 
 def find_dead_end(state: SessionState) -> Repair | None:
-    """Return the failed repair, or else the stalled step, if there is one."""
+    """Return the failed repair, or else the stuck step, if there is one."""
     failed = state.failed_repair
     # Other repairs refuse a rewind that drops commits. It still loses less than a restart of the lesson.
     if state.lockout and (failed is None or failed.title != REWIND):
         return None
     if failed is not None:
         return Repair(failed.problem, "failed")
-    if state.stall is not None and state.shown and needs_lab(state.course.lesson_of(state.shown)):
-        return Repair(state.stall.describe(), "stall")
+    if state.shown and needs_lab(state.course.lesson_of(state.shown)) and (problem := _describe_stuck_step(state)):
+        return Repair(problem, "stall")
     return None
+
+
+def _describe_stuck_step(state: SessionState) -> str:
+    """Return the sign that the open step needs a repair of the lab; empty if there is none."""
+    if state.wait_problem:
+        return state.wait_problem
+    if state.failed_runs > 1:
+        return "This step has failed again."
+    if state.failed_runs and has_cluster_problem(state):
+        return "This step has failed, and the cluster is not healthy."
+    return ""
 
 
 def has_cluster_problem(state: SessionState) -> bool:
@@ -96,7 +107,7 @@ def describe_open_problem(state: SessionState) -> str:
     problems = [alert.text for alert in find_alerts(state.cluster) if alert.severity != "notice"]
     if problems and not (is_expected or may_be_expected):
         return start_sentence(problems[0].rstrip("."))
-    return "" if state.stall is None else "This step has stalled"
+    return "This step is stuck" if _describe_stuck_step(state) else ""
 
 
 def _is_building(state: SessionState) -> bool:

@@ -35,7 +35,7 @@ from pghalab.session.events import Bus, NoticesChanged, StatesChanged
 
 if TYPE_CHECKING:
     from pghalab.course.running.repair import WayOut
-    from pghalab.course.running.wait_watcher import Stall, WaitStatus
+    from pghalab.course.running.wait_watcher import WaitStatus
 
 DONE_BY_CHECKS = "done by its checks; no command was seen"
 _EMPTY_COURSE = Course(lessons=(), problems=())
@@ -78,6 +78,8 @@ class SessionState:
         """The last preparation or repair, if it has failed and its problem is still there."""
         self.wait: WaitStatus | None = None
         """The status of the open step's wait; None if none is watched."""
+        self.failed_runs = 0
+        """How often in a row pghalab's own run of that step has failed; 0 while one is running."""
         self.lacks_image = False
         """The engine works, but has no image yet. It is checked only in the lessons before the build."""
         self.cluster = ClusterState()
@@ -142,9 +144,9 @@ class SessionState:
             self.bus.publish(NoticesChanged(new))
 
     @property
-    def stall(self) -> Stall | None:
-        """Set while the open step's command has run, the step is not done, and the cluster no longer changes."""
-        return None if self.wait is None else self.wait.stall
+    def wait_problem(self) -> str:
+        """Why waiting will not complete the open step; empty if it may."""
+        return "" if self.wait is None else self.wait.describe_dead_end()
 
     def critical_problems(self) -> list[str]:
         """Return the critical problems of the cluster, most severe first."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Sequence
 from functools import partial
 
@@ -10,7 +11,16 @@ from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.models import Step
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.wait_watcher import FindCauses, WaitStatus, WaitWatcher, can_stall
-from pghalab.session.events import SessionEvent, StatesChanged, StepOpened, TaskStarted, WaitChanged
+from pghalab.course.steps import ActionStep
+from pghalab.session.events import (
+    CommandTyped,
+    RunFinished,
+    SessionEvent,
+    StatesChanged,
+    StepOpened,
+    TaskStarted,
+    WaitChanged,
+)
 from pghalab.session.live_run import LiveRun
 from pghalab.session.repair import has_cluster_problem
 from pghalab.session.state import SessionState
@@ -27,10 +37,11 @@ class StepWait:
         self._watcher: WaitWatcher | None = None
         self._step_id = ""
         self._attempt: LiveRun | None = None
+        self._failures_by_step: Counter[str] = Counter()
         state.bus.listen(self._on_event)
 
     def follow(self, step: Step, find_causes: FindCauses | None = None) -> None:
-        """Watch a step until it is done, or the user leaves it. By default, its causes are the programs' errors."""
+        """Watch a step until it is done, or the user leaves it. `find_causes` replaces the console's search."""
         backend = self._state.backend
         if backend is None or self._state.recorded:
             return
@@ -40,7 +51,7 @@ class StepWait:
             self.stop()
             self._step_id = step.id
             self._attempt = attempt
-            find_causes = find_causes or partial(self._find_program_errors, backend.runner, step)
+            find_causes = find_causes or partial(self._find_causes, backend.runner, step)
             self._watcher = WaitWatcher(backend.runner.evaluator, self._publish, find_causes, self._may_stall)
         self._background.cancel()
         self._background.spawn(self._watcher.run(), "watching the step")
@@ -50,6 +61,7 @@ class StepWait:
         self._background.cancel()
         self._watcher = None
         self._step_id = ""
+        self._show_failures(0)
         self._publish(None)
 
     async def close(self) -> None:
@@ -63,11 +75,27 @@ class StepWait:
             case StepOpened(step=step) if step != self._step_id:
                 self.stop()
             case StatesChanged(done=done) if self._step_id in done:
+                self._failures_by_step.clear()
                 self.stop()
             case TaskStarted() if self._task_runner.active is None:
                 self.stop()
+            case RunFinished(step=step) if step == self._step_id:
+                self._count_failure(step)
+            case CommandTyped():
+                self._show_failures(0)
             case _:
                 pass
+
+    def _count_failure(self, step_id: str) -> None:
+        run = self._task_runner.runs.get(step_id)
+        if run is not None and run.outcome == "failed" and not run.typed:
+            self._failures_by_step[step_id] += 1
+            self._show_failures(self._failures_by_step[step_id])
+
+    def _show_failures(self, count: int) -> None:
+        if count != self._state.failed_runs:
+            self._state.failed_runs = count
+            self._state.bus.publish(WaitChanged())
 
     def _publish(self, status: WaitStatus | None) -> None:
         if status != self._state.wait:
@@ -85,20 +113,23 @@ class StepWait:
             return False
         self._watcher.note_output(run.buffer.lines)
         self._watcher.note_results(run.results)
-        # A typed command may have a typo, but pghalab's own one fails only on a lab that differs from the lesson's.
-        if run.typed and not has_cluster_problem(state):
+        # A typed command may have a typo, and one that has failed may only have to run again.
+        if (run.typed or run.outcome == "failed") and not has_cluster_problem(state):
             return False
         if run.outcome in ("failed", "refused"):
             return not self._task_runner.busy
         return run.outcome is None and not run.waits_for_confirmation and can_stall(state.course.step(self._step_id))
 
-    async def _find_program_errors(
-        self, runner: Runner, step: Step, quiet_seconds: float
-    ) -> Sequence[Diagnosis] | None:
+    async def _find_causes(self, runner: Runner, step: Step, quiet_seconds: float) -> Sequence[Diagnosis] | None:
         state = self._state
-        run = self._task_runner.runs.get(step.id)
-        is_acting = run is not None and run.active and not run.results
         is_over = quiet_seconds > step.kind.timeout + step.max_wait()
-        if is_acting or is_over or state.is_done(step.id) or state.in_exercise:
+        if is_over or state.is_done(step.id) or state.in_exercise:
             return None
+        if isinstance(step.kind, ActionStep) or state.paused:
+            return None
+        if unresponsive := await runner.diagnostician.find_unresponsive(step):
+            return unresponsive
+        run = self._task_runner.runs.get(step.id)
+        if run is not None and run.active and not run.results:
+            return ()
         return await runner.diagnostician.find_wait_causes(step, quiet_seconds, is_typed=True)

@@ -32,6 +32,25 @@ WRECKS = (
     Wreck("backup-check", "pgha5", "rm -rf /var/lib/pgbackrest/*"),
     Wreck("secure-member", "pgha5", "rm /pgha/certs/*"),
 )
+ETCD_LOGIN = "etcdctl user add root:x && etcdctl user grant-role root root && etcdctl auth enable"
+READ_ONLY = "psql -c 'alter system set default_transaction_read_only = on' -c 'select pg_reload_conf()'"
+FREEZE_ETCD = "for n in pgha3 pgha4 pgha5; do ssh $n pkill -STOP -x etcd; done"
+DETACHED = "setsid -f sh -c 'sleep 0.1; {}' >&- 2>&-"
+"""Lets a command return before it cuts its own connection."""
+CLUSTER_WRECKS = {
+    "etcd-login": Wreck("lost-sync", "pgha1", ETCD_LOGIN),
+    "frozen-etcd": Wreck("failover-kill", "pgha1", FREEZE_ETCD),
+    "unplugged": Wreck("switchover-replicas", "pgha3", DETACHED.format("ip link set eth0 down"), "root"),
+    "read-only": Wreck("switchover-shop", "pgha1", READ_ONLY),
+    "profile": Wreck("switchover-shop", "pgha4", "echo exit >> ~/.profile"),
+    "pgpass": Wreck("switchover-shop", "pgha4", "rm ~/.pgpass"),
+    "frozen-leader": Wreck("switchover-replicas", "pgha1", "pkill -STOP -x 'patroni|postgres'"),
+    "no-sshd": Wreck("switchover-shop", "pgha4", DETACHED.format("pkill -STOP sshd"), "root"),
+    "no-route": Wreck("switchover-replicas", "pgha2", DETACHED.format("ip route flush all"), "root"),
+    "paused": Wreck("failover-kill", "pgha1", "patronictl -c /pgha/config/patroni.yaml pause"),
+    "firewall": Wreck("switchover-replicas", "pgha2", DETACHED.format("iptables -I INPUT -j DROP"), "root"),
+}
+"""These need the finished cluster."""
 
 
 async def test_deleted_leader_leads_back_to_the_lesson(make_settings, engine, monkeypatch):
@@ -41,7 +60,7 @@ async def test_deleted_leader_leads_back_to_the_lesson(make_settings, engine, mo
     save_settings(lab.settings)
     lab.pghalab("goto", "replicas")
     follower = await wreck_and_follow(lab, Wreck("replicas-pgha2-empty", "pgha1", f"rm -rf {PGDATA}/"), 6)
-    assert any("Start over? pghalab restores the lab as it was" in text for text in follower.seen)
+    assert any("Restart lesson 11? pghalab restores the lab as it was" in text for text in follower.seen)
     assert follower.repaired_after is not None
 
 
@@ -67,8 +86,8 @@ def test_goto_prints_the_command_that_builds_a_new_cluster(cluster, engine):
     cluster.pghalab("restart")
     failed = subprocess.run([*PGHALAB, "--lab", cluster.name, "goto", "failover"], capture_output=True, text=True)
     print(failed.stdout, failed.stderr)
-    assert failed.returncode == 1 and "All data and files on the nodes are lost" in failed.stdout
-    (command,) = re.findall(r"run: \S+ --lab \S+ (goto .*)", failed.stdout)
+    assert failed.returncode == 1 and "replaces all data and files on the nodes" in failed.stdout
+    (command,) = re.findall(r"restart the lesson: \S+ --lab \S+ (goto .*)", failed.stdout)
     assert "ready in" in cluster.pghalab(*shlex.split(command))
     assert cluster.pghalab("status").count("streaming") >= 2
 
@@ -81,4 +100,14 @@ async def test_wreck_leads_back_to_the_lesson(make_settings, engine, monkeypatch
     save_settings(lab.settings)
     lab.pghalab("goto", load_course().lesson_of(wreck.step).id)
     follower = await wreck_and_follow(lab, wreck)
+    assert follower.repaired_after is not None, "the lesson has not noticed the wreck"
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("name", CLUSTER_WRECKS)
+async def test_wrecked_cluster_leads_back_to_the_lesson(cluster, monkeypatch, name):
+    monkeypatch.delenv(DISABLE_VARIABLE)
+    wreck = CLUSTER_WRECKS[name]
+    cluster.pghalab("goto", load_course().lesson_of(wreck.step).id)
+    follower = await wreck_and_follow(cluster, wreck)
     assert follower.repaired_after is not None, "the lesson has not noticed the wreck"

@@ -51,11 +51,15 @@ async def reach_second_step(console, pilot):
 
 
 async def fail_repair(console, pilot):
-    await pilot.press("r")
-    await until(pilot, lambda: "Nothing has changed" in alerts(console) and STALLED in alerts(console))
+    state = console.app.session.state
+    for count in (1, 2):
+        assert STALLED not in alerts(console), "after one failure, running the step again may be enough"
+        await pilot.press("r")
+        await until(pilot, lambda count=count: state.failed_runs == count and not console.app.session.task_runner.busy)
+    await until(pilot, lambda: "This step has failed again." in alerts(console) and STALLED in alerts(console))
     await pilot.press("B")
     await until(pilot, lambda: RESTART in alerts(console))
-    assert "The repair has failed. This step has stalled, and pghalab has found nothing to start." in alerts(console)
+    assert "The repair has failed. This step is stuck, and pghalab has found nothing to start." in alerts(console)
 
 
 async def ask(console, pilot):
@@ -124,6 +128,22 @@ async def test_stalled_step_keeps_running_and_shows_the_way_out(console, monkeyp
         assert "restore before-only" in console.lab.acted
 
 
+async def test_unreachable_node_is_named_while_the_step_still_runs(console, monkeypatch):
+    monkeypatch.setattr(wait_watcher, "STALL_SECONDS", float("inf"))
+
+    async def hang(node, command):
+        console.lab.nodes["pgha1"].link = "down"
+        await asyncio.Event().wait()
+        yield
+
+    console.lab.nodes["pgha2"].script = hang
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await reach_second_step(console, pilot)
+        await pilot.press("r")
+        await until(pilot, lambda: "pgha1 cannot be reached" in alerts(console) and STALLED in alerts(console))
+        assert console.app.session.task_runner.busy
+
+
 async def test_repair_is_offered_again_after_a_typed_command(console):
     async with console.app.run_test(size=(120, 40)) as pilot:
         await reach_second_step(console, pilot)
@@ -169,8 +189,9 @@ async def test_learner_who_thinks_after_a_typo_is_offered_no_repair(console, mon
         await reach_second_step(console, pilot)
         session = console.app.session
         await pilot.press("r")
-        await until(pilot, lambda: STALLED in alerts(console))
+        await until(pilot, lambda: session.state.failed_runs and not session.task_runner.busy)
         session.task_runner.runs["pgha2"].typed = True
+        session.bus.publish(CommandTyped(Run("pgha2")))
         polls.reset_mock()
         await until(pilot, lambda: polls.call_count > 3)
         assert "Press B" not in alerts(console)

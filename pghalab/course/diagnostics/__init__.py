@@ -26,6 +26,7 @@ from pghalab.course.diagnostics import (
     futile_edits,
     hba,
     leftover_settings,
+    login_shell,
     node_resources,
     nodes,
     patroni,
@@ -51,6 +52,7 @@ __all__ = ["MISTAKES", "Diagnosis", "diagnose", "find_step_nodes"]
 MISTAKES: Mapping[str, MistakeType] = {
     **node_resources.MISTAKES,
     **nodes.MISTAKES,
+    **login_shell.MISTAKES,
     **patroni_yaml.MISTAKES,
     **etcd.MISTAKES,
     **patroni.MISTAKES,

@@ -1,4 +1,4 @@
-"""Problems of a node that are not settings: full disks, lack of memory, ports in use, and the packet filter."""
+"""Problems of a node that are not settings: full disks, lack of memory, frozen services, ports and packets."""
 
 from __future__ import annotations
 
@@ -31,6 +31,7 @@ from pghalab.course.diagnostics.fixes import REPAIR_KEY
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab import firewall
 from pghalab.lab.types import Node
+from pghalab.text import join_words
 
 MIN_FREE_MEGABYTES = 16
 """PostgreSQL needs space for the next WAL file, which has 16 MB."""
@@ -101,7 +102,28 @@ async def packets_blocked(probe: ClusterProbe, node: Node) -> str | None:
     return find_blocking_rule(await probe.read(node, firewall.LIST_RULES)) or None
 
 
+async def service_frozen(probe: ClusterProbe, node: Node) -> str | None:
+    """Detect that a signal has stopped etcd or Patroni, and return which."""
+    names_by_file = {
+        f"/proc/{process.pid}/status": name
+        for process in await probe.processes(node)
+        for name in ("etcd", "Patroni")
+        if process.name == name.lower()
+    }
+    if not names_by_file:
+        return None
+    _, frozen_files = await probe.command(node, f"grep -l '^State:.T' {' '.join(names_by_file)}")
+    return join_words(sorted({names_by_file[file] for file in frozen_files.split()}, key=str.lower)) or None
+
+
 MISTAKES: Mapping[str, MistakeType] = {
+    "service-frozen": MistakeType(
+        on_nodes(service_frozen, all_nodes),
+        "A signal has frozen {detail} on {nodes}, as Ctrl+Z does.",
+        f"Press {REPAIR_KEY}, or run `pghalab goto` with the number of your lesson.",
+        explains=("server-hangs", AlertKind.LEADER_SILENT, *MISSING_ETCD_MEMBER, *UNREACHABLE_SERVER),
+        is_latent=True,
+    ),
     "disk-full": MistakeType(
         on_nodes(disk_full, all_nodes),
         "The disk is full on {nodes}: {detail}.",

@@ -15,6 +15,9 @@ from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 
 CHECK_FAILS: Final = "check-fails"
 """The name for a failing check that waiting does not change, apart from one HA loop."""
+NODE_UNREACHABLE: Final = "node-unreachable"
+"""The name for a running node that answers no command."""
+SERVICE_FROZEN: Final = "service-frozen"
 _STOPPED: Final = ("etcd-ended", "patroni-ended")
 _PERMANENT_IN_ETCD: Final = ("etcd-ended", "etcd-stranger", "etcd-no-space", "disk-full", "node-empty")
 _PERMANENT_IN_PATRONI: Final = ("patroni-ended", "patroni-yaml-cluster", "watchdog-missing")
@@ -61,6 +64,7 @@ STOPS_CLUSTER: Final = STOPS_LEADER | {
     AlertKind.MEMBER_DOWN,
     AlertKind.REPLICA_NOT_STREAMING,
     AlertKind.ETCD_MEMBER_DOWN,
+    AlertKind.READ_ONLY_DEFAULT,
 }
 """The names of the alerts and mistakes that keep a cluster from being ready."""
 

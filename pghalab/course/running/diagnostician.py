@@ -12,7 +12,16 @@ from collections.abc import Iterable, Sequence
 from contextlib import aclosing
 from typing import Final
 
-from pghalab.course.diagnostics import MISTAKES, Diagnosis, diagnose, dynamic_config, find_step_nodes, service_errors
+from pghalab.course.diagnostics import (
+    MISTAKES,
+    Diagnosis,
+    diagnose,
+    dynamic_config,
+    find_step_nodes,
+    login_shell,
+    service_errors,
+)
+from pghalab.course.diagnostics.base import UNKNOWN, query_nodes
 from pghalab.course.diagnostics.config_drift import (
     ConfigDrift,
     DifferenceFilter,
@@ -21,11 +30,13 @@ from pghalab.course.diagnostics.config_drift import (
 )
 from pghalab.course.diagnostics.course_defined import create_mistakes
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab
+from pghalab.course.diagnostics.persistence import NODE_UNREACHABLE, SERVICE_FROZEN
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.concealment import Concealment, list_concealing_exercises
 from pghalab.course.progress.lesson_progress import find_unfinished_lesson, has_ended
 from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.course.running.intended_changes import create_difference_filter, list_intended_mistakes
+from pghalab.text import join_words
 
 _PROGRAM_ERRORS: Final = (*service_errors.MISTAKES, "server-not-starting", "server-error")
 _SETTING_ERRORS: Final = (*dynamic_config.MISTAKES, "setting-ignored", "reload-failed")
@@ -76,6 +87,21 @@ class Diagnostician:
         """
         diagnoses, _ = await self._find(step, step.diagnoses)
         return diagnoses
+
+    async def find_login_faults(self, step: Step) -> tuple[Diagnosis, ...]:
+        """Return the mistakes with which no command works as postgres, unless the step's lesson intends them."""
+        async with aclosing(self._evaluator.new_probe()) as probe:
+            diagnoses = await diagnose(list(login_shell.MISTAKES), probe, (), self._evaluator.names)
+        return self._select_unintended(step, diagnoses)
+
+    async def find_unresponsive(self, step: Step) -> tuple[Diagnosis, ...]:
+        """Return the running nodes that do not answer, or else the frozen services. A repair fixes both."""
+        async with aclosing(self._evaluator.new_probe()) as probe:
+            running = [container.name for container in await probe.containers() if container.state == "running"]
+            answers = await query_nodes([probe.lab.nodes[name] for name in running], probe.processes)
+            if mute := tuple(node.name for node, answer in answers.items() if answer is UNKNOWN):
+                return (Diagnosis(NODE_UNREACHABLE, f"{join_words(mute)} cannot be reached.", "", mute),)
+            return self._select_unintended(step, await diagnose([SERVICE_FROZEN], probe, (), self._evaluator.names))
 
     async def find_program_errors(
         self, step: Step, *, with_settings: bool = False, with_differences: bool = False

@@ -16,7 +16,6 @@ from pghalab.course.models import Step
 from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.run import Run
 from pghalab.course.running.preconditions import find_precondition
-from pghalab.course.running.repair import describe_broken_login
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.slow_machine import SLOW_ADVICE
 from pghalab.course.steps import is_page
@@ -40,8 +39,6 @@ async def find_causes(runner: Runner, step_id: str) -> tuple[Diagnosis, ...]:
 
 async def _find_missing_preparation(runner: Runner, step_id: str) -> tuple[Diagnosis, ...]:
     lesson = runner.course.lesson_of(step_id)
-    if problem := await describe_broken_login(runner):
-        return (Diagnosis(UNPREPARED, problem, f"If you cannot correct that, press {REPAIR_KEY}.", (), "warning"),)
     condition = find_precondition(runner.course, lesson)
     # Once a lesson has begun, its own steps change the cluster.
     missing = ""

@@ -19,7 +19,7 @@ from pghalab.course.progress.concealment import Concealment
 from pghalab.course.progress.lesson_progress import has_ended
 from pghalab.course.running.evaluator import StepEvaluator
 
-OUTAGES: Final = ("node-stopped", "etcd-ended", "patroni-ended", "packets-blocked", "server-hangs")
+OUTAGES: Final = ("node-stopped", "etcd-ended", "patroni-ended", "packets-blocked", "server-hangs", "service-frozen")
 """The mistakes expected after a step breaks the cluster on purpose, unless its lesson lists them under `causes`."""
 
 

@@ -60,7 +60,7 @@ class IntendedFaults:
     @property
     def keeps_frozen(self) -> bool:
         """Whether the lesson may have frozen a program."""
-        return "server-hangs" in self.mistakes
+        return "server-hangs" in self.mistakes or "service-frozen" in self.mistakes
 
 
 NO_FAULTS: Final = IntendedFaults()

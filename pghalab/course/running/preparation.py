@@ -36,7 +36,7 @@ from pghalab.course.running.preconditions import (
     find_steps_for,
     is_built,
 )
-from pghalab.course.running.repair import describe_broken_login, has_custom_changes, repair_in_place
+from pghalab.course.running.repair import has_custom_changes, repair_in_place
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.service_start import (
     ServiceError,
@@ -236,13 +236,13 @@ class Preparation:
         """Make the nodes answer, and read from them which cluster is in place."""
 
         def report_repair(line: str) -> None:
+            self.has_worked = True
             self._announce_repair("A node had stopped, or did not answer.")
             self._report(line)
 
         with report_wait(self._report, "Waiting for the nodes"):
             self._revived_nodes = await self._runner.revive_nodes(report_repair, self._without)
             await self._runner.follow_swap()
-        self.has_worked |= bool(self._revived_nodes)
 
     async def _start_services(self, *, has_run: bool = False) -> bool:
         """Repair the services, except for the lesson's failure. Return whether the lesson can continue."""
@@ -294,8 +294,8 @@ class Preparation:
         await self._wait_for_services()
 
     async def _require_logins(self) -> None:
-        if problem := await describe_broken_login(self._runner):
-            raise LabError(problem)
+        if faults := await self._runner.diagnostician.find_login_faults(self.goal):
+            raise LabError(describe_causes(faults))
 
     async def _wait_for_services(self) -> None:
         """Wait until the started services work, so that no step runs on a cluster that is still recovering."""
@@ -306,7 +306,7 @@ class Preparation:
         condition = find_built_precondition(runner.progress, runner.course)
         is_changed = self.faults.failures or runner.find_unfinished_lesson() or has_custom_changes(runner)
         if is_changed or self._without or condition in (None, "nodes"):
-            await wait_until_started(runner.evaluator, self.faults, self._began, self._publish_wait)
+            await wait_until_started(runner.evaluator, self.faults, self._began, self._publish_wait, self._without)
         elif condition is not None and (unmet := await self._wait(condition, RECOVERY_SECONDS)):
             raise unmet.error
 

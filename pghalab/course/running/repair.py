@@ -9,10 +9,10 @@ from __future__ import annotations
 import logging
 from collections.abc import Collection
 from contextlib import aclosing
-from typing import Final, Literal
+from typing import Literal
 
 from pghalab.course.definition import BUILTIN, get_course_id
-from pghalab.course.diagnostics.base import UNKNOWN, DiagnosisContext, query_nodes
+from pghalab.course.diagnostics.base import DiagnosisContext
 from pghalab.course.diagnostics.fixes import PATRONICTL
 from pghalab.course.diagnostics.patroni import paused
 from pghalab.course.models import Lesson, Step
@@ -23,11 +23,9 @@ from pghalab.course.running.rejoin import rejoin_servers
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.wait_watcher import WaitWatcher
 from pghalab.lab.types import Lab, LabError, ReportText
-from pghalab.text import join_words
 
 WayOut = Literal["repeat", "restart", "doctor"]
 """What helps after a failure: the same command again, restarting the lesson, or neither."""
-_TRY_LOGIN: Final = "[ -s ~/.pgpass ] || echo no pgpass; echo ready"
 _log = logging.getLogger(__name__)
 
 
@@ -94,19 +92,6 @@ async def _end_pause(runner: Runner, report: ReportText) -> bool:
             return True
         report(f"{node.name}: {(output.stdout + output.stderr).strip()}")
     return False
-
-
-async def describe_broken_login(runner: Runner) -> str:
-    """Return why the lessons' commands cannot work as postgres on some node; empty if no such fault is found."""
-    async with aclosing(runner.evaluator.new_probe()) as probe:
-        nodes = [node for node in runner.lab.nodes.values() if node.link == "up"]
-        results = await query_nodes(nodes, lambda node: probe.run(node, _TRY_LOGIN, user="postgres"))
-    lines_by_node = {node.name: result.stdout.splitlines() for node, result in results.items() if result is not UNKNOWN}
-    if mute := [name for name, lines in lines_by_node.items() if "ready" not in lines]:
-        return f"On {join_words(mute)}, the login shell of postgres runs no command. Check its ~/.profile."
-    if lacking := [name for name, lines in lines_by_node.items() if "no pgpass" in lines]:
-        return f"On {join_words(lacking)}, postgres has no ~/.pgpass, so psql cannot log in without a password."
-    return ""
 
 
 def has_custom_changes(runner: Runner) -> bool:

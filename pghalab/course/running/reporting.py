@@ -281,8 +281,9 @@ async def prepare(
 ) -> bool:
     """Prepare the lab for the lesson or step with the id `place`, and return whether it is ready; raises DeclinedError.
 
-    The result of each step that runs is appended to `reports`. Another failure is reported as that of the step
-    `waiting`, by default of the target step. The other arguments are as in `Preparation` and `RunOptions`.
+    The result of each step that runs is appended to `reports`, and another failure as that of the target step. With
+    `waiting`, it is that step's failure, and is printed as such. The other arguments are as in `Preparation` and
+    `RunOptions`.
     """
 
     async def run(step: Step, again: bool) -> bool:
@@ -312,7 +313,10 @@ async def prepare(
             raise
         except LabError as error:
             step = waiting or preparation.goal
-            reports.append(_report_end(runner, step, StepEnded(step.id, "failed", 0.0, str(error), "lab"), reporter))
+            ended = StepEnded(step.id, "failed", 0.0, str(error), "lab")
+            if waiting is None:
+                reporter.print_line(str(error))
+            reports.append(_report_end(runner, step, ended, reporter if waiting else SilentReporter()))
             reports[-1].has_fix = bool(error.fix)
             return False
     return True

@@ -7,6 +7,7 @@ first, so that no row is lost.
 from __future__ import annotations
 
 import asyncio
+import math
 import time
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import aclosing
@@ -49,7 +50,12 @@ fi"""
 _START_PATRONI: Final = f"""{_DETACHED} patroni {PATRONI_YAML} > /var/log/patroni/patroni.out 2>&1 < /dev/null &
 echo started Patroni"""
 
-_WAKE: Final = """for name in etcd patroni postgres; do
+# An old leader that woke up would accept writes beside the new one. Patroni starts a killed server in the right role.
+_WAKE: Final = """postmaster=$(pgrep -ox postgres)
+if pgrep -x patroni > /dev/null && pgrep -r T -x postgres | grep -qx "$postmaster"; then
+  pkill -KILL -x postgres && echo "killed PostgreSQL, which was frozen, so that Patroni restarts it"
+fi
+for name in etcd patroni postgres; do
   pids=$(pgrep -r T -x $name) && kill -CONT $pids && echo "woke $name, which was frozen"
 done"""
 
@@ -157,9 +163,9 @@ async def start_services(
     nodes = [node for node in evaluator.lab.nodes.values() if node.link in _REACHABLE]
     with report_wait(report, "Checking whether a service is frozen, or etcd has stopped"):
         if not faults.keeps_frozen:
-            await _run_on_all(nodes, _WAKE, report_change, user="root")
+            has_changed |= bool(await _run_on_all(nodes, _WAKE, report, user="root"))
         members = [node for node in nodes if not faults.keeps_stopped(Service("etcd", node.name))]
-        await _run_on_all(members, _START_ETCD, report_change)
+        has_changed |= bool(await _run_on_all(members, _START_ETCD, report))
     with report_wait(report, "Checking whether Patroni has stopped on a node"):
         stopped = await evaluator.wait_for_answer(partial(_find_stopped_servers, evaluator))
         servers = [node for node in stopped if not faults.keeps_stopped(Service("Patroni", node.name))]
@@ -175,12 +181,15 @@ async def start_services(
     return True
 
 
-async def wait_until_started(evaluator: StepEvaluator, faults: IntendedFaults, since: float, show: ShowWait) -> None:
-    """Wait until the services that were started after `since` (`time.monotonic`) are leading or following.
+async def wait_until_started(
+    evaluator: StepEvaluator, faults: IntendedFaults, since: float, show: ShowWait, without: Collection[str]
+) -> None:
+    """Wait until the servers are leading or following, after a repair that began at `since` (`time.monotonic`).
 
-    Raises LabError if a service stops again, or at a stall. A stall is no error during a lesson's failure, which may
-    keep a server from working.
+    The nodes in `without` do not count, and during a lesson's failure, only the services that were started do. Raises
+    LabError if a service stops again, or if a started one stalls although no failure explains that.
     """
+    nodes = [node for node in evaluator.lab.nodes.values() if node.name not in without]
     watcher = WaitWatcher(evaluator, show)
     stopped_before: set[Service] = set()
     try:
@@ -191,14 +200,15 @@ async def wait_until_started(evaluator: StepEvaluator, faults: IntendedFaults, s
                 if again := [service for service in stopped if service in stopped_before]:
                     raise await _describe_stopped_again(evaluator, again)
                 stopped_before = set(stopped)
-                late = await _list_late_services(evaluator, time.monotonic() - since)
+                max_age = time.monotonic() - since if faults.failures else math.inf
+                late = await _list_late_services(evaluator, nodes, max_age)
                 if not stopped and not late:
                     return
                 if late:
                     watcher.note_progress(f"Waiting for {join_words(describe_services(late))}")
                 await asyncio.sleep(_SETTLE_SECONDS if stopped else RETRY_EVERY)
     except StalledError:
-        if not faults.failures:
+        if not faults.failures and await _list_late_services(evaluator, nodes, time.monotonic() - since):
             raise
 
 
@@ -208,7 +218,7 @@ async def _describe_stopped_again(evaluator: StepEvaluator, services: Sequence[S
     return LabError("\n".join([f"{join_words(describe_services(services))} stopped again.", *quotes]))
 
 
-async def _list_late_services(evaluator: StepEvaluator, max_age: float) -> list[Service]:
+async def _list_late_services(evaluator: StepEvaluator, nodes: Sequence[Node], max_age: float) -> list[Service]:
     """Return the services of at most this age that may still exit, or are neither the leader nor streaming."""
 
     async def list_late(node: Node) -> list[Service]:
@@ -224,7 +234,7 @@ async def _list_late_services(evaluator: StepEvaluator, max_age: float) -> list[
         return late
 
     async with aclosing(evaluator.new_probe()) as probe:
-        answers = await query_nodes(list(evaluator.lab.nodes.values()), list_late)
+        answers = await query_nodes(nodes, list_late)
     return [service for services in answers.values() if services is not UNKNOWN for service in services]
 
 
@@ -312,14 +322,10 @@ async def remove_incomplete_cluster(evaluator: StepEvaluator, report: ReportText
 
     While that key exists in etcd, all Patroni members wait for the bootstrap to finish, which it never does.
     """
-    removed: list[str] = []
     async with aclosing(evaluator.new_probe()) as probe:
         nodes = [node for node in probe.data_nodes() if node.link in _REACHABLE]
     with report_wait(report, "Checking the servers for an incomplete database"):
-        await _run_on_all(nodes, _REMOVE_INCOMPLETE, removed.append)
-    for line in removed:
-        report(line)
-    return any(line.endswith(_REMOVED) for line in removed)
+        return _REMOVED in await _run_on_all(nodes, _REMOVE_INCOMPLETE, report)
 
 
 async def undo_start(evaluator: StepEvaluator, step: Step, report: ReportText) -> None:
@@ -334,25 +340,29 @@ async def undo_start(evaluator: StepEvaluator, step: Step, report: ReportText) -
         await _run_on_all(nodes, _STOP_REPLICA, report)
 
 
-async def _run_on_all(nodes: list[Node], command: str, report: ReportText, *, user: User = "postgres") -> None:
-    """Run a command on some nodes at once, and report what each prints.
+async def _run_on_all(nodes: list[Node], command: str, report: ReportText, *, user: User = "postgres") -> list[str]:
+    """Run a command on some nodes at once, and report and return the lines that they print.
 
     A busy node may answer late. One that does not answer is reported, but is not an error: pghalab checks afterwards
     whether the cluster is in the state that the lesson needs.
     """
 
-    async def run(node: Node) -> None:
+    async def run(node: Node) -> list[str]:
         result = await poll(
             lambda: or_error(node.run(command, user=user, timeout=_COMMAND_SECONDS)),
             Deadline(CONNECT_TIMEOUT_SECONDS, node.speed),
             RETRY_EVERY,
             until=lambda result: not isinstance(result, LabError),
         )
-        lines = [result.what] if isinstance(result, LabError) else result.stdout.splitlines()
+        if isinstance(result, LabError):
+            report(f"{node.name}: {result.what}")
+            return []
+        lines = result.stdout.splitlines()
         for line in lines:
             report(f"{node.name}: {line}")
+        return lines
 
-    await asyncio.gather(*map(run, nodes))
+    return [line for lines in await asyncio.gather(*map(run, nodes)) for line in lines]
 
 
 async def _require_etcd(evaluator: StepEvaluator) -> None:

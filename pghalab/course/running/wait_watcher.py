@@ -17,7 +17,7 @@ from typing import Final
 from pghalab.course.checks.stuck_programs import quote_stuck_programs
 from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.diagnostics.base import Diagnosis
-from pghalab.course.diagnostics.persistence import is_transient
+from pghalab.course.diagnostics.persistence import NODE_UNREACHABLE, SERVICE_FROZEN, is_transient
 from pghalab.course.events import CheckResult, ChecksEvaluated, OutputPrinted, RunEvent
 from pghalab.course.models import Step
 from pghalab.course.running.cluster_facts import observe_cluster
@@ -65,6 +65,13 @@ class WaitStatus:
     """What it is waiting for, such as `Waiting for PostgreSQL on pgha2`; empty if its caller shows that."""
     causes: tuple[Diagnosis, ...] = ()
     stall: Stall | None = None
+
+    def describe_dead_end(self) -> str:
+        """Return why more waiting is useless: an unreachable node, a frozen service or a stall. Empty otherwise."""
+        for cause in self.causes:
+            if cause.name in (NODE_UNREACHABLE, SERVICE_FROZEN):
+                return cause.problem
+        return "" if self.stall is None else self.stall.describe()
 
 
 ShowWait = Callable[[WaitStatus], object]

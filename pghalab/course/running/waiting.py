@@ -91,8 +91,9 @@ class _PreconditionWait:
                 stages.add(summary)
                 deadline.note_progress()
                 self.watcher.note_progress(f"Waiting for the cluster: {summary}")
-            if confirmed := [cause for cause in self.watcher.status.causes if cause in self._blockers]:
-                return _describe_blockers(confirmed)
+            causes = self.watcher.status.causes
+            if confirmed := [cause for cause in causes if cause in self._blockers]:
+                return _describe_blockers(confirmed, [cause for cause in causes if cause not in confirmed])
             if self._condition in WITH_PATRONI and time.monotonic() - rejoin_checked >= POLL_SECONDS:
                 if await rejoin_servers(runner.evaluator, self._report):
                     deadline = Deadline(patience, runner.lab.speed)
@@ -101,7 +102,10 @@ class _PreconditionWait:
             missing = await runner.find_missing(self._condition)
         return None
 
-    async def _find_causes(self, _: float) -> list[Diagnosis]:
+    async def _find_causes(self, quiet_seconds: float) -> list[Diagnosis] | None:
+        # A diagnosis would slow down a cluster that is still starting.
+        if quiet_seconds < POLL_SECONDS:
+            return None
         runner = self._runner
         lab = await runner.diagnose_lab()
         has_patroni = self._condition in WITH_PATRONI
@@ -132,7 +136,8 @@ class _PreconditionWait:
         specs = PRECONDITIONS[self._condition]
         for spec, group in zip(specs, await self._runner.evaluator.run_checks(specs), strict=True):
             if failed := [result for result in group if not result.ok]:
-                return explain(failed[0]) if failed[0].known and spec.name not in _CHANGING_CHECKS else ""
+                is_unchanging = failed[0].known and spec.name not in _CHANGING_CHECKS
+                return cut_expectation(explain(failed[0])) if is_unchanging else ""
         return ""
 
 
@@ -143,9 +148,10 @@ def _describe_timeout(missing: str, deadline: Deadline) -> UnmetPrecondition:
     return UnmetPrecondition(LabError(problem, fix=SLOW_ADVICE, kind="timeout"))
 
 
-def _describe_blockers(blockers: list[Diagnosis]) -> UnmetPrecondition:
+def _describe_blockers(blockers: list[Diagnosis], other_causes: list[Diagnosis]) -> UnmetPrecondition:
     mistakes = [blocker for blocker in blockers if blocker.name not in (_UNSTARTED, CHECK_FAILS)]
     if not mistakes:
-        return UnmetPrecondition(LabError(f"{_NOT_READY}: {blockers[0].problem}."))
+        problem = f"{_NOT_READY}: {blockers[0].problem}.\n{describe_causes(other_causes)}"
+        return UnmetPrecondition(LabError(problem.rstrip()))
     needs_user = any(mistake.name not in FIXED_BY_REBUILD for mistake in mistakes)
     return UnmetPrecondition(LabError(f"{_NOT_READY}. {describe_causes(mistakes)}"), needs_user)

@@ -37,8 +37,8 @@ class AlertController(LessonController):
         ]
         notice = self._describe_notice()
         if self._is_typing:
-            # A stalled step outranks the line about its own run.
-            urgent = alerts[-1:] if state.stall is not None else []
+            # A stuck step outranks the line about its own run.
+            urgent = alerts[-1:] if state.wait_problem else []
             first = next(filter(None, (*urgent, *alerts)), Content(""))
             return [add_leave_key(screen, alert) for alert in (notice, first) if alert]
         offer = describe_return_key(screen, state) or offer_build(screen, state)
@@ -75,8 +75,8 @@ class AlertController(LessonController):
             return plain(f"✗ {str(state.lab_error).splitlines()[0]}", BAD)
         problem = describe_problem(screen, state, offers_recording=screen.console.offers_recording)
         # The repair key does not work while another command is running, which may be that very repair.
-        # It stops a step that has stalled, though.
-        if problem and (state.stall is not None or not self._session.task_runner.busy):
+        # It stops a step that is stuck, though.
+        if problem and (state.wait_problem or not self._session.task_runner.busy):
             return problem
         warnings = line_content(join_cells(list_warnings(state.cluster)))
         if state.leader_change and not warnings:

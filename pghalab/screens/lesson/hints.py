@@ -69,9 +69,20 @@ class HintController(LessonController):
     def watch_programs(self) -> None:
         """Watch for errors of etcd, Patroni or PostgreSQL while the step waits for its checks to pass."""
         step = self._screen.step
-        is_lab_command = self._session.task_runner.busy and self._session.task_runner.active is None
-        if step.kind.acts and not is_lab_command and not self._session.state.is_done(step.id):
+        if self._is_lab_changing:
+            self._withdraw()
+        elif step.kind.acts and not self._session.state.is_done(step.id):
             self._session.step_wait.follow(step)
+
+    @property
+    def _is_lab_changing(self) -> bool:
+        """Whether a lab command is running, which outdates every diagnosis."""
+        return self._session.task_runner.busy and self._session.task_runner.active is None
+
+    def _withdraw(self) -> None:
+        if self._diagnosis is not None:
+            self._diagnosis.cancel()
+        self._screen.step_view.show_diagnoses((), asked=False)
 
     def show_wait_causes(self) -> None:
         """Show the errors that hold up the step, if they have changed."""
@@ -126,6 +137,8 @@ class HintController(LessonController):
             view.show_diagnoses((), asked=False)
 
     def _start(self, asked: bool, *, scroll: bool) -> None:
+        if self._is_lab_changing:
+            return
         self._asked = asked
         self._diagnosed_step = self._screen.step
         # Pass a function: a coroutine object would never be awaited if another diagnosis cancels this worker before it

@@ -402,6 +402,11 @@ class LessonScreen(PaneScreen):
         if message.event.step == self._step_id and not self.step_view.concealed and not self.is_covered:
             self.hint_controller.diagnose()
 
+    @on_session_event(LabCommandFinished)
+    def _lab_command_finished(self) -> None:
+        if self.console.session.state.failed_repair is not None:
+            self.hint_controller.diagnose()
+
     @on_session_event(TaskStarted)
     def _task_started(self) -> None:
         self.hint_controller.watch_programs()

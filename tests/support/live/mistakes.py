@@ -93,6 +93,8 @@ FILES = (
     Mistake("hosts-some", "The etcd aliases are in /etc/hosts on", "echo '{address} etcd3' >> /etc/hosts",
             drop_lines(HOSTS, "etcd3")),
     Mistake("endpoints-missing", "does not set ENDPOINTS", *move(PROFILE)),
+    Mistake("login-shell-ends", "ends before it runs a command", *edit(PROFILE, "1i exit")),
+    Mistake("pgpass-missing", "has no ~/.pgpass", "$ rm ~/.pgpass", FIX),
     Mistake("endpoints-port", "uses port 2380", *edit(PROFILE, "s/2379/2380/g")),
     Mistake("etcd-plain-only", "ran without -y", f"touch /pgha/config/etcd.conf; {move(ETCD_YAML)[0]}",
             f"rm /pgha/config/etcd.conf; {move(ETCD_YAML)[1]}"),
@@ -242,6 +244,7 @@ PATRONI = (
             + FIX + STREAMS),
     Mistake("server-hangs", "a signal has paused it",
             "$ until psql -c ''; do sleep 0.3; done; pkill -STOP -x postgres", "pkill -CONT -x postgres"),
+    Mistake("service-frozen", "frozen Patroni", "pkill -STOP -x patroni", "pkill -CONT -x patroni"),
     Mistake("paused", "in maintenance mode", f"$ {CTL} pause --wait", FIX),
     Mistake("two-writers", "is a primary, and so is {first}; changed rows: lost (1 in postgres)",
             # Patroni itself would end it within a minute.

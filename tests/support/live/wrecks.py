@@ -2,11 +2,13 @@
 
 import re
 import time
+from collections import Counter
 from dataclasses import dataclass
 
 from pghalab.app import PghalabApp
 from pghalab.course.steps import is_page
 from pghalab.screens.dialogs import Choose, Confirm
+from pghalab.session.repair import find_dead_end
 from tests.support.live.learner import complete, open_step, say
 from tests.support.ui import screen_text
 from tests.support.waiting import until
@@ -27,14 +29,14 @@ class Wreck:
 
 
 class ScreenFollower:
-    """A learner who runs the lesson's steps, presses `B` when the screen offers it, and agrees to its questions."""
+    """A learner who tries each step twice, presses `B` when the screen offers it, and agrees to its questions."""
 
     def __init__(self, app, pilot):
         self._app = app
         self._pilot = pilot
         self._session = app.session
         self._began = time.monotonic()
-        self._tried = set()
+        self._tries = Counter()
         self.seen = []
         """The alerts, diagnoses and questions that the screen has shown."""
         self.repaired_after = None
@@ -53,12 +55,12 @@ class ScreenFollower:
             offer = self._read_screen()
             due = next((step for step in steps if state.is_due(step.id)), None)
             is_busy = self._session.task_runner.busy
-            if _OFFERS_REPAIR.search(offer) and (not is_busy or state.stall):
+            if _OFFERS_REPAIR.search(offer) and (not is_busy or find_dead_end(state)):
                 await self._repair("B")
             elif due is None and not is_busy:
                 return
-            elif due is not None and not is_busy and due.id not in self._tried:
-                self._tried.add(due.id)
+            elif due is not None and not is_busy and self._tries[due.id] < 2:
+                self._tries[due.id] += 1
                 if is_page(due):
                     await open_step(self._app, due)
                 else:
@@ -98,7 +100,7 @@ class ScreenFollower:
             say(f"{time.monotonic() - self._began:5.0f} s  {outcome}")
             if not has_failed:
                 self.repaired_after = time.monotonic() - self._began
-                self._tried.clear()
+                self._tries.clear()
                 # The banner is that of the cluster's last poll.
                 cluster = self._session.state.cluster
                 await until(lambda: self._session.state.cluster is not cluster)

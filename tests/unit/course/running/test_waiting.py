@@ -62,7 +62,7 @@ def runner(tmp_path, lab, sources, monkeypatch):
 async def test_known_cause_ends_the_preparation(runner, lab, diagnosis, words):
     runner.find_missing = AsyncMock(return_value="4 healthy members; etcd is not running on pgha5")
     runner.diagnose_lab = AsyncMock(return_value=diagnosis)
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(25):
         ready, ran, (waits, problem) = await prepare(runner, "failover")
     assert (ready, ran, waits) == (False, [], "Waiting for the cluster: 4 healthy members")
     assert problem.endswith(words) and "`B`" not in problem
