@@ -240,6 +240,7 @@ class _Operation:
         if has_snapshot:
             self._report("Saving the lab, so that you can undo this\n")
             await self._lab.snapshot(name, place=self._runner.tracker.get_position(), undo=self._title)
+            self._report("The lab is saved\n")
         # The first attempt has the state that the user wants back. But they may have changed a file since.
         self._history.add(point, self._progress, 1 if is_repeated else 0)
         if is_repeated:

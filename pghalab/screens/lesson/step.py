@@ -73,7 +73,7 @@ class StepController(LessonController):
                 self._start_worker(self._offer_repeat, "repeat")
             case "refuse":
                 screen.notify(decision.reason, markup=False)
-            case "run" if screen.step_view.concealed:
+            case "run" if screen.step_view.concealed and not self._session.task_runner.busy:
                 question = "Show and run the solution? It can overwrite your work, but you can undo that."
                 console.confirm(question, "Run the solution", self._run)
             case "run":

@@ -20,7 +20,7 @@ from tests.support.session.lifecycle import opened
 from tests.support.waiting import until
 
 STEPS = (READ, starts("pgha1"), starts("pgha2"), starts("pgha3"))
-SAVING = "Saving the lab, so that you can undo this"
+SAVING = ("Saving the lab, so that you can undo this", "The lab is saved")
 UNDO = "To undo this, choose “Undo…” in the lab menu."
 
 
@@ -44,7 +44,7 @@ async def test_missing_steps_are_run(harness):
         assert await jumped(session) == [
             "2 steps are missing before “Step 4”",
             "1/2  Step 2",
-            SAVING,
+            *SAVING,
             "2/2  Step 3",
             UNDO,
         ]
@@ -73,7 +73,7 @@ async def test_waiting_steps_are_not_counted(harness):
         assert session.task_runner.lab_output.lines == [
             "2 steps are missing before “Step 4”",
             "1/2  Step 1",
-            SAVING,
+            *SAVING,
             "    Step 2",
             "2/2  Step 3",
             UNDO,
