@@ -18,6 +18,7 @@ from pghalab.lab.host.paths import log_file, state_dir
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, load_settings, save_settings
+from tests.support.live.debian_machines import MACHINE_LABEL
 from tests.support.paths import ROOT
 from tests.support.terminal.program import Terminal
 
@@ -190,8 +191,9 @@ def course_lab(settings, engine):
 def image_builds(engine):
     """The containers of image builds that run now."""
     found = engine.api.containers(filters={"label": "pghalab.image=1"})
-    return {one["Id"] for one in found if "pghalab.lab" not in one["Labels"]}
+    return {one["Id"] for one in found if {"pghalab.lab", MACHINE_LABEL}.isdisjoint(one["Labels"])}
 
 
 def _untagged_images(engine):
-    return set(engine.api.images(quiet=True, filters={"dangling": True, "label": "pghalab.image=1"}))
+    found = engine.api.images(filters={"dangling": True, "label": "pghalab.image=1"})
+    return {one["Id"] for one in found if MACHINE_LABEL not in one["Labels"]}

@@ -19,6 +19,8 @@ from pghalab.lab.image.sources import IMAGE_FOLDER
 from tests.support.live.readme import Follower
 
 IMAGE = "pghalab-debian:trixie"
+MACHINE_LABEL = "pghalab.test-machine"
+"""Tells the layers of this image from those of the nodes' image, which another test may be building and removing."""
 PACKAGES = """\
 chrony curl etcd-client etcd-server haproxy jq nftables pgbackrest pgbouncer \\
       postgresql-17 python3-venv socat ssl-cert"""
@@ -26,6 +28,7 @@ chrony curl etcd-client etcd-server haproxy jq nftables pgbackrest pgbouncer \\
 # What a server has after its installation, and a key with which root of one machine may log in on the others.
 DOCKERFILE = f"""\
 FROM pghalab-base:trixie
+LABEL {MACHINE_LABEL}=1
 ENV DEBIAN_FRONTEND=noninteractive
 RUN echo force-unsafe-io > /etc/dpkg/dpkg.cfg.d/fast && echo 'APT::Install-Recommends "0";' > /etc/apt/apt.conf.d/fast
 RUN apt-get update -q && apt-get install -y -q \\
