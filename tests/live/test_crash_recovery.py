@@ -229,7 +229,7 @@ def _make_snapshots(lab, count):
             wait(lambda newest=newest: acknowledged[-1] > newest, "rows after the snapshot")
             assert cluster.leader() == (was.leader, was.timeline)
     listed = [SnapshotInfo.from_json(json.dumps(one)) for one in json.loads(lab.pghalab("snapshots", "--json"))]
-    assert {one.name: (one.leader, len(one.etcd), len(one.patroni)) for one in listed} == {
+    assert {one.name: (one.leader, len(one.etcd), len(one.patroni)) for one in listed if not one.undo} == {
         name: (was.leader, 5, 3) for name in was.rows
     }
     assert max(one.frozen for one in listed) < 5
@@ -299,7 +299,8 @@ def _kill_snapshot(cluster):
 def _kill_restore(cluster, name, was, moment):
     lab = cluster.lab
     before = _snapshot_volumes(lab)
-    with lab.killed("restore", name) as program:
+    # test_undo.py kills a restore that saves the lab first.
+    with lab.killed("restore", name, "--no-undo") as program:
         wait(lambda: len(_snapshot_volumes(lab)) > len(before), "the record of the restore")
         if moment != "the restore is recorded":
             wait(lambda: _states(lab) == [], "the removed nodes")
