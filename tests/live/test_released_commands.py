@@ -142,7 +142,8 @@ async def test_learner_builds_the_cluster_and_gets_it_back(make_user, engine, tm
         user.type(line, *values, status=1)
     assert "etcd-member-list" in user.done(), "a reset needs a confirmation"
     user.type("pghalab reset [options] [LESSON]", "--yes", "etcd-start")
-    assert "etcd-member-list" not in user.done() and "leader-list" in user.done()
+    assert "etcd-yaml-rest" in user.done() and {"etcd-member-list", "leader-list"}.isdisjoint(user.done())
+    assert user.shell("ls /pgha/config/etcd.yaml; pgrep -x etcd", 5) == "/pgha/config/etcd.yaml"
     user.delete("pghalab down -f")
     assert (user.containers(), user.volumes()) == ({}, [])
     user.check_all_typed()
@@ -357,8 +358,10 @@ def use_snapshots(user):
     assert re.search(r"(?s)first.*third", user.type("pghalab snapshots"))
     assert re.search(r"(?s)first.*third", user.type("pghalab snapshot list"))
     user.type("pghalab snapshot [options] [NAME]", "--remove", "first")
-    names = [snapshot["name"] for snapshot in json.loads(user.type("pghalab snapshots [options]", "--json"))]
+    snapshots = json.loads(user.type("pghalab snapshots [options]", "--json"))
+    names = [snapshot["name"] for snapshot in snapshots if not snapshot["undo"]]
     assert len(names) == 2 and "first" not in names
+    assert len(snapshots) == 4, "each restore has saved the lab"
 
 
 def remove_data(user):
