@@ -18,6 +18,7 @@ from pghalab.course.diagnostics.persistence import describe_causes, explains_sto
 from pghalab.course.events import CheckResult, explain
 from pghalab.course.models import ClusterPrecondition, Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import (
+    has_ended,
     is_swapped,
     list_needed_steps,
     list_skipped_setup_steps,
@@ -204,6 +205,7 @@ class Preparation:
             await self._end_lesson(unfinished)
             await self._require_logins()
             await self._build()
+            await self._reopen_if_reverted()
         await self._run_missing(self._list_earlier_steps())
 
     @asynccontextmanager
@@ -354,6 +356,16 @@ class Preparation:
         self._report(_describe_repeat(self._lesson))
         await self._run(self._runner.course.step(self._lesson.end))
         self._runner.tracker.reopen(self._lesson.steps)
+
+    async def _reopen_if_reverted(self) -> None:
+        """Start an ended lesson again, if its missing steps need an effect that its last step has reverted."""
+        earlier = self._list_earlier_steps()
+        if not has_ended(self._runner.progress, self._lesson) or all(map(self._is_done, earlier)):
+            return
+        if any(step.needed_until and self._is_done(step) for step in earlier):
+            await self._require_consent(earlier, _describe_repeat(self._lesson))
+            self._report(_describe_repeat(self._lesson))
+            self._runner.tracker.reopen(self._lesson.steps)
 
     # The build
 

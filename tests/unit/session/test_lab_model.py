@@ -13,6 +13,18 @@ def test_random_work_keeps_its_invariants():
     run_model(LabModel, SEED, EXAMPLES)
 
 
+def test_kill_after_a_cleanup_step_skips_no_setup():
+    """The kill comes before the lesson's steps are reopened."""
+    model = LabModel()
+    try:
+        model.begin("kill")
+        model.goto("alone", 6)
+        model.goto("revive", None)
+        assert "shop" in model.lab.data.nodes["pgha1"].programs
+    finally:
+        model.teardown()
+
+
 @pytest.mark.soak
 @pytest.mark.timeout(0)
 def test_much_random_work_keeps_its_invariants():
