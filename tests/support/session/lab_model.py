@@ -184,7 +184,9 @@ class LabModel(RuleBasedStateMachine):
         has_ended = bool(lesson.end) and lesson.end in progress.done()
         has_begun = not has_ended and any(progress.record(step.id).done for step in lesson.steps)
         for name, data in self.lab.data.nodes.items():
-            assert self.lab.nodes[name].link == "up" and not data.is_frozen and PGPASS in data.files, name
+            assert self.lab.nodes[name].link == "up" and PGPASS in data.files, name
+            # The next step of these places swaps the clusters, which kills a program that does not stop.
+            assert not data.is_frozen or place in ("alone", "swap", "swap-back"), name
             if lesson.id != "alone":
                 assert not data.has_own_cluster, f"{name} has the learner's own cluster"
             elif place != "alone" and not has_ended:

@@ -13,8 +13,9 @@ def test_random_work_keeps_its_invariants():
     run_model(LabModel, SEED, EXAMPLES)
 
 
-def test_kill_after_a_cleanup_step_skips_no_setup():
+def test_kill_after_a_cleanup_step_skips_no_setup(monkeypatch):
     """The kill comes before the lesson's steps are reopened."""
+    monkeypatch.setattr("tests.support.session.lab_model.note", print)
     model = LabModel()
     try:
         model.begin("kill")

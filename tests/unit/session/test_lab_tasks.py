@@ -85,8 +85,8 @@ async def test_failed_step_ends_the_jump(harness):
     async with opened(harness, *STEPS) as (session, _):
         session.progress_actions.open_step("pgha3")
         lines = await jumped(session)
-        assert lines[1] == "1/2  Step 2" and lines[3].startswith("    Step 2: failed: ")
-        assert lines[4:] == ["Run the step again.", UNDO]
+        assert lines[1] == "1/2  Step 2" and lines[4].startswith("    Step 2: failed: ")
+        assert lines[5:] == ["Run the step again.", UNDO]
         assert session.task_runner.lab_outcome()[1] is True
         assert harness.lab.nodes["pgha2"].ran.count("start etcd") == 0
 
