@@ -152,15 +152,25 @@ class LabModel(RuleBasedStateMachine):
     # The invariants
 
     def _run_undoable(self, words, kill):
-        return self._check_undoable(lambda: self.user.run_command(words, kill))
+        return self._check_undoable(lambda: self.user.run_command(words, kill), is_undo="--undo" in words)
 
-    def _check_undoable(self, operation):
+    def _check_undoable(self, operation, *, is_undo=False):
         """Whatever the user had before an operation is still there, or one undo brings it back."""
         before = self._list_possessions()
         outcome = operation()
         named = [[name] for name in re.findall(r"restore (undo-[\w-]+)", outcome.output)]
-        assert self._is_kept(before, [["--undo"], *named]), before.list_lost(self._list_possessions())
+        # The next `--undo` completes an interrupted one. Only the one after it takes that back.
+        is_kept = self._is_kept(before, [["--undo"], *named]) or (
+            is_undo and outcome.is_killed and self._is_kept_after_repeated_undo(before)
+        )
+        assert is_kept, before.list_lost(self._list_possessions())
         return outcome
+
+    def _is_kept_after_repeated_undo(self, before):
+        saved = self.user.save_world()
+        is_kept = self.user.run_command(["restore", "--undo"]).has_succeeded and self._is_kept(before, [["--undo"]])
+        self.user.load_world(saved)
+        return is_kept
 
     def _is_kept(self, before, undos):
         if not before.list_lost(self._list_possessions()):
