@@ -107,12 +107,13 @@ async def test_new_cluster_replaces_a_missing_or_broken_snapshot(console, monkey
         assert "Press B" not in alerts(console) and "Press D" in alerts(console)
 
 
+async def hang(node, command):
+    await asyncio.Event().wait()
+    yield
+
+
 async def test_stalled_step_keeps_running_and_shows_the_way_out(console, monkeypatch):
     monkeypatch.delenv(DISABLE_VARIABLE, raising=False)
-
-    async def hang(node, command):
-        await asyncio.Event().wait()
-        yield
 
     console.lab.nodes["pgha2"].script = hang
     async with console.app.run_test(size=(120, 40)) as pilot:
@@ -131,15 +132,12 @@ async def test_stalled_step_keeps_running_and_shows_the_way_out(console, monkeyp
 async def test_unreachable_node_is_named_while_the_step_still_runs(console, monkeypatch):
     monkeypatch.setattr(wait_watcher, "STALL_SECONDS", float("inf"))
 
-    async def hang(node, command):
-        console.lab.nodes["pgha1"].link = "down"
-        await asyncio.Event().wait()
-        yield
-
     console.lab.nodes["pgha2"].script = hang
     async with console.app.run_test(size=(120, 40)) as pilot:
         await reach_second_step(console, pilot)
         await pilot.press("r")
+        await until(pilot, lambda: console.app.session.task_runner.busy)
+        console.lab.nodes["pgha1"].link = "down"
         await until(pilot, lambda: "pgha1 cannot be reached" in alerts(console) and STALLED in alerts(console))
         assert console.app.session.task_runner.busy
 
