@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 from urllib.parse import urlsplit
 
-from pghalab.cluster.patroni import compute_replay_lag, get_role, get_state
+from pghalab.cluster.patroni import PREFIX, compute_replay_lag, get_role, get_state, parse_dcs
 from pghalab.course.checks.base import (
     COUNT,
     ON,
@@ -98,14 +98,15 @@ async def cluster(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     )
     leaders = [name for name, status in answering.items() if get_role(status) == "leader"]
     replicas = [name for name, status in answering.items() if status.get("replication_state") == "streaming"]
-    timelines = {answering[name].get("timeline") for name in (*leaders, *replicas)}
+    timelines_by_node = await _read_timelines(ctx, {name: answering[name] for name in (*leaders, *replicas)})
+    timelines = set(timelines_by_node.values())
     all_checked = is_conclusive(*answers.values())
     idle = [name for name in answers if name not in (*leaders, *replicas)]
     fault = _summarize_problem(len(answering), len(leaders), len(replicas), streaming, idle)
     if all_checked and fault:
         finding = f"{fault}; {finding}"
     if len(timelines) > 1:
-        finding += f"; {_describe_timelines({name: answering[name] for name in (*leaders, *replicas)})}"
+        finding += f"; {_describe_timelines(timelines_by_node)}"
     ok = len(leaders) == 1 and len(replicas) == streaming and len(timelines) == 1
     if ok and (problem := await _describe_copied_address(ctx, nodes)):
         ok = False
@@ -120,10 +121,25 @@ async def cluster(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     return results
 
 
-def _describe_timelines(statuses: Mapping[str, Mapping[str, Any]]) -> str:
+async def _read_timelines(ctx: CheckContext, statuses: Mapping[str, Mapping[str, Any]]) -> dict[str, int | None]:
+    """Return the timeline of the leader, and of each streaming replica whose timeline is known.
+
+    The REST API of a replica reports one only if pg_hba.conf allows a local replication login, which a cluster does not
+    need. The member's key in etcd has the timeline that PostgreSQL is receiving.
+    """
+    timelines = {name: status.get("timeline") for name, status in statuses.items()}
+    missing = [name for name, status in statuses.items() if timelines[name] is None and get_role(status) != "leader"]
+    if not missing:
+        return timelines
+    keys = await or_error(ctx.probe.dcs())
+    dcs = parse_dcs({} if isinstance(keys, LabError) else {PREFIX + key: value for key, value in keys.items()})
+    timelines |= {member.name: member.timeline for member in dcs.members if member.name in missing}
+    return {name: timeline for name, timeline in timelines.items() if timeline is not None or name not in missing}
+
+
+def _describe_timelines(timelines: Mapping[str, int | None]) -> str:
     names: dict[str, list[str]] = {}
-    for name, status in statuses.items():
-        timeline = status.get("timeline")
+    for name, timeline in timelines.items():
         names.setdefault("no timeline" if timeline is None else f"timeline {timeline}", []).append(name)
     return ", ".join(f"{timeline} on {join_words(members)}" for timeline, members in names.items())
 

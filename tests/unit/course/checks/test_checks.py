@@ -317,7 +317,11 @@ async def test_cluster(lab, sources):
         await run_check(lab, sources, "cluster", streaming=2)
     )
     del sources.patronis["pgha3"]["timeline"]
-    assert failed(await run_check(lab, sources, "cluster", streaming=2)).endswith(", no timeline on pgha3")
+    assert all(result.ok for result in await run_check(lab, sources, "cluster", streaming=2))
+    sources.dcs["members/pgha3"] = '{"timeline": 2}'
+    assert failed(await run_check(lab, sources, "cluster", streaming=2)).endswith(", timeline 2 on pgha3")
+    sources.dcs["members/pgha3"] = "{}"
+    assert all(result.ok for result in await run_check(lab, sources, "cluster", streaming=2))
     del sources.patronis["pgha3"]["replication_state"]
     assert "pgha3 is a replica (running)" in failed(await run_check(lab, sources, "cluster", streaming=2))
 
