@@ -35,7 +35,7 @@ class Collectors:
         self.containers = ContainerTracker(lab)
         self.services = ServiceTracker(self.nodes, data_nodes)
         self.configs = MemberConfigReader(self.nodes)
-        self.roles = WriteRoleTracker(lab, self.services, self.configs.listeners)
+        self.roles = WriteRoleTracker(lab, self.services)
         self.etcd = EtcdMemberReader(self.nodes, self.services)
         self.data_dirs = DataDirProbe(self.nodes, self.services)
         self.firewall = FirewallProbe(self.nodes)

@@ -12,6 +12,7 @@ from itertools import pairwise
 from typing import Final
 from weakref import WeakKeyDictionary
 
+from pghalab.image.node_programs.discovery import PATRONI_LOG_FUNCTION
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import Node
 
@@ -23,10 +24,11 @@ handles SIGHUP after its sleep between two loops, and the dynamic configuration 
 """
 _CLOCK_ERROR_SECONDS: Final = 0.05
 _RELOAD: Final = "INFO: Reloading PostgreSQL configuration"
-_READ_RELOADS: Final = f"""echo written $(stat -c %.3Y {PGDATA}/postgresql.conf {PGDATA}/pg_hba.conf)
+_READ_RELOADS: Final = f"""{PATRONI_LOG_FUNCTION}
+echo written $(stat -c %.3Y {PGDATA}/postgresql.conf {PGDATA}/pg_hba.conf)
 awk '/{_RELOAD}/ {{ print last; print }}
      / INFO: / && !/ INFO: (Changed|No local) / || /Exception when reloading/ {{ last = $1 " " $2 }}
-     END {{ print last }}' /var/log/patroni/patroni.log"""
+     END {{ print last }}' "$(patroni_log || echo /dev/null)\""""
 """Prints the mtimes of the server's two configuration files, and then the reloads in Patroni's log.
 
 Each reload is preceded by the timestamp of the previous log line. The timestamp of the log's last line comes last.
@@ -96,8 +98,8 @@ def _find_last_reload(output: str) -> float:
     ]
     if written := _WRITTEN.search(output):
         written_at = min(map(float, written.groups()))
-        # With another log level or directory, the only sign of a reload is that Patroni rewrites postgresql.conf and
-        # pg_hba.conf.
+        # With another log level, or without a log file, the only sign of a reload is that Patroni rewrites
+        # postgresql.conf and pg_hba.conf.
         if not lines or lines[-1][0] < written_at:
             reloads.append(written_at)
     return max(reloads, default=0.0)

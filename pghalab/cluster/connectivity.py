@@ -41,18 +41,24 @@ Attempt = tuple[Connectivity, float]
 def _classify_rejection(message: str, role: ServerRole | None, lab: Lab, server: Node) -> Connectivity:
     """Classify a rejected login of the lab's application by its cause.
 
-    The result is `closed` if pg_hba.conf rejects all clients, `open` if the application's database role merely does not
-    exist, and otherwise `limited`. The pg_hba.conf rules serve only to tell these cases apart, because
-    `pg_hba_file_rules` shows the file instead of the loaded rules.
+    The result is `closed` if pg_hba.conf rejects all clients, and otherwise `limited`. The pg_hba.conf rules serve only
+    to tell these cases apart, because `pg_hba_file_rules` shows the file instead of the loaded rules.
     """
     if postgres.HBA_REJECTION_TEXT in message and (role is None or role.rejects_clients(lab, server)):
         return Connectivity("closed", "pg_hba.conf rejects the clients")
-    if role is None and "password authentication failed" in message:
-        # PostgreSQL reports the same for a role that does not exist.
-        return UNKNOWN
-    if role is not None and not role.has_application_role:
-        return OPEN
     return Connectivity("limited", message)
+
+
+async def _reach(client: Node, server: str, roles: WriteRoleTracker) -> login.LoginResult:
+    """Return whether the node `client` reaches a server's port, without a login."""
+    try:
+        await postgres.probe(client, host=server)
+    except (http.TimedOut, http.NodeUnreachable):
+        return login.LoginResult("unknown")
+    except LabError:
+        is_running = await roles.answers_locally(server)
+        return login.LoginResult("unreachable" if is_running else "unknown", f"port {postgres.PORT} is closed")
+    return login.LoginResult("admitted")
 
 
 async def log_in(client: Node, server: str, target: login.LoginTarget, roles: WriteRoleTracker) -> login.LoginResult:
@@ -167,7 +173,7 @@ class ConnectivityProbe:
         user = self._configs.get(name).replication_user
         if member is None or not user:
             return None
-        return login.LoginTarget(member.host, member.port or postgres.PORT, user, replicates=True, sends_password=False)
+        return login.LoginTarget(member.host, user, member.port or postgres.PORT, replicates=True, sends_password=False)
 
     def _get_api_url(self, name: str) -> str | None:
         """Return a member's advertised REST API URL; None unless its Patroni and that of a peer answer locally."""
@@ -181,15 +187,23 @@ class ConnectivityProbe:
         return [node for node in others if self._members.answers(node.name) and self._members.get_member(node.name)]
 
     async def _try_clients(self, name: str) -> Attempt:
-        """Return whether the application reaches a server, and could write there after a promotion."""
+        """Return whether the application reaches a server, and could write there after a promotion.
+
+        Until the cluster has a role for the application, only the server's port is tested.
+        """
         role = self._roles.get_role(name)
         if role is not None and role.read_only_default and not role.writes:
             return Connectivity("closed", "it is read-only by default"), RESULT_TTL_SECONDS
-        target = login.LoginTarget(name, sends_password=role is None or role.has_application_role)
+        application_role = self._roles.find_application_role(name)
+        if application_role is None:
+            return UNKNOWN, RETRY_SECONDS
         clients = login.list_clients(self._lab.nodes, self._data_nodes, name)
         failures: list[str] = []
         for client in clients:
-            answer = await log_in(client, name, target, self._roles)
+            if application_role:
+                answer = await log_in(client, name, login.build_application_login(name, application_role), self._roles)
+            else:
+                answer = await _reach(client, name, self._roles)
             if answer.result == "rejected":
                 return _classify_rejection(
                     answer.message, role, self._lab, self._lab.nodes[name]

@@ -22,14 +22,15 @@ from pghalab.cluster import http
 from pghalab.cluster.http import NoAnswer, ServiceNotRunning
 from pghalab.cluster.models import Etcd, EtcdEndpoint, EtcdMember, Reading, build_etcd_view, select_own_cluster
 from pghalab.cluster.polling import ServiceTracker
+from pghalab.image.node_programs import discovery
 from pghalab.lab.host import environment
 from pghalab.lab.types import LabError, Node
 
 T = TypeVar("T")
 log = logging.getLogger(__name__)
 
-PORT: Final = 2379
-PEER_PORT: Final = 2380
+PORT: Final = discovery.ETCD_PORT
+PEER_PORT: Final = discovery.ETCD_PEER_PORT
 TIMEOUT_SECONDS: Final = 3.0
 """The timeout of one request."""
 ASK_PEER_AFTER_SECONDS: Final = 0.7
@@ -137,7 +138,7 @@ async def has_never_had_quorum(node: Node) -> bool:
 
 async def _request_as_peer(node: Node, path: str) -> http.HttpReply:
     """Send a request to the member's peer port."""
-    reply = await http.get(node, PEER_PORT, path, service=_SERVICE, host=node.address, timeout=TIMEOUT_SECONDS)
+    reply = await http.get(node, PEER_PORT, path, service=_SERVICE, timeout=TIMEOUT_SECONDS)
     try:
         if reply.status != 200 or not reply.json():
             raise ValueError

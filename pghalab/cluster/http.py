@@ -23,7 +23,7 @@ _use_tls: WeakKeyDictionary[Node, dict[tuple[str, int], bool]] = WeakKeyDictiona
 
 
 class ServiceNotRunning(LabError):
-    """The node refused the connection: nothing listens on the service's port."""
+    """The node refused the connection on each of its addresses: nothing listens on the service's port."""
 
     kind: ErrorKind = "not-running"
 
@@ -69,7 +69,7 @@ def unreachable(node: Node) -> NodeUnreachable:
     return NodeUnreachable(node.link_reason or f"no connection to {node.name}", node=node.name)
 
 
-async def open_tunnel(node: Node, port: int, host: str = "localhost", *, tls: bool = False) -> Tunnel:
+async def open_tunnel(node: Node, port: int, host: str = "", *, tls: bool = False) -> Tunnel:
     """Return an SSH tunnel through the node to a port, reusing an open one; raises NodeUnreachable."""
     require_ssh_connection(node)
     try:
@@ -93,12 +93,10 @@ async def enforce_timeout(node: Node, service: str, timeout: float, *, server: s
         raise TimedOut(f"{service} does not answer {deadline.describe()}", node=server or node.name) from None
 
 
-async def get(
-    node: Node, port: int, path: str, *, service: str, host: str = "localhost", timeout: float = 2.0
-) -> HttpReply:
+async def get(node: Node, port: int, path: str, *, service: str, host: str = "", timeout: float = 2.0) -> HttpReply:
     """Return the response of a service on a node.
 
-    `service` is its name in errors, `host` the address on which it listens. Raises NodeUnreachable, ServiceNotRunning
+    `service` is its name in errors, `host` another node on which it runs. Raises NodeUnreachable, ServiceNotRunning
     or NoAnswer. `timeout` is extended on a slow machine.
     """
     import aiohttp
@@ -129,7 +127,7 @@ async def _get(node: Node, port: int, host: str, path: str, *, tls: bool) -> Htt
     # Patroni closes each connection after its response, so none is kept.
     async with (
         aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(tunnel.socket), force_close=True)) as session,
-        session.get(f"http://{host}:{port}{path}", allow_redirects=False) as response,
+        session.get(f"http://{host or node.name}:{port}{path}", allow_redirects=False) as response,
     ):
         body = bytearray()
         async for data in response.content.iter_any():

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Final, Literal
 
 from pghalab.cluster import postgres
-from pghalab.cluster.server_role import APPLICATION_ROLE
+from pghalab.cluster.server_role import SHOP_ROLE
 from pghalab.lab.types import LabError, Node
 
 CONNECT_TIMEOUT_SECONDS: Final = 4
@@ -26,12 +26,13 @@ _PREAMBLE: Final = re.compile(r"^psql: error: (?:connection to server (?:at|on s
 
 @dataclass(frozen=True, slots=True)
 class LoginTarget:
-    """Where and as whom to log in; by default as `APPLICATION_ROLE`, the role for client applications."""
+    """Where and as whom to log in."""
 
     host: str
-    """Empty for the Unix socket."""
+    """An address, or the directory of the Unix socket."""
+    user: str
     port: int = postgres.PORT
-    user: str = APPLICATION_ROLE
+    database: str = "postgres"
     replicates: bool = False
     sends_password: bool = True
     """If False, the client disconnects when pg_hba.conf has admitted it and a password is requested.
@@ -53,6 +54,14 @@ class LoginResult:
     message: str = ""
 
 
+def build_application_login(server: str, role: str) -> LoginTarget:
+    """Return the login of the application; `role` is a server's `ServerRole.application_role`."""
+    if role == SHOP_ROLE:
+        # The learner sets this password, so only pg_hba.conf is tested.
+        return LoginTarget(server, role, database=role, sends_password=False)
+    return LoginTarget(server, role)
+
+
 def list_clients(nodes: Mapping[str, Node], data_nodes: int, server: str) -> list[Node]:
     """Return the nodes from which to test logins to `server`.
 
@@ -71,7 +80,7 @@ def list_clients(nodes: Mapping[str, Node], data_nodes: int, server: str) -> lis
 def build_command(target: LoginTarget, connect_timeout: float = CONNECT_TIMEOUT_SECONDS) -> str:
     """Return the psql command whose output `parse_result` reads. It runs no SQL, and reads the password from stdin."""
     options = ["application_name=pghalab", "target_session_attrs=any", f"connect_timeout={connect_timeout:g}"]
-    options.append("replication=true" if target.replicates else "dbname=postgres")
+    options.append("replication=true" if target.replicates else f"dbname={target.database}")
     options += target.options
     if not target.sends_password:
         options.append("passfile=/nonexistent")

@@ -6,30 +6,25 @@ import logging
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from functools import lru_cache
 from typing import Any, Final
 from urllib.parse import urlsplit
-
-import yaml
 
 from pghalab.cluster.config_load import ConfigLoad, build_load_command, parse_load
 from pghalab.cluster.curl import ClientCredentials
 from pghalab.cluster.login import LoginTarget
-from pghalab.cluster.postgres import DEFAULT_LISTENER, LOOPBACK_HOSTS, Listener
+from pghalab.cluster.postgres import LOOPBACK_HOSTS
+from pghalab.cluster.services import parse_output
+from pghalab.image.node_programs import discovery
+from pghalab.image.node_programs.discovery import MAX_CONFIG_BYTES, Account, NodeServices
 from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
 from pghalab.lab.types import LabError, Node
 
 log = logging.getLogger(__name__)
 
-PID_FILE: Final = f"{PGDATA}/postmaster.pid"
 TIMEOUT_SECONDS: Final = 10.0
-MAX_CONFIG_BYTES: Final = 65536
-_SEPARATOR: Final = "--- patroni.yaml"
-_SWITCHES: Final = ("use_pg_rewind", "use_unix_socket", "use_unix_socket_repl")
-_LIBPQ_OPTIONS: Final = ("sslmode", "sslcert", "sslkey", "sslrootcert", "sslcrl", "gssencmode", "channel_binding")
 
-COMMAND: Final = f"""cat {PID_FILE}
-config=$(head -c {MAX_CONFIG_BYTES} {PATRONI_YAML})
+# The file is read before its date, so that an edit in between does not count as loaded.
+COMMAND: Final = f"""{discovery.COMMAND}
 echo '--- loaded'
 {build_load_command("patroni", PATRONI_YAML)}
 echo '--- source'
@@ -37,7 +32,6 @@ if [ -e {PGDATA}/standby.signal ] && source=$(grep -m1 ^primary_conninfo {PGDATA
     passfile=${{source#* passfile=}}
     printf '%s\\n' "$source" "$(head -c {MAX_CONFIG_BYTES} "${{passfile%% *}}")"
 fi
-printf '%s\\n' '{_SEPARATOR}' "$config"
 """
 """The shell script whose output `fetch_config` parses. That output contains passwords."""
 
@@ -48,6 +42,9 @@ class MemberConfig:
 
     etcd_hosts: tuple[str, ...] = ()
     """The hosts at which Patroni contacts etcd, without their ports."""
+    server_host: str = ""
+    """The address or socket directory at which Patroni reaches its own PostgreSQL; empty if the node was not asked."""
+    server_port: int = discovery.POSTGRES_PORT
     replication_user: str = ""
     has_pre_promote: bool = False
     superuser: LoginTarget | None = None
@@ -56,8 +53,8 @@ class MemberConfig:
     api_identity: ClientCredentials | None = None
     """This field and the three before it are the credentials that Patroni is using, without a host; None if unknown."""
     etcd_identity: ClientCredentials = field(default_factory=ClientCredentials)
-    switches: Mapping[str, bool] = field(default_factory=dict)
-    """The boolean settings under `postgresql` that decide which connections Patroni opens, such as `use_pg_rewind`."""
+    uses_pg_rewind: bool | None = None
+    """None if the file leaves that to the dynamic configuration."""
     load: ConfigLoad | None = None
     """When Patroni last loaded the file, and when it was changed; None if Patroni is not running."""
 
@@ -70,27 +67,27 @@ class MemberConfig:
 _UNREAD: Final = MemberConfig()
 
 
-async def fetch_config(node: Node, earlier: MemberConfig = _UNREAD) -> tuple[MemberConfig, Listener | None]:
-    """Return the settings of a node's Patroni, and where its server listens if it is running; raises LabError.
+async def fetch_config(node: Node, earlier: MemberConfig = _UNREAD) -> MemberConfig:
+    """Return the settings of a node's Patroni; raises LabError.
 
     `earlier` is the result of the previous call. If patroni.yaml was edited but Patroni has not reloaded it, those
     settings are returned, because Patroni is still using them.
     """
     output = await node.run(COMMAND, timeout=TIMEOUT_SECONDS)
-    rest, _, text = output.stdout.partition(f"{_SEPARATOR}\n")
-    rest, _, source = rest.partition("--- source\n")
-    pid_file, _, loaded = rest.partition("--- loaded\n")
+    services = parse_output(node, output.stdout)
+    loaded, _, source = output.stdout.rpartition("--- loaded\n")[2].partition("--- source\n")
     load = parse_load(node, loaded)
     if load is not None and load.is_current:
-        config = parse_config(text)
+        config = _build_config(services)
     elif load is not None and earlier.load is not None and earlier.load.loaded_at == load.loaded_at:
         config = earlier
     else:
-        config = replace(parse_config(text), superuser=None, replication=None, rewind=None, api_identity=None)
-    config = replace(config, load=load)
+        config = replace(_build_config(services), superuser=None, replication=None, rewind=None, api_identity=None)
+    own_login = services.list_logins("")[0]
+    config = replace(config, load=load, server_host=own_login.host, server_port=own_login.port)
     if account := _parse_replication_login(source):
         config = replace(config, replication=account, replication_user=account.user)
-    return config, parse_listener(pid_file)
+    return config
 
 
 def _parse_replication_login(text: str) -> LoginTarget | None:
@@ -101,15 +98,14 @@ def _parse_replication_login(text: str) -> LoginTarget | None:
     # For pg_rewind, Patroni writes another user into the same file.
     if len(fields) < 5 or fields[3] != options.get("user"):
         return None
-    return _parse_account({**options, "username": fields[3], "password": fields[4]}, replicates=True)
+    account = discovery.parse_account({**options, "username": fields[3], "password": fields[4]})
+    return _build_target(account, replicates=True)
 
 
-def _parse_account(section: Mapping[str, Any] | None, *, replicates: bool = False) -> LoginTarget | None:
-    if not section or not section.get("username"):
+def _build_target(account: Account | None, *, replicates: bool = False) -> LoginTarget | None:
+    if account is None:
         return None
-    options = tuple(f"{name}='{section[name]}'" for name in _LIBPQ_OPTIONS if name in section)
-    password = str(section.get("password") or "")
-    return LoginTarget("", user=str(section["username"]), replicates=replicates, password=password, options=options)
+    return LoginTarget("", account.user, replicates=replicates, password=account.password, options=account.options)
 
 
 def _parse_api_identity(config: Mapping[str, Any]) -> ClientCredentials:
@@ -120,39 +116,24 @@ def _parse_api_identity(config: Mapping[str, Any]) -> ClientCredentials:
     return ClientCredentials(str(client.get("certfile") or ""), str(client.get("keyfile") or ""), login)
 
 
-def parse_listener(pid_file: str) -> Listener | None:
-    """Return the port and the first address in postmaster.pid (PostgreSQL manual: Database File Layout)."""
-    lines = [line.strip() for line in pid_file.splitlines()]
-    if len(lines) < 6:
-        return None
-    port = lines[3]
-    address = lines[5]
-    if not port.isdecimal() or not address:
-        return None
-    return Listener(address, int(port))
-
-
-# The same few files are read again and again.
-@lru_cache(16)
-def parse_config(text: str) -> MemberConfig:
-    """Return the settings in the text of a patroni.yaml; empty settings if it is invalid."""
+def _build_config(services: NodeServices) -> MemberConfig:
+    """Return the settings in a node's patroni.yaml; empty settings if it is invalid."""
+    config = services.patroni_config
     try:
-        config = yaml.safe_load(text)
         server = config.get("postgresql", {})
-        accounts = server.get("authentication", {})
         etcd = config["etcd3"]
         return MemberConfig(
             etcd_hosts=_parse_hosts(etcd),
-            replication_user=str(accounts.get("replication", {}).get("username", "")),
+            replication_user=services.replication.user if services.replication else "",
             has_pre_promote=bool(server.get("pre_promote")),
-            superuser=_parse_account(accounts.get("superuser")),
-            replication=_parse_account(accounts.get("replication"), replicates=True),
-            rewind=_parse_account(accounts.get("rewind", accounts.get("superuser"))),
+            superuser=_build_target(services.superuser),
+            replication=_build_target(services.replication, replicates=True),
+            rewind=_build_target(services.rewind),
             api_identity=_parse_api_identity(config),
             etcd_identity=ClientCredentials(str(etcd.get("cert") or ""), str(etcd.get("key") or "")),
-            switches={name: bool(server[name]) for name in _SWITCHES if name in server},
+            uses_pg_rewind=bool(server["use_pg_rewind"]) if "use_pg_rewind" in server else None,
         )
-    except (yaml.YAMLError, LookupError, TypeError, AttributeError, ValueError, RecursionError):
+    except (LookupError, TypeError, AttributeError, ValueError):
         return _UNREAD
 
 
@@ -169,17 +150,14 @@ class MemberConfigReader:
     def __init__(self, nodes: Mapping[str, Node]) -> None:
         self._nodes = nodes
         self._configs: dict[str, MemberConfig] = {}
-        self.listeners: dict[str, Listener] = {}
 
     async def poll(self, name: str) -> bool:
         """Read the files of a node; return whether it answered."""
         try:
-            config, listener = await fetch_config(self._nodes[name], self.get(name))
+            self._configs[name] = await fetch_config(self._nodes[name], self.get(name))
         except LabError as error:
             log.debug("%s: its settings are unknown: %s", name, error.what)
             return False
-        self.listeners[name] = listener or DEFAULT_LISTENER
-        self._configs[name] = config
         return True
 
     def get(self, name: str) -> MemberConfig:

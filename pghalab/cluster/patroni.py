@@ -10,10 +10,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 from urllib.parse import urlsplit
-from weakref import WeakKeyDictionary
 
 from pghalab.cluster import etcd, http
-from pghalab.cluster.http import NoAnswer, ServiceNotRunning
+from pghalab.cluster.http import NoAnswer
 from pghalab.cluster.models import (
     FailoverObstacle,
     OtherCluster,
@@ -24,11 +23,12 @@ from pghalab.cluster.models import (
 )
 from pghalab.cluster.polling import ServiceTracker
 from pghalab.cluster.write_roles import WriteRoleTracker
+from pghalab.image.node_programs import discovery
 from pghalab.lab.types import LabError, Node
 
 log = logging.getLogger(__name__)
 
-PORT: Final = 8008
+PORT: Final = discovery.PATRONI_PORT
 LEASE_EVERY: Final = 3.0
 """Seconds between two requests for the remaining TTL of the leader key, while its holder does not answer."""
 DEFAULT_MAX_LAG_BYTES: Final = 1048576
@@ -36,9 +36,6 @@ DEFAULT_MAX_LAG_BYTES: Final = 1048576
 NAMESPACE: Final = "pgha"
 SCOPE: Final = "pgha_patroni_cluster"
 PREFIX: Final = f"/{NAMESPACE}/{SCOPE}/"
-
-_hosts: WeakKeyDictionary[Node, str] = WeakKeyDictionary()
-"""The host to which the next request to each node's Patroni is sent."""
 
 PatroniStatus = Mapping[str, Any]
 """The response to `GET /patroni`."""
@@ -272,17 +269,7 @@ async def fetch_status(node: Node) -> dict[str, Any]:
 
     Raises NodeUnreachable, ServiceNotRunning or NoAnswer.
     """
-    host = _hosts.get(node, "localhost")
-    try:
-        reply = await http.get(node, PORT, "/patroni", service="Patroni", host=host)
-    except ServiceNotRunning:
-        # `patroni --generate-config` lets the REST API listen on the node's address only. Only the first refused call
-        # tries both, because a node without Patroni refuses each of them.
-        is_first = node not in _hosts
-        _hosts[node] = node.address if host == "localhost" else "localhost"
-        if is_first:
-            return await fetch_status(node)
-        raise
+    reply = await http.get(node, PORT, "/patroni", service="Patroni")
     try:
         answer = reply.json()
     except ValueError:

@@ -30,7 +30,7 @@ from pghalab.lab.types import Node
 from pghalab.text import join_words
 
 LOGIN_RESULT_TTL_SECONDS: Final = 300.0
-"""How long a successful login is cached. This is long, because three members have up to 16 logins to test.
+"""How long a successful login is cached. This is long, because three members have up to 13 logins to test.
 
 A reload, a restart, a promotion or a changed database role invalidates the result earlier.
 """
@@ -84,7 +84,7 @@ class PeerConnectivityProbe:
         """
         if not self._is_working(name):
             return None
-        if name not in self._configs.listeners:
+        if not self._configs.get(name).server_host:
             return UNKNOWN
         results = list(map(self._logins.get, self._list_logins(name)))
         if self._get_failsafe_state(name) is not None:
@@ -127,9 +127,10 @@ class PeerConnectivityProbe:
         names = [other for other in self._nodes if other != name and self._members.answers(other)]
         return list(filter(None, map(self._members.get_member, names)))
 
-    def _is_enabled(self, name: str, setting: str) -> bool:
-        """Return a boolean setting under `postgresql`. As in Patroni, the file overrides the dynamic configuration."""
-        return self._configs.get(name).switches.get(setting, self._members.has_server_setting(setting))
+    def _uses_pg_rewind(self, name: str) -> bool:
+        """As in Patroni, the file overrides the dynamic configuration."""
+        in_file = self._configs.get(name).uses_pg_rewind
+        return self._members.has_server_setting("use_pg_rewind") if in_file is None else in_file
 
     # Patroni to PostgreSQL
 
@@ -139,9 +140,11 @@ class PeerConnectivityProbe:
         config = self._configs.get(name)
         routes = []
         if config.superuser is not None:
-            routes.append(self._route_locally(name, config.superuser, "use_unix_socket"))
+            # With `localhost`, the first error of psql would be about IPv6.
+            host = config.server_host.replace("localhost", "127.0.0.1")
+            routes.append(_LoginPath(name, name, replace(config.superuser, host=host, port=config.server_port)))
+        # Patroni also tries the replication login on its own server, but a failover works without that.
         if config.replication is not None:
-            routes.append(self._route_locally(name, config.replication, "use_unix_socket_repl"))
             for member in self._list_others(name):
                 if member.name == self._members.leader or not member.nofailover:
                     routes.append(_route_to(name, member, config.replication))
@@ -149,16 +152,10 @@ class PeerConnectivityProbe:
 
     def _list_rewinds(self, name: str) -> list[_LoginPath]:
         account = self._configs.get(name).rewind
-        if account is None or not self._is_working(name) or not self._is_enabled(name, "use_pg_rewind"):
+        if account is None or not self._is_working(name) or not self._uses_pg_rewind(name):
             return []
         replicas = [member for member in self._list_others(name) if member.name != self._members.leader]
         return [_route_to(name, member, account) for member in replicas if not member.nofailover]
-
-    def _route_locally(self, name: str, account: login.LoginTarget, socket_setting: str) -> _LoginPath:
-        listener = self._configs.listeners[name]
-        # With `localhost`, the first error of psql would be about IPv6.
-        host = "" if self._is_enabled(name, socket_setting) else listener.local_host.replace("localhost", "127.0.0.1")
-        return _LoginPath(name, name, replace(account, host=host, port=listener.port))
 
     def _get_server_state(self, route: _LoginPath) -> object:
         return self._roles.get_login_state(route.server)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import re
 import struct
-from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -13,6 +12,8 @@ from weakref import WeakKeyDictionary
 
 from pghalab.cluster import http
 from pghalab.cluster.server_role import ROLE_QUERY, ServerRole, parse_role
+from pghalab.cluster.services import find_services, get_last_services
+from pghalab.image.node_programs import discovery
 from pghalab.lab.host import environment
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import Lab, LabError, Node, Tunnel
@@ -20,7 +21,7 @@ from pghalab.lab.types import Lab, LabError, Node, Tunnel
 if TYPE_CHECKING:
     import psycopg
 
-PORT: Final = 5432
+PORT: Final = discovery.POSTGRES_PORT
 LOOPBACK_HOSTS: Final = ("localhost", "127.0.0.1", "::1")
 TIMEOUT_SECONDS: Final = 5.0
 """The timeout for connecting, and separately for the statement."""
@@ -31,6 +32,8 @@ LOCK_TIMEOUT_SECONDS: Final = 0.2
 """Seconds to wait for a shared connection, so that a blocked query does not delay the others for longer."""
 ROLE_TIMEOUT_SECONDS: Final = 1.5
 """The timeout of the query in `fetch_role`, which every server gets about once a second."""
+MAX_LOGINS_AGE_SECONDS: Final = 5.0
+"""How long the logins that were found on a node are used before they are read again."""
 _SERVICE: Final = "PostgreSQL"
 _PREFIX: Final = "PostgreSQL: "
 _GSS_REQUEST: Final = struct.pack("!ii", 8, 80877104)
@@ -45,6 +48,7 @@ PROBE_TIMEOUT_SECONDS: Final = 2.0
 NOT_READY_TEXT: Final = "the database system is"
 HBA_REJECTION_TEXT: Final = "pg_hba.conf"
 """Substrings of login errors: from a server that is starting or stopping, and from a rejection by pg_hba.conf."""
+_AUTHENTICATION_FAILURES: Final = (HBA_REJECTION_TEXT, "authentication failed")
 _OUT_OF_CONNECTIONS: Final = ("too many clients already", "remaining connection slots are reserved")
 
 
@@ -52,24 +56,10 @@ class LoginRefused(LabError):
     """The server refused the login; the text is its own message."""
 
 
-@dataclass(frozen=True, slots=True)
-class Listener:
-    """The first address and the port on which a server listens."""
-
-    address: str = "*"
-    port: int = PORT
-
-    @property
-    def local_host(self) -> str:
-        """The host name or address for connecting to the server from the node on which it runs."""
-        return "localhost" if self.address in ("*", "0.0.0.0", "::") else self.address
-
-
-DEFAULT_LISTENER: Final = Listener()
-
-
 _connections: WeakKeyDictionary[Node, psycopg.AsyncConnection[tuple[Any, ...]]] = WeakKeyDictionary()
 """The open connection to the server of each node, for `fetch_role`."""
+_accepted_logins: WeakKeyDictionary[Node, discovery.Login] = WeakKeyDictionary()
+"""The last login that each server has accepted. It is tried first, because the server logs each refusal."""
 
 
 async def accepts_on_socket(node: Node) -> bool:
@@ -81,16 +71,14 @@ async def accepts_on_socket(node: Node) -> bool:
     return "accepting connections" in result.stdout
 
 
-async def fetch_role(
-    lab: Lab, node: str, *, timeout: float = ROLE_TIMEOUT_SECONDS, listener: Listener = DEFAULT_LISTENER
-) -> ServerRole:
+async def fetch_role(lab: Lab, node: str, *, timeout: float = ROLE_TIMEOUT_SECONDS) -> ServerRole:
     """Return a server's replication role and status. The connection stays open for the next call.
 
     Raises NodeUnreachable, ServiceNotRunning, NoAnswer or LoginRefused.
     """
     psycopg = _import_psycopg()
     lab_node = lab.nodes[node]
-    tunnel = await http.open_tunnel(lab_node, listener.port, listener.local_host)
+    http.require_ssh_connection(lab_node)
     existing = _connections.get(lab_node)
     if existing is not None:
         try:
@@ -106,7 +94,7 @@ async def fetch_role(
         except psycopg.Error:
             pass  # the server may have closed the connection: try a new one
     await close_connection(lab_node)
-    connection = await _connect(lab_node, tunnel, "postgres", "postgres", lab.password, timeout, options=_UNLOGGED)
+    connection = await _connect_as_superuser(lab, node, "postgres", timeout, _UNLOGGED)
     try:
         async with http.enforce_timeout(lab_node, _SERVICE, timeout):
             answer = await _read_role(connection)
@@ -136,11 +124,11 @@ async def _read_role(connection: psycopg.AsyncConnection[tuple[Any, ...]]) -> Se
 async def query(
     lab: Lab, node: str, sql: str, *, database: str = "postgres", timeout: float = TIMEOUT_SECONDS
 ) -> list[tuple[Any, ...]]:
-    """Run one statement as postgres on a node and return its rows, if any.
+    """Run one statement as the superuser on a node and return its rows, if any.
 
     Raises NodeUnreachable, ServiceNotRunning, NoAnswer, or LabError with the server's message.
     """
-    connection = await _connect_as_postgres(lab, node, database, timeout)
+    connection = await _connect_as_superuser(lab, node, database, timeout)
     try:
         return await _execute(connection, lab.nodes[node], sql, timeout)
     finally:
@@ -179,19 +167,35 @@ class SharedConnections:
                     if not existing.closed:
                         raise
                     # The server may have restarted since the last query.
-            connection = await _connect_as_postgres(lab, node, database, TIMEOUT_SECONDS)
+            connection = await _connect_as_superuser(lab, node, database, TIMEOUT_SECONDS)
             self._connections[node, database] = connection
             return await _execute(connection, lab.nodes[node], sql, TIMEOUT_SECONDS)
         finally:
             lock.release()
 
 
-async def _connect_as_postgres(
-    lab: Lab, node: str, database: str, timeout: float
+async def _connect_as_superuser(
+    lab: Lab, name: str, database: str, timeout: float, options: str = ""
 ) -> psycopg.AsyncConnection[tuple[Any, ...]]:
-    lab_node = lab.nodes[node]
-    tunnel = await http.open_tunnel(lab_node, PORT)
-    return await _connect(lab_node, tunnel, "postgres", database, lab.password, timeout)
+    """Log in as the node's Patroni does, or else in another way; raises the error of the first attempt."""
+    node = lab.nodes[name]
+    services = await find_services(node, MAX_LOGINS_AGE_SECONDS, timeout) or get_last_services(node)
+    logins = sorted(services.list_logins(lab.password), key=lambda login: login != _accepted_logins.get(node))
+    errors: list[LabError] = []
+    for login in logins:
+        tunnel = await http.open_tunnel(node, login.port, login.host if login.uses_socket else "")
+        try:
+            connection = await _connect(node, tunnel, login.user, database, login.password, timeout, options=options)
+        except LoginRefused as error:
+            if not any(text in error.what for text in _AUTHENTICATION_FAILURES):
+                raise
+            errors.append(error)
+        except http.ServiceNotRunning as error:
+            errors.append(error)
+        else:
+            _accepted_logins[node] = login
+            return connection
+    raise next((error for error in errors if isinstance(error, LoginRefused)), errors[0])
 
 
 async def _execute(
@@ -226,14 +230,14 @@ async def try_login(lab: Lab, *, via: str, to: str, user: str, database: str, pa
     return True, ""
 
 
-async def probe(node: Node, *, timeout: float = PROBE_TIMEOUT_SECONDS, listener: Listener = DEFAULT_LISTENER) -> None:
-    """Check that PostgreSQL answers on a node, without a login and without an entry in its log.
+async def probe(node: Node, *, timeout: float = PROBE_TIMEOUT_SECONDS, host: str = "") -> None:
+    """Check that PostgreSQL answers on a node, or from there on `host`, without a login or an entry in its log.
 
     Raises NodeUnreachable, ServiceNotRunning or NoAnswer.
     """
-    tunnel = await http.open_tunnel(node, listener.port, listener.local_host)
+    tunnel = await http.open_tunnel(node, PORT if host else get_last_services(node).postgres.port, host)
     try:
-        async with http.enforce_timeout(node, _SERVICE, timeout):
+        async with http.enforce_timeout(node, _SERVICE, timeout, server=host):
             reader, writer = await asyncio.open_unix_connection(tunnel.socket)
             try:
                 writer.write(_GSS_REQUEST)
@@ -242,7 +246,7 @@ async def probe(node: Node, *, timeout: float = PROBE_TIMEOUT_SECONDS, listener:
             finally:
                 writer.close()
     except OSError as error:
-        raise http.explain_failure(node, _SERVICE, tunnel.failure or error) from error
+        raise http.explain_failure(node, _SERVICE, tunnel.failure or error, server=host) from error
 
 
 def _import_psycopg() -> Any:

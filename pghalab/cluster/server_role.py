@@ -13,6 +13,8 @@ from pghalab.cluster.models import Receiver
 from pghalab.lab.types import Lab, Node
 
 APPLICATION_ROLE: Final = "bubba"
+SHOP_ROLE: Final = "shop"
+"""The roles of the application in the tutorial's cluster, and in one that the learner has built alone."""
 IS_CLIENT_ROLE: Final = f"rolname in (current_user, '{APPLICATION_ROLE}')"
 """An SQL condition on `pg_roles` that selects the database roles with which the lab's clients write."""
 READ_ONLY_SETTINGS: Final = """
@@ -56,7 +58,9 @@ select pg_is_in_recovery(),
        {ARCHIVING},
        case when not pg_is_in_recovery() then {hba.RULES} end,
        concat_ws(' ', pg_conf_load_time(), (select sum(xmin::text::int8) from pg_authid)),
-       (select rolname::text from pg_authid where rolname = '{APPLICATION_ROLE}'),
+       coalesce((select rolname::text from pg_authid where rolname = '{APPLICATION_ROLE}'),
+                (select rolname::text from pg_authid, pg_database where rolname = '{SHOP_ROLE}' and datname = rolname),
+                ''),
        case when not pg_is_in_recovery() then ''
             when pg_is_wal_replay_paused() then 'the replay is paused'
             else coalesce('recovery_min_apply_delay = ' || nullif(current_setting('recovery_min_apply_delay'), '0'), '')
@@ -98,7 +102,8 @@ class ServerRole:
     """The latest LSN that it has written or received, in bytes."""
     rules: tuple[hba.HbaRule, ...] = ()
     """The pg_hba.conf of a primary; empty if unknown."""
-    has_application_role: bool = True
+    application_role: str = APPLICATION_ROLE
+    """The role with which the application logs in; empty if the server has none."""
     access_version: str = ""
     """A token that changes with each reload, restart or changed database role, to invalidate cached login tests."""
     replay_hold: str = ""
@@ -127,7 +132,7 @@ def parse_role(row: Sequence[Any]) -> ServerRole:
         receivers=tuple(Receiver(*receiver) for receiver in receivers),
         position=position,
         rules=tuple(hba.HbaRule(*rule) for rule in rules or ()),
-        has_application_role=application_role is not None,
+        application_role=application_role,
         access_version=access_version,
         replay_hold=replay_hold,
     )

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
@@ -84,9 +83,7 @@ class RoleAnswers:
 class WriteRoleTracker:
     """Polls whether each PostgreSQL server is a primary or a replica, without flooding the server's log."""
 
-    def __init__(self, lab: Lab, services: ServiceTracker, listeners: Mapping[str, postgres.Listener]) -> None:
-        """`listeners` has the address and port on which each server currently listens, as far as they are known."""
-        self._listeners = listeners
+    def __init__(self, lab: Lab, services: ServiceTracker) -> None:
         self._lab = lab
         self._services = services
         self._next_login: dict[str, float] = {}
@@ -114,12 +111,12 @@ class WriteRoleTracker:
             if is_due or self._services.state("postgres", name) != "running" or asked < self._next_login.get(name, 0.0):
                 # Cheaper than a login, and not logged by the server.
                 probe_timeout = max(timeout, postgres.PROBE_TIMEOUT_SECONDS)
-                await postgres.probe(node, timeout=probe_timeout, listener=self._get_listener(name))
+                await postgres.probe(node, timeout=probe_timeout)
                 self._next_probe[name] = asked + PROBE_EVERY
             if asked < self._next_login.get(name, 0.0):
                 self._services.mark_answered("postgres", name)
                 return True
-            role = await postgres.fetch_role(self._lab, name, timeout=timeout, listener=self._get_listener(name))
+            role = await postgres.fetch_role(self._lab, name, timeout=timeout)
         except postgres.LoginRefused as error:
             self._delay_login(name, error)
             return True
@@ -149,7 +146,7 @@ class WriteRoleTracker:
     async def answers_locally(self, name: str) -> bool:
         """Return whether a server answers a new connection from its own node in time."""
         try:
-            await postgres.probe(self._lab.nodes[name], listener=self._get_listener(name))
+            await postgres.probe(self._lab.nodes[name])
         except LabError:
             return False
         return True
@@ -168,12 +165,19 @@ class WriteRoleTracker:
 
         await asyncio.gather(*(wait(name, position) for name, position in self.replication.find_lagging().items()))
 
-    def _get_listener(self, name: str) -> postgres.Listener:
-        return self._listeners.get(name, postgres.DEFAULT_LISTENER)
-
     def get_role(self, name: str) -> ServerRole | None:
         """Return the last answer of a server; None if it does not answer, or refuses pghalab."""
         return self._roles.get(name)
+
+    def find_application_role(self, name: str) -> str | None:
+        """Return the application's role on a server; empty if it has none, None if that is unknown.
+
+        If the server refuses pghalab, the answer is that of another server with the same data.
+        """
+        if name in self._roles:
+            return self._roles[name].application_role
+        copies = (role for role in self._roles.values() if role.system_id == self.system_ids.get(name))
+        return next((role.application_role for role in copies), None)
 
     def find_unanswered(self) -> list[str]:
         """Return the servers that seem to be running, but for which there is no query result.
@@ -218,7 +222,9 @@ class WriteRoleTracker:
         if writes is None or self.is_full(name):
             return None
         role = self.get_role(name)
-        return (writes,) if role is None else (writes, role.access_version, role.read_only_default)
+        return (
+            (writes,) if role is None else (writes, role.access_version, role.read_only_default, role.application_role)
+        )
 
     def is_full(self, name: str) -> bool:
         """Whether all connections for clients are in use."""

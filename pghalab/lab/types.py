@@ -340,9 +340,11 @@ class Node(Protocol):
     async def shell(self, user: User, size: tuple[int, int], term: str = "xterm-256color") -> Terminal:
         """Open a login shell in a terminal of `size` (columns, rows); raises LabError."""
 
-    async def tunnel(self, port: int, host: str = "localhost", *, tls: bool = False) -> Tunnel:
+    async def tunnel(self, port: int, host: str = "", *, tls: bool = False) -> Tunnel:
         """Open (once) a tunnel from this node to a port of `host`, which is resolved on the node; raises LabError.
 
+        Without a host, the tunnel leads to the node's own service, on whichever of its addresses that listens. A host
+        that begins with a slash is the directory of PostgreSQL's Unix socket, which is opened as the user postgres.
         With `tls`, the tunnel encrypts the connection to the service, for clients that cannot do so on a Unix socket.
         """
 

@@ -111,7 +111,7 @@ class RecordedNode:
         """Return a shell that plays the recorded output of the steps' commands."""
         return RecordedTerminal(self._position, self.name, user)
 
-    async def tunnel(self, port: int, host: str = "localhost", *, tls: bool = False) -> Tunnel:
+    async def tunnel(self, port: int, host: str = "", *, tls: bool = False) -> Tunnel:
         """Raise LabError, because a recording has no real node."""
         raise recording_error()
 

@@ -53,7 +53,7 @@ async def ask(tunnel, data):
 async def test_tunnel_is_opened_once(node, echo):
     first, again = await asyncio.gather(node.tunnel(echo, "127.0.0.1"), node.tunnel(echo, "127.0.0.1"))
     assert first is again
-    assert await node.tunnel(echo) is not first, "another host name is another tunnel"
+    assert await node.tunnel(echo) is not first, "the node itself is another tunnel"
     data = os.urandom(3_000_000)
     answers = await asyncio.gather(*(ask(first, data) for _ in range(4)))
     assert all(answer == data for answer in answers)

@@ -13,10 +13,13 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, TypeVar, cast
 
+from pghalab.cluster import services
 from pghalab.cluster.http import ServiceNotRunning
 from pghalab.cluster.models import ClusterState, EtcdEndpoint, EtcdMember, EtcdView, build_etcd_view, select_own_cluster
 from pghalab.cluster.patroni import PREFIX
 from pghalab.course.checks.sources import ProbeSources
+from pghalab.image.node_programs import discovery
+from pghalab.image.node_programs.discovery import NodeServices
 from pghalab.lab.settings import DATA_NODES
 from pghalab.lab.speed import MAX_TIMEOUT_FACTOR, Deadline, SpeedMeter
 from pghalab.lab.types import CommandOutput, Container, ErrorKind, Lab, LabError, Node, User
@@ -342,6 +345,10 @@ class ClusterProbe:
                 problem = f"a command that reads its state failed with status {status}"
                 raise LabError(problem, node=node.name, kind="no-answer")
         return output
+
+    async def services(self, node: Node) -> NodeServices:
+        """Return the addresses, data directories, logs and logins of a node's etcd, Patroni and PostgreSQL."""
+        return services.parse_output(node, await self.read(node, discovery.COMMAND))
 
     async def file(self, node: Node, path: str) -> File | None:
         """Return a file or directory, or None if it does not exist."""

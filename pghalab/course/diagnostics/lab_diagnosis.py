@@ -18,7 +18,6 @@ from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.alerts import RANK
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.http import ServiceNotRunning
-from pghalab.cluster.member_config import PID_FILE
 from pghalab.cluster.models import ClusterAlert
 from pghalab.course.checks.probe import LABELS, ClusterProbe, is_conclusive
 from pghalab.course.config_files import reference
@@ -61,7 +60,6 @@ _FILES = (
     PATRONI_MARKER_PATH,
     ETCD_MEMBER_DIR,
     HBA_FILE,
-    PID_FILE,
     HOSTS,
     PROFILE,
 )

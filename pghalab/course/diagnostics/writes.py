@@ -8,8 +8,14 @@ from collections.abc import Mapping, Sequence
 
 from pghalab.cluster import login, postgres
 from pghalab.cluster.alert_kind import AlertKind
-from pghalab.cluster.member_config import PID_FILE, parse_listener
-from pghalab.cluster.server_role import IS_CLIENT_ROLE, READ_ONLY_SETTINGS, ROLE_QUERY, ServerRole, parse_role
+from pghalab.cluster.server_role import (
+    APPLICATION_ROLE,
+    IS_CLIENT_ROLE,
+    READ_ONLY_SETTINGS,
+    ROLE_QUERY,
+    ServerRole,
+    parse_role,
+)
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.program_logs import format_log_excerpt
 from pghalab.course.diagnostics.base import (
@@ -101,7 +107,7 @@ async def clients_rejected(context: DiagnosisContext) -> Sequence[Symptom]:
         if postgres.HBA_REJECTION_TEXT not in error.what:
             raise
     # The file may differ from the loaded rules, so only a login shows what they do.
-    target = login.LoginTarget(leader.name)
+    target = login.build_application_login(leader.name, APPLICATION_ROLE)
     for client in login.list_clients(probe.lab.nodes, len(probe.data_nodes()), leader.name):
         status, output = await probe.command(client, login.build_command(target))
         if postgres.HBA_REJECTION_TEXT in login.parse_result(target, status, output).message:
@@ -113,18 +119,12 @@ async def listens_elsewhere(probe: ClusterProbe, node: Node) -> str | None:
     """Detect a server that does not listen where the lab's clients connect; the detail is where it does."""
     if not any(map(is_patroni_server, await probe.processes(node))):
         return None
-    file = await probe.file(node, PID_FILE)
-    listener = None if file is None else parse_listener(file.text)
-    if listener is None:
+    server = (await probe.services(node)).postgres
+    if server.port != postgres.PORT:
+        return f"on port {server.port}, but the lab's clients use {postgres.PORT}"
+    if not server.addresses or not set(server.addresses).issubset(postgres.LOOPBACK_HOSTS):
         return None
-    if listener.port != postgres.PORT:
-        return f"on port {listener.port}, but the lab's clients use {postgres.PORT}"
-    if listener.address not in postgres.LOOPBACK_HOSTS:
-        return None
-    # The file has only the first address.
-    ((addresses,),) = await probe.query(node, "show listen_addresses")
-    is_local = all(address.strip() in postgres.LOOPBACK_HOSTS for address in addresses.split(","))
-    return f"only on {addresses}, which other nodes cannot reach" if is_local else None
+    return f"only on {', '.join(server.addresses)}, which other nodes cannot reach"
 
 
 async def connections_used(probe: ClusterProbe, node: Node) -> str | None:

@@ -124,7 +124,7 @@ class SshNode:
         self._probe_slots = asyncio.Semaphore(PROBES)
         self._reserved = asyncio.Semaphore(RESERVED_SESSIONS)
         self._shells = asyncio.Semaphore(MAX_SHELLS)
-        self._tunnels = Tunnels(self._open_channel)
+        self._tunnels = Tunnels(self._open_channel, address)
         self._background: set[asyncio.Task[None]] = set()
         self._closing = asyncio.Event()
         self._runs_to_end: dict[str, bool] = {}
@@ -355,7 +355,7 @@ class SshNode:
             raise
         return cast("ShellSession", session)
 
-    async def tunnel(self, port: int, host: str = "localhost", *, tls: bool = False) -> SshTunnel:
+    async def tunnel(self, port: int, host: str = "", *, tls: bool = False) -> SshTunnel:
         """Return the tunnel from this node to a port of `host`, and open it first if necessary; raises LabError.
 
         Its socket stays the same after a reconnect. With `tls`, it encrypts the connection to the service.

@@ -84,6 +84,18 @@ done 2>/dev/null'
 sh -c "$look"; setpriv --reuid postgres --regid postgres --clear-groups sh -c "$look" 2>/dev/null; true
 """
 
+# Perl starts several times as fast as Python, and needs a fraction of its memory.
+_SOCKET_RELAY = """
+socket(SERVER, AF_UNIX, SOCK_STREAM, 0) && connect(SERVER, pack_sockaddr_un($ARGV[0])) or exit 1;
+select SERVER; $| = 1; select STDOUT; $| = 1;
+print "+";
+vec($open, $_, 1) = 1 for 0, fileno SERVER;
+while (select($ready = $open, undef, undef, undef) > 0) {
+    if (vec $ready, 0, 1) { sysread(STDIN, $data, 65536) or last; print SERVER $data }
+    if (vec $ready, fileno SERVER, 1) { sysread(SERVER, $data, 65536) or last; print $data }
+}
+"""
+
 
 def command_line(command: str, user: User, run: str) -> str:
     """Return a command for root's shell that runs `command` as `user` and tags its processes with the run ID."""
@@ -101,6 +113,14 @@ def build_kill_on_disconnect_command(command: str) -> str:
     """Wrap `command` so that it is killed when the SSH session's stdin closes. It must `exec` its last program."""
     # sshd sends no signal to a command without a terminal, but it closes the input when the session ends.
     return f"exec 3<&0; {{ read -r _ <&3; kill $$; }} >/dev/null 2>&1 & {command}"
+
+
+def build_socket_relay_command(path: str) -> str:
+    """Return a command that connects to a Unix socket as postgres, prints one byte, and then relays stdin and stdout.
+
+    sshd could forward to the socket itself, but as root, whom PostgreSQL's peer authentication rejects.
+    """
+    return f"cd / && exec {_TO_POSTGRES} perl -MSocket -e {shlex.quote(_SOCKET_RELAY)} {shlex.quote(path)}"
 
 
 def build_login_shell_command(user: User) -> str:

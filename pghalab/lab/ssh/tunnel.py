@@ -12,7 +12,9 @@ from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
+from pghalab.image.node_programs.discovery import list_local_hosts
 from pghalab.lab.host.ipc import create_socket_folder
+from pghalab.lab.ssh.remote_process import build_socket_relay_command
 from pghalab.lab.types import LabError
 
 if TYPE_CHECKING:
@@ -115,22 +117,32 @@ async def _pump(source: _Reader, sink: _Writer) -> None:
 class Tunnels:
     """The tunnels of a node."""
 
-    def __init__(self, connect: Callable[[str, int], Awaitable[Connection]]) -> None:
-        """`connect` opens a TCP connection from the node to a host and port, and raises LabError or OSError."""
+    def __init__(self, connect: Callable[[str, int], Awaitable[Connection]], address: str) -> None:
+        """`connect` opens a connection from the node at `address` to a host and port; it raises LabError or OSError."""
         self._connect = connect
+        self._local_hosts = list_local_hosts(address)
         self._tunnels: dict[tuple[str, int, bool], SshTunnel] = {}
         self._opening = asyncio.Lock()
 
     async def open(self, host: str, port: int, *, tls: bool) -> SshTunnel:
         """Return the tunnel to a port of a host, and open it first if necessary; raises LabError.
 
-        With `tls`, the tunnel encrypts the connection to the service.
+        An empty `host` is the node itself. With `tls`, the tunnel encrypts the connection to the service.
         """
         async with self._opening:
-            plain = await self._open((host, port, False), lambda: self._connect(host, port))
+            plain = await self._open((host, port, False), lambda: self._connect_to_service(host, port))
             if not tls:
                 return plain
             return await self._open((host, port, True), lambda: connect_with_tls(plain.socket))
+
+    async def _connect_to_service(self, host: str, port: int) -> Connection:
+        if host:
+            return await self._connect(host, port)
+        loopback, address = self._local_hosts
+        try:
+            return await self._connect(loopback, port)
+        except ConnectionRefusedError:
+            return await self._connect(address, port)
 
     async def _open(self, key: tuple[str, int, bool], connect: Callable[[], Awaitable[Connection]]) -> SshTunnel:
         if key not in self._tunnels:
@@ -164,10 +176,15 @@ async def wait_for_channel(connection: asyncssh.SSHClientConnection, opening: Aw
 
 
 async def open_channel(connection: asyncssh.SSHClientConnection, host: str, port: int) -> Connection:
-    """Open a TCP connection from a node to a host and port; raises ConnectionRefusedError or another OSError."""
+    """Open a connection from a node to a host and port; raises ConnectionRefusedError or another OSError.
+
+    As in libpq, a host that begins with a slash is the directory of PostgreSQL's Unix socket.
+    """
     import asyncssh
 
     try:
+        if host.startswith("/"):
+            return await _open_socket_relay(connection, f"{host}/.s.PGSQL.{port}")
         return await wait_for_channel(connection, connection.open_connection(host, port, encoding=None))
     except asyncssh.Error as error:
         reason = (error.reason or "").strip()
@@ -175,6 +192,18 @@ async def open_channel(connection: asyncssh.SSHClientConnection, host: str, port
         if refused and (not reason or _REFUSED.search(reason)):
             raise ConnectionRefusedError from error
         raise OSError(0, reason or type(error).__name__) from error
+
+
+async def _open_socket_relay(connection: asyncssh.SSHClientConnection, path: str) -> Connection:
+    opening = connection.open_session(build_socket_relay_command(path), encoding=None)
+    writer, reader, _ = await wait_for_channel(connection, opening)
+    try:
+        if not await reader.read(1):
+            raise ConnectionRefusedError
+    except BaseException:
+        writer.close()
+        raise
+    return reader, writer
 
 
 async def connect_with_tls(socket: Path) -> Connection:

@@ -66,12 +66,12 @@ class MonitoredLab(Wired):
             raise what
         return what
 
-    async def probe(self, node, *, timeout=0.0, listener=None):
+    async def probe(self, node, *, timeout=0.0):
         self.probes += 1
         if node.name not in self.postgres:
             raise ServiceNotRunning(f"PostgreSQL is not running on {node.name}")
 
-    async def role(self, lab, name, *, timeout=0.0, listener=None):
+    async def role(self, lab, name, *, timeout=0.0):
         self.logins += 1
         what = self.postgres.get(name, ServiceNotRunning(f"PostgreSQL is not running on {name}"))
         if isinstance(what, Exception):

@@ -10,10 +10,12 @@ from datetime import UTC, datetime
 
 from pghalab.course.checks.probe import build_file_command
 from pghalab.course.diagnostics.nodes import FOLDERS
+from pghalab.image.node_programs import discovery
 from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.ssh.tunnel import Connection, SshTunnel, Tunnels
 from pghalab.lab.types import CommandOutput, CommandResult, CommandStream, LabError, LinkState, Output, User
 from tests.support.fake_lab.recording import SERVICES, Line, recording
+from tests.support.fake_lab.services import format_services
 from tests.support.fake_lab.shell import FakeTerminal
 
 MOMENT = recording("three")
@@ -72,7 +74,7 @@ class FakeNode:
     speed: SpeedMeter = field(default_factory=SpeedMeter)
 
     def __post_init__(self) -> None:
-        self._tunnels = Tunnels(self._connect)
+        self._tunnels = Tunnels(self._connect, self.address)
 
     async def run(
         self, command: str, *, user: User = "root", timeout: float = 30.0, stdin: str | None = None
@@ -88,6 +90,8 @@ class FakeNode:
         for part, answer in self.answers.items():
             if part in command:
                 return CommandOutput(0, answer, "", 0.0) if isinstance(answer, str) else answer
+        if command == discovery.COMMAND and command not in self.recorded:
+            return CommandOutput(0, format_services(), "", 0.0)
         if command.endswith("echo ready"):
             return CommandOutput(0, "ready\n", "", 0.0)
         if command in IMAGE_FOLDERS and not self.recorded:
@@ -140,7 +144,7 @@ class FakeNode:
         self.shells.append(self.opens(user, self.name, size, len(self.shells) + 1))
         return self.shells[-1]
 
-    async def tunnel(self, port: int, host: str = "localhost", *, tls: bool = False) -> SshTunnel:
+    async def tunnel(self, port: int, host: str = "", *, tls: bool = False) -> SshTunnel:
         """Open a tunnel to a port of the node."""
         if self.link != "up":
             raise LabError(self.link_reason, node=self.name)

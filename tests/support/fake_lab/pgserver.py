@@ -74,7 +74,7 @@ class Server:
                 ("failed", 701, None if self.archive_failed is None else str(self.archive_failed).encode()),
                 ("rules", 114, None),
                 ("loaded_at", 25, b"2026-01-01 00:00:00+00"),
-                ("role_version", 25, b"741"),
+                ("application_role", 25, b"bubba"),
                 ("replay_hold", 25, b""),
             ]
         head = b"".join(name.encode() + b"\0" + struct.pack("!ihihih", 0, 0, oid, -1, -1, 0) for name, oid, _ in cells)

@@ -88,7 +88,7 @@ class Wired:
         self._runs(node, "patroni", "Patroni")
         return dict(await self._sources.patroni(node))
 
-    async def role(self, lab, name, *, timeout=0.0, listener=None):
+    async def role(self, lab, name, *, timeout=0.0):
         node = lab.nodes[name]
         self._runs(node, "postgres", "PostgreSQL")
         truth = await self._sources.patroni(node)
@@ -99,8 +99,8 @@ class Wired:
             truth["role"] == "primary", str(truth["database_system_identifier"]), source=leader if is_streaming else ""
         )
 
-    async def probe(self, node, *, timeout=0.0, listener=None):
-        self._runs(node, "postgres", "PostgreSQL")
+    async def probe(self, node, *, timeout=0.0, host=""):
+        self._runs(self._lab.nodes[host or node.name], "postgres", "PostgreSQL")
 
     async def try_login(self, client, target):
         return login.LoginResult("admitted")
@@ -113,4 +113,4 @@ class Wired:
         return curl.Response(self._lab.nodes[host].address if host in self._lab.nodes else host, 200)
 
     async def fetch_config(self, node, earlier):
-        return member_config.MemberConfig(tuple(self._lab.nodes), "replicator"), postgres.Listener()
+        return member_config.MemberConfig(tuple(self._lab.nodes), "localhost", replication_user="replicator")

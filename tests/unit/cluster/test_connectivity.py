@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from pghalab.cluster import connectivity, http, login, patroni, postgres
-from pghalab.cluster.connectivity import ConnectivityProbe, _classify_rejection
+from pghalab.cluster.connectivity import ConnectivityProbe
 from pghalab.cluster.hba import HbaRule
 from pghalab.cluster.member_config import MemberConfigReader
 from pghalab.cluster.patroni import PREFIX, PatroniDcsReader
@@ -17,6 +17,7 @@ from pghalab.cluster.server_role import ServerRole
 from pghalab.cluster.write_roles import WriteRoleTracker
 from pghalab.lab.types import CommandOutput
 from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.services import MARK, format_services
 
 
 def failure(message):
@@ -29,7 +30,6 @@ REFUSED = failure("Connection refused")
 NO_RULE = failure('FATAL:  no pg_hba.conf entry for host "192.168.50.13", user "bubba", database "postgres"')
 LEADER = ServerRole(True, "7", rules=(HbaRule("host", ["all"], ["app"], "all", None, "md5"),))
 ONLY_LOCAL = replace(LEADER, rules=(HbaRule("local", ["all"], ["all"], None, None, "peer"),))
-WITHOUT_ROLE = replace(LEADER, has_application_role=False)
 
 
 class Logins:
@@ -43,7 +43,7 @@ class Logins:
         monkeypatch.setattr(postgres, "fetch_role", self._fetch_role)
         monkeypatch.setattr(patroni, "fetch_status", AsyncMock(return_value={}))
         services = ServiceTracker(self.lab.nodes)
-        self._roles = WriteRoleTracker(self.lab, services, {})
+        self._roles = WriteRoleTracker(self.lab, services)
         members = PatroniDcsReader(self.lab.nodes, services, self._roles)
         members.update_keys({PREFIX + "initialize": "7", PREFIX + "members/pgha1": "{}"})
         self._members = members
@@ -63,7 +63,7 @@ class Logins:
         keys = {"initialize": "7", "members/pgha1": f'{{"conn_url": "postgres://{host}/"}}', "members/pgha2": "{}"}
         self._members.update_keys({PREFIX + key: value for key, value in keys.items()})
         config = "{etcd3: {host: a}, postgresql: {authentication: {replication: {username: copier}}}}"
-        self.lab.nodes["pgha1"].answers["postmaster.pid"] = f"--- patroni.yaml\n{config}"
+        self.lab.nodes["pgha1"].answers[MARK] = format_services({"patroni.yaml": config})
         await self._configs.poll("pgha1")
         await self._members.poll("pgha2")
         await self.poll(replace(LEADER, writes=False), ADMITTED, answer)
@@ -83,8 +83,8 @@ def logins(monkeypatch):
         (ONLY_LOCAL, [NO_RULE], "closed"),
         (LEADER, [NO_RULE], "limited"),
         (replace(LEADER, writes=False, read_only_default=True), [ADMITTED], "closed"),
-        (WITHOUT_ROLE, [NO_RULE], "open"),
-        (WITHOUT_ROLE, [failure("fe_sendauth: no password supplied")], "open"),
+        (replace(LEADER, application_role="shop"), [NO_RULE], "limited"),
+        (replace(LEADER, application_role="shop"), [failure("fe_sendauth: no password supplied")], "open"),
         (LEADER, [REFUSED, REFUSED], "closed"),
         (LEADER, [REFUSED, ADMITTED], "limited"),
         (LEADER, [REFUSED, ""], "unknown"),
@@ -151,7 +151,19 @@ async def test_announced_address_must_lead_to_the_member(monkeypatch, reply, sta
     assert result.state == state
 
 
-@pytest.mark.parametrize(("role", "state"), [(LEADER, "limited"), (WITHOUT_ROLE, "open"), (None, "unknown")])
-def test_rejected_password_counts_only_if_the_role_is_known_to_exist(lab, role, state):
-    message = 'password authentication failed for user "bubba"'
-    assert _classify_rejection(message, role, lab, lab.nodes["pgha1"]).state == state
+@pytest.mark.parametrize(("error", "state"), [(None, "open"), (http.ServiceNotRunning("refused"), "closed")])
+async def test_server_without_an_application_gets_no_login(logins, error, state):
+    async def probe(node, *, timeout=0.0, host=""):
+        if host and error:
+            raise error
+
+    logins.local_probe.side_effect = probe
+    assert await logins.poll(replace(ONLY_LOCAL, application_role=""), NO_RULE) == state
+    assert not any(node.ran for node in logins.lab.nodes.values())
+
+
+async def test_server_with_unknown_roles_gets_no_login(logins):
+    logins._fetch_role.side_effect = postgres.LoginRefused("no pg_hba.conf entry")
+    logins._roles.update_from_patroni("pgha1", True, "7", time.monotonic())
+    assert await logins.poll(None, NO_RULE) == "unknown"
+    assert not logins.lab.nodes["pgha4"].ran

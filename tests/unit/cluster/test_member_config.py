@@ -3,15 +3,13 @@
 import pytest
 
 from pghalab.cluster.member_config import MemberConfigReader
-from pghalab.cluster.postgres import Listener
 from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.services import MARK, format_services
 
-PID_FILE = "486\n/pgdata/17/data\n1798697577\n5433\n/var/run/postgresql\n0.0.0.0\n  1234   0\nready   \n"
 
-
-async def read(pid_file="", config=""):
+async def read(config):
     lab = FakeLab()
-    lab.nodes["pgha2"].answers["postmaster.pid"] = f"{pid_file}--- patroni.yaml\n{config}"
+    lab.nodes["pgha2"].answers[MARK] = format_services({"patroni.yaml": config})
     reader = MemberConfigReader(lab.nodes)
     assert await reader.poll("pgha2")
     return reader
@@ -31,8 +29,3 @@ async def read(pid_file="", config=""):
 )
 async def test_hosts_of_etcd_become_nodes(config, nodes):
     assert (await read(config=config)).list_etcd_nodes(["pgha1", "pgha2"]) == nodes
-
-
-@pytest.mark.parametrize(("pid_file", "listener"), [(PID_FILE, Listener("0.0.0.0", 5433)), ("486\n", Listener())])
-async def test_server_is_asked_where_it_listens(pid_file, listener):
-    assert (await read(pid_file)).listeners == {"pgha2": listener}

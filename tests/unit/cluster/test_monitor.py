@@ -423,7 +423,7 @@ async def test_server_that_only_its_patroni_reported_is_asked_again(monitored, m
     monitored.postgres["pgha1"] = NoAnswer("PostgreSQL does not answer within 1.5 s")
     real = monitored.role
 
-    async def slow(lab, name, *, timeout=postgres.ROLE_TIMEOUT_SECONDS, listener=None):
+    async def slow(lab, name, *, timeout=postgres.ROLE_TIMEOUT_SECONDS):
         return waits if name == "pgha1" and timeout > postgres.ROLE_TIMEOUT_SECONDS else await real(lab, name)
 
     monkeypatch.setattr(postgres, "fetch_role", slow)

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from pghalab.cluster import etcd, http, patroni
+from pghalab.cluster import etcd, patroni
 from pghalab.cluster.alerts import find_alerts
-from pghalab.cluster.http import HttpReply, NoAnswer, ServiceNotRunning
+from pghalab.cluster.http import NoAnswer, ServiceNotRunning
 from pghalab.cluster.models import ClusterState, Reading
 from pghalab.cluster.patroni import (
     PREFIX,
@@ -214,7 +214,7 @@ class Asked:
         lab = FakeLab(3)
         self.now = 100.0
         self.services = ServiceTracker(lab.nodes)
-        self.keys = PatroniDcsReader(lab.nodes, self.services, WriteRoleTracker(lab, self.services, {}))
+        self.keys = PatroniDcsReader(lab.nodes, self.services, WriteRoleTracker(lab, self.services))
         self.truths = {}
         self.leases = {}
         self.asked = []
@@ -333,27 +333,6 @@ def test_lost_keys_keep_their_age(asked):
     assert not asked.keys.is_leader_silent(), "the leader key was never read"
     asked.keys.update_keys(KEYS)
     assert asked.keys.error is None and asked.keys.reading(None).taken_at == 130.0
-
-
-async def test_rest_api_on_the_address_of_the_node_only_is_found(monkeypatch):
-    node = FakeLab(1).nodes["pgha1"]
-    asked = []
-
-    async def get(node, port, path, *, service, host):
-        asked.append(host)
-        if host == "localhost" or stopped:
-            raise ServiceNotRunning(f"{service} is not running on {node.name}")
-        return HttpReply(200, b'{"state": "running"}')
-
-    monkeypatch.setattr(http, "get", get)
-    stopped = False
-    assert await patroni.fetch_status(node) == await patroni.fetch_status(node) == {"state": "running"}
-    assert asked == ["localhost", node.address, node.address]
-    stopped = True
-    for _ in range(3):
-        with pytest.raises(ServiceNotRunning):
-            await patroni.fetch_status(node)
-    assert asked[3:] == [node.address, "localhost", node.address], "a stopped service gets a single request each time"
 
 
 def test_members_of_another_scope_form_a_cluster_of_their_own():

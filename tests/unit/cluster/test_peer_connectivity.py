@@ -16,6 +16,7 @@ from pghalab.cluster.server_role import ServerRole
 from pghalab.cluster.write_roles import WriteRoleTracker
 from pghalab.lab.types import CommandOutput
 from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.services import MARK, format_services
 
 SERVERS = ("pgha1", "pgha2", "pgha3")
 STARTED_WITH_FILE = "100 2 1000 1000 900"
@@ -37,7 +38,7 @@ class Cluster:
         monkeypatch.setattr(postgres, "fetch_role", self._fetch_role)
         monkeypatch.setattr(patroni, "fetch_status", AsyncMock(return_value={}))
         services = ServiceTracker(self.lab.nodes)
-        self._roles = WriteRoleTracker(self.lab, services, {})
+        self._roles = WriteRoleTracker(self.lab, services)
         self._members = PatroniDcsReader(self.lab.nodes, services, self._roles)
         self.configs = MemberConfigReader(self.lab.nodes)
         self.etcd = Mock(EtcdMemberReader)
@@ -51,8 +52,8 @@ class Cluster:
         accounts = {key: {"username": user, "password": passwords.get(key, "se:cret")} for key, user in users.items()}
         text = json.dumps({"etcd3": {"host": "pgha1"}, "postgresql": {"authentication": accounts}})
         source = "" if name == "pgha1" else SOURCE
-        output = f"--- loaded\n{loaded}\n--- source\n{source}--- patroni.yaml\n{text}"
-        self.lab.nodes[name].answers["postmaster.pid"] = output
+        output = format_services({"patroni.yaml": text}) + f"--- loaded\n{loaded}\n--- source\n{source}"
+        self.lab.nodes[name].answers[MARK] = output
 
     async def poll(self):
         """Return the state of each member's logins."""
@@ -84,7 +85,7 @@ def cluster(monkeypatch):
 @pytest.mark.parametrize("role", ["postgres", "replicator"])
 async def test_logins_are_repeated_only_when_a_role_changes(cluster, role):
     assert await cluster.poll() == await cluster.poll() == "open open open"
-    assert len(cluster.attempts) == 16
+    assert len(cluster.attempts) == 13
     cluster.passwords[role] = "rotated"
     assert await cluster.poll() == "closed closed closed"
 

@@ -64,8 +64,8 @@ async def test_timeout_of_psql_counts_only_with_the_longer_limit(lab):
     lab.slowdown = 10
     node = lab.nodes["pgha1"]
     node.answers["psql"] = PSQL_TIMEOUT
-    assert (await login.attempt(node, login.LoginTarget("pgha2"))).result == "unknown"
-    assert (await login.attempt(node, login.LoginTarget("pgha2"))).result == "unreachable"
+    assert (await login.attempt(node, login.LoginTarget("pgha2", "bubba"))).result == "unknown"
+    assert (await login.attempt(node, login.LoginTarget("pgha2", "bubba"))).result == "unreachable"
     assert "connect_timeout=4 " in node.ran[0] and "connect_timeout=20 " in node.ran[1]
 
 
@@ -81,5 +81,5 @@ async def test_timeout_of_curl_counts_only_with_the_longer_limit(lab):
 async def test_timeout_on_a_fast_machine_counts_at_once(lab):
     node = lab.nodes["pgha1"]
     node.answers = {"psql": PSQL_TIMEOUT, "curl": CURL_TIMEOUT}
-    assert (await login.attempt(node, login.LoginTarget("pgha2"))).result == "unreachable"
+    assert (await login.attempt(node, login.LoginTarget("pgha2", "bubba"))).result == "unreachable"
     assert await curl.post(node, "http://pgha2:2379", curl.ClientCredentials()) == curl.Response()

@@ -50,7 +50,7 @@ class _Asked:
     def __init__(self, monkeypatch):
         self.lab = FakeLab(4)
         self.services = ServiceTracker(self.lab.nodes)
-        self.roles = WriteRoleTracker(self.lab, self.services, {})
+        self.roles = WriteRoleTracker(self.lab, self.services)
         self.answer = ServerRole(True, "7")
         self.logins = self.probes = 0
         self.now = 100.0
@@ -58,14 +58,14 @@ class _Asked:
         monkeypatch.setattr(postgres, "probe", self._probe)
         monkeypatch.setattr(time, "monotonic", lambda: self.now)
 
-    async def _role(self, lab, name, *, timeout, listener):
+    async def _role(self, lab, name, *, timeout):
         assert lab is self.lab and name in lab.nodes
         self.logins += 1
         if isinstance(self.answer, Exception):
             raise self.answer
         return self.answer
 
-    async def _probe(self, node, *, timeout, listener):
+    async def _probe(self, node, *, timeout):
         self.probes += 1
         if isinstance(self.answer, (ServiceNotRunning, NoAnswer, NodeUnreachable)):
             raise self.answer
