@@ -7,8 +7,9 @@
 #   make prove                    prove each lesson, night and example course, and the rest of tests/live, on real labs
 #   make prove ARGS=backup        prove one of them (ARGS=--help lists the names)
 #   make prove ARGS=--continue    continue an interrupted run (ARGS=--failed repeats the failed proofs)
-#   make soak                     kill runs, disturb labs, load shells, run the models of talks and repairs, and take
-#                                 the lessons in any order, for hours (PGHALAB_SOAK_SEED=N repeats a run,
+#   make soak                     kill runs, disturb labs, load shells, run the models of talks and repairs, build
+#                                 clusters in random spellings, and take the lessons in any order, for hours
+#                                 (PGHALAB_SOAK_SEED=N repeats a run, PGHALAB_SOAK_BUILDS=N limits the spellings,
 #                                 PGHALAB_SOAK_MINUTES=N limits the shells and the models)
 #   make bench                    measure performance (ARGS="--json" prints JSON)
 #   make record                   record the course for `replay`, and take the manual's pictures, on real labs

@@ -1,4 +1,4 @@
-"""Clusters that the lab's scripts have not written get no false diagnosis, and work in the lessons."""
+"""Clusters that the lab's scripts have not written get the right diagnosis for a failure, and work in the lessons."""
 
 import asyncio
 import re
@@ -34,7 +34,7 @@ async def list_problems(runner):
     return [found.name for found in diagnosis.diagnoses if found.severity != "notice"]
 
 
-async def test_healthy_cluster_in_another_style_has_no_problem(new_lab):
+async def test_failure_in_another_style_gets_only_its_diagnosis(new_lab):
     await asyncio.to_thread(new_lab.pghalab, "goto", "etcd-config")
     build = replace(RIGHT["addresses"], as_root="rm -rf /pgdata/17/data", on_first_leader="true")
     async with new_lab.open_runner() as runner:
@@ -44,7 +44,6 @@ async def test_healthy_cluster_in_another_style_has_no_problem(new_lab):
         await builder.start_replicas()
         await wait_for(runner, STREAMING)
         await wait_for(runner, "curl -sf pgha1:8008/replica && curl -sf pgha3:8008/replica")
-        assert "Setup.sh -y" not in await asyncio.to_thread(new_lab.pghalab, "doctor", "--lab")
         await run_on(runner, build.servers[0], "killall -9 patroni postgres")
         await wait_for(runner, "curl -sf pgha1:8008/primary || curl -sf pgha3:8008/primary")
         assert await list_problems(runner) == ["patroni-ended"]
