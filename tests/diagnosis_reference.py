@@ -9,7 +9,7 @@ from pghalab.course.diagnostics import (
     etcd,
     futile_edits,
     hba,
-    leftover_settings,
+    login_shell,
     node_resources,
     nodes,
     patroni,
@@ -22,6 +22,7 @@ from pghalab.course.diagnostics import (
     unapplied_settings,
     writes,
 )
+from pghalab.course.diagnostics.base import Failure
 
 PAGE = Path(__file__).parents[1] / "docs/course-reference.md"
 HEADING = "\n## Diagnoses\n"
@@ -30,6 +31,7 @@ MODULES = {
     "Errors of the programs": service_errors,
     "Nodes": node_resources,
     "Files and shells": nodes,
+    "The login of postgres": login_shell,
     "etcd": etcd,
     "patroni.yaml": patroni_yaml,
     "Patroni": patroni,
@@ -42,9 +44,19 @@ MODULES = {
     "Dynamic configuration": dynamic_config,
     "Settings that are not in force": unapplied_settings,
     "Edits that Patroni ignores or overwrites": futile_edits,
-    "Settings of unfinished lessons": leftover_settings,
 }
-VALUES = {"nodes": "pgha2", "detail": "…", "command": "…", "members": "pgha2", "meant": "pgha3"}
+VALUES = {"nodes": "pgha2", "detail": "…", "command": "…", "members": "pgha2"}
+FAILURES = {
+    Failure.GOAL: "a step that lists it",
+    Failure.CONTAINER: "the container",
+    Failure.ETCD: "etcd there",
+    Failure.PATRONI: "Patroni there",
+    Failure.WRITES: "*writes*",
+    Failure.REPLICAS: "*replicas*",
+    Failure.FAILOVER: "*failover*",
+    Failure.ETCD_CLUSTER: "*etcd*",
+    Failure.NODES: "*nodes*",
+}
 
 
 def to_markdown():
@@ -53,13 +65,16 @@ def to_markdown():
     lines = [
         before + HEADING,
         "pghalab detects these mistakes. The step of a [course](lessons.md#diagnoses) can name some to check "
-        "first: `diagnoses: [paused, disk-full]`. `pghalab doctor --lab` checks a lab for most of them. If "
-        "one follows from another, only the cause is reported.",
+        "first: `diagnoses: [paused, disk-full]`. A mistake is reported only while something in its last column is "
+        "failing; words in italics are [health questions](health.md). A notice needs no failure. If one mistake "
+        "follows from another, only the cause is reported.",
     ]
     for heading, module in MODULES.items():
-        lines += ["", f"### {heading}", "", "| Name | Mistake |", "|---|---|"]
+        lines += ["", f"### {heading}", "", "| Name | Mistake | Failing |", "|---|---|---|"]
         for name, mistake in module.MISTAKES.items():
-            lines.append(f"| `{name}` | {mistake.problem.format(**VALUES).replace('….', '…')} |")
+            problem = mistake.problem.format(**VALUES).replace("….", "…")
+            failing = ", ".join(FAILURES[failure] for failure in mistake.needs) or "(notice)"
+            lines.append(f"| `{name}` | {problem} | {failing} |")
     return "\n".join(lines) + "\n"
 
 

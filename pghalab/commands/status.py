@@ -87,8 +87,8 @@ async def _show(arguments: argparse.Namespace) -> int:
 
 async def examine_lab(lab: LocalLab) -> tuple[ClusterState, LabDiagnosis]:
     """Return the state of the cluster, and the mistakes that may explain it."""
-    monitor = Monitor(lab, cluster=_create_state())
-    return await asyncio.gather(monitor.poll_once(), diagnose_lab_once(lab))
+    poll = asyncio.create_task(Monitor(lab, cluster=_create_state()).poll_once())
+    return await asyncio.gather(poll, diagnose_lab_once(lab, poll))
 
 
 def _create_state() -> ClusterState:

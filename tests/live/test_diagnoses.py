@@ -1,10 +1,12 @@
-"""Common mistakes on a real lab: each is diagnosed, and no longer reported after its repair."""
+"""Common mistakes on a real lab: each is diagnosed, and its printed fix ends it without harm."""
 
 from __future__ import annotations
 
 import asyncio
 import json
+import re
 import shlex
+import subprocess
 import time
 from contextlib import aclosing, closing
 from dataclasses import replace
@@ -14,7 +16,7 @@ import pytest
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.config_files.reference import read_config_files
 from pghalab.course.diagnostics import MISTAKES, Diagnosis
-from pghalab.course.diagnostics.base import detect_mistake
+from pghalab.course.diagnostics.gate import detect_mistake
 from pghalab.course.node_files import NodeFiles
 from pghalab.course.running.failure_causes import diagnose_lab_once
 from pghalab.course.templating import LabNames
@@ -34,6 +36,8 @@ from tests.support.live.mistakes import (
     FILES,
     FIRST,
     FIX,
+    HARMFUL,
+    IS_MEMBER,
     LATER,
     ON_CLUSTER,
     PATRONI,
@@ -58,6 +62,10 @@ class MistakeTester:
         self.third = lab.nodes[self.names[2]]
         self.reported: set[str] = set()
         """The mistakes that were diagnosed."""
+        self.with_commands: set[str] = set()
+        self.followed: set[str] = set()
+        """The mistakes whose fix has printed commands, and those whose commands were run."""
+        self.rows = 0
 
     def with_names(self, text):
         """Insert names and addresses of the lab into a text."""
@@ -92,7 +100,7 @@ class MistakeTester:
             groups = await asyncio.gather(
                 *(detect_mistake(name, MISTAKES[name], probe, nodes) for name in names or MISTAKES)
             )
-        return [one.describe(nodes, words, step=True) for group in groups for one in group]
+        return [one.describe(words, in_step=True) for group in groups for one in group]
 
     async def find_problems(self):
         """Return the names of the mistakes that the doctor reports as problems of the lab."""
@@ -129,6 +137,9 @@ class MistakeTester:
         for one in found:
             print(f"{name}: {one.problem} -> {one.fix}")
             assert "{" not in one.problem + one.fix
+            assert MISTAKES[name].needs or not re.search(HARMFUL, one.fix)
+            if list_printed_commands(one.fix):
+                self.with_commands.add(name)
         self.reported.add(name)
         return next(one for one in found if words in one.problem)
 
@@ -136,8 +147,9 @@ class MistakeTester:
         """Run the commands of a fix as they are printed, and answer their questions with yes."""
         commands = list_printed_commands(diagnosis.fix)
         assert commands, diagnosis.fix
+        self.followed.add(diagnosis.name)
         for user, name, command in commands:
-            node = self.third if name in ("any node", "a node with Patroni") else self.lab.nodes[name]
+            node = self.lab.nodes.get(name, self.third)
             done = await node.run(f"export EDITOR={EDITOR}; {command}", user=user, timeout=90, stdin="y\n")
             assert done.exit_status == 0, f"{command}: {done.stdout}{done.stderr}"
 
@@ -167,7 +179,7 @@ class MistakeTester:
         cause = mistake.cause or mistake.name
 
         async def only_cause():
-            return await self.find_problems() <= {cause, *mistake.beside}
+            return await self.find_problems() <= {cause}
 
         if alone:
             await self.until(only_cause, f"other problems are reported beside {cause}")
@@ -176,6 +188,20 @@ class MistakeTester:
         await self.repair(diagnosis, mistake.undo)
         if mistake.undo != LATER:
             await self.wait_until_gone(mistake.name)
+        if self.rows:
+            await self.add_row()
+
+    async def add_row(self):
+        """Check that the first node is still the leader, accepts writes and has all earlier rows."""
+        statements = (
+            "create table if not exists kept ()",
+            "insert into kept default values",
+            "select count(*) from kept",
+        )
+        command = "psql -qAt " + " ".join(f"-c '{statement}'" for statement in statements)
+        done = await self.lab.nodes[self.names[0]].run(command, user="postgres", timeout=60)
+        self.rows += 1
+        assert done.stdout.split() == [str(self.rows)], done.stderr
 
 
 @pytest.mark.nodes(3)
@@ -189,6 +215,7 @@ async def test_mistakes_in_a_cluster_are_diagnosed(lab, engine, alone):
     await tester.run(f"$ {CTL} edit-config --force -q -s loop_wait=2")
     await tester.third.run(f"echo 'export ENDPOINTS=\"{tester.names[0]}:2379\"' >> {PROFILE}", user="postgres")
     await tester.wait_until_gone()
+    await tester.add_row()
     for mistake in (*FILES, *ETCD):
         await tester.check(mistake, alone=alone)
     await check_unstarted_member(tester)
@@ -201,15 +228,18 @@ async def test_mistakes_in_a_cluster_are_diagnosed(lab, engine, alone):
     await check_read_only(tester)
     await check_tags(tester)
     await check_shell(tester)
-    await check_password(tester)
+    await check_ring(tester)
+    await check_server_error(tester)
     await check_rules(tester)
     await check_paused_node(tester, engine)
     await tester.wait_until_gone()
+    await tester.add_row()
     await check_lost_majority(tester)
     await tester.wait_until_gone()
     await check_stopped_cluster(tester)
     await tester.wait_until_gone()
     assert tester.reported == ON_CLUSTER
+    assert tester.followed == tester.with_commands
 
 
 async def test_mistakes_before_the_first_leader_are_diagnosed(make_settings):
@@ -221,13 +251,15 @@ async def test_mistakes_before_the_first_leader_are_diagnosed(make_settings):
         await copy_course_files(lab)
         tester = MistakeTester(lab)
         await check_start_on_wrong_node(tester)
-        await check_writer(tester)
-        await check_old_addresses(tester)
+        await tester.run_everywhere(f"/etcdSetup.sh -y && {{ {START_ETCD} }}")
+        await tester.run(IS_MEMBER)
         for mistake in FIRST:
             await tester.check(mistake)
         await wait_on_node(tester.third, "curl -sf localhost:8008/primary")
-        await tester.wait_until_gone(*BEFORE - {"writer-missing"})
+        await tester.follow(await tester.wait_for("writer-missing", of=lab.nodes[tester.names[3]]))
+        await tester.wait_until_gone(*BEFORE - {"patroni-started-elsewhere"})
         assert tester.reported == BEFORE
+        assert tester.followed == tester.with_commands
         await check_md5(tester.third)
         await check_references(lab, tester.third)
     finally:
@@ -247,7 +279,9 @@ async def test_lack_of_memory_is_diagnosed(lab, engine):
     container = engine.client.containers.get(tester.third.name)
     await asyncio.to_thread(container.update, mem_limit="400m", memswap_limit="400m")
     await engine.run_in(container.id, ["bash", "-c", "choom -n 1000 -- tail /dev/zero; test $? = 137"])
-    await tester.wait_for("out-of-memory", "since the node started (limit: 400 MB)")
+    diagnosis = await tester.wait_for("out-of-memory", "since the node started (limit: 400 MB)")
+    await asyncio.to_thread(subprocess.run, shlex.split(diagnosis.fix.split("`")[1]), check=True)
+    await tester.wait_for("out-of-memory", "(limit: 1024 MB)")
     assert tester.reported == WITHOUT_SERVICES
 
 
@@ -313,50 +347,12 @@ async def check_start_on_wrong_node(tester):
         await tester.run(f"pkill -f '[{service[0]}]{service[1:]} '; rm -f /var/log/{service}/*")
 
 
-async def check_writer(tester):
-    """The writer is missing, is started on the third node, and then on that of the course."""
-    home = tester.lab.nodes[tester.names[3]]
-    # Without a leader, `writer start` would refuse.
-    start = "nohup writer run --name writer --rate 1 > /dev/null 2>&1 &"
-    end = "writer stop"
-    await tester.wait_for("writer-missing", f"is not running on {home.name}", of=home)
-    await tester.wait_until_gone("writer-elsewhere")
-    await tester.run(f"$ {start}")
-    await tester.wait_for("writer-elsewhere", f"belongs on {home.name}")
-    await tester.run(f"$ {end}")
-    await home.run(start, user="postgres")
-    await tester.wait_until_gone("writer-missing", "writer-elsewhere")
-    await home.run(end, user="postgres")
-
-
-async def check_old_addresses(tester):
-    """etcd is begun at other addresses, which the nodes then have no more, as when a lab was moved with its data."""
-    nodes = " ".join(f"{name}:192.0.2.{10 + number}" for number, name in enumerate(tester.names))
-    healthy = f"test $(etcdctl endpoint health --cluster 2>&1 | grep -c 'is healthy') = {len(tester.names)}"
-    kill = "pkill -9 -x etcd; while pgrep -x etcd > /dev/null; do sleep 0.1; done"
-    await tester.run_everywhere("ip address add 192.0.2.1{n}/24 dev eth0; node-filter open", user="root")
-    await tester.run_everywhere(f"NODELIST='{nodes}' /etcdSetup.sh -y && {{ {START_ETCD} }}")
-    await wait_on_node(tester.third, healthy)
-    await tester.run_everywhere(f"{kill}; ip address del 192.0.2.1{{n}}/24 dev eth0; node-filter closed", user="root")
-    await tester.run_everywhere(f"/etcdSetup.sh -y && {{ {START_ETCD} }}")
-    first = tester.lab.nodes[tester.names[0]]
-    await tester.wait_for("etcd-elsewhere", f"192.0.2.x instead of {tester.lab.subnet}.x", of=first)
-    await tester.run_everywhere(f"{kill}; rm -rf /pgha/data/etcd/member; {{ {START_ETCD} }}")
-    await tester.wait_until_gone("etcd-elsewhere")
-    await wait_on_node(tester.third, healthy)
-
-
 async def check_unstarted_member(tester):
-    """A member is added and never started, and etcd refuses the next one until the first is removed."""
-    names = ("etcd-unstarted", "etcd-added-too-early")
-    assert await tester.diagnose(*names) == []
-    add = "etcdctl member add {0} --peer-urls=http://192.0.2.9{0}:2380"
-    await tester.run(f"$ until {add.format(1)}; do sleep 0.3; done; {add.format(2)}; test $? = 1")
-    for name in names:
-        await tester.wait_for(name, "(http://192.0.2.91:2380)")
-    (found,) = await tester.diagnose("etcd-unstarted")
-    await tester.run(f"$ {found.fix.partition('remove it: ')[2]}")
-    await tester.wait_until_gone(*names)
+    """A member is added and never started."""
+    await tester.run("$ until etcdctl member add new --peer-urls=http://192.0.2.91:2380; do sleep 0.3; done")
+    diagnosis = await tester.wait_for("etcd-unstarted", "(http://192.0.2.91:2380)")
+    await tester.run(f"$ {diagnosis.fix.partition('remove it: ')[2]}")
+    await tester.wait_until_gone("etcd-unstarted")
 
 
 async def check_member_added_with_old_data(tester):
@@ -371,20 +367,24 @@ async def check_member_added_with_old_data(tester):
     await tester.repair(diagnosis, removed.undo)
 
 
-async def check_password(tester):
-    """The superuser's password is changed on the leader, and set back."""
-    first = await leader(tester)
+async def check_ring(tester):
+    """The two replicas stream from each other."""
+    _, second, third = tester.lab.nodes.values()
+    for node, source in ((second, third), (third, second)):
+        add_tag = f"sed -i 's/^tags:/&\\n  replicatefrom: {source.name}/' {YAML}; sudo systemctl reload patroni"
+        await node.run(add_tag, user="postgres")
+    diagnosis = await tester.wait_for("replica-ring")
+    await tester.run_everywhere(f"sed -i /replicatefrom/d {YAML}")
+    await tester.repair(diagnosis, FIX + STREAMS)
+    await tester.wait_until_gone()
 
-    async def set_to(password):
-        done = await first.run(
-            "psql -v ON_ERROR_STOP=1", stdin=f"alter role postgres password '{password}'", user="postgres"
-        )
-        assert done.exit_status == 0, done.stderr
 
-    await set_to("another")
-    await tester.wait_for("superuser-password")
-    await set_to(tester.lab.password)
-    await tester.wait_until_gone("superuser-password")
+async def check_server_error(tester):
+    """The leader refuses the replicas for a reason that has no diagnosis of its own."""
+    await tester.run(f"$ {BUBBA} -c 'alter role replicator noreplication'; pkill -f [w]alreceiver")
+    await tester.wait_for("server-error", "permission denied to start WAL sender")
+    await tester.run(f"$ {BUBBA} -c 'alter role replicator replication'; {STREAMS}")
+    await tester.wait_until_gone()
 
 
 async def check_rules(tester):
@@ -405,33 +405,26 @@ async def check_rules(tester):
     diagnosis = await tester.wait_for("replicator-rule", again="pkill -f [w]alreceiver; true")
     await tester.repair(diagnosis, in_editor(f"s|{own}|&\\n  - {copies}|") + FIX + STREAMS)
     await tester.wait_until_gone("replicator-rule")
-    await rules(local, own, copies, app)
-    await tester.repair(await tester.wait_for("hba-no-localhost"), in_editor(f"s|{local}|&\\n  - {here}|") + FIX)
-    await tester.wait_until_gone("hba-no-localhost", "hba-old")
-    await wait_on_node(tester.third, f"grep '{here}' /pgdata/17/data/patroni.dynamic.json")
-    add_list, remove_list = edit(YAML, f"s|^postgresql:|&\\n  pg_hba: {json.dumps(good[:-1])}|")
+    await wait_on_node(tester.third, f"grep '{copies}' /pgdata/17/data/patroni.dynamic.json")
+    add_list, _ = edit(YAML, f"s|^postgresql:|&\\n  pg_hba: {json.dumps(good[:-1])}|")
     await tester.run(f"{add_list}; systemctl reload patroni")
-    diagnosis = await tester.wait_for("hba-old", "1 of 5 rules")
-    assert "its own list" in diagnosis.fix
-    await tester.repair(diagnosis, remove_list + FIX)
-    await tester.wait_until_gone("hba-old")
-    await tester.run("pkill -STOP -f [b]in/patroni")
-    await rules(*good, "host all all 10.0.0.0/9 reject")
-    await tester.wait_for("hba-old", "1 of 6 rules")
-    assert await tester.diagnose("replicator-rule") == []
-    await tester.run("pkill -CONT -f [b]in/patroni")
-    await tester.wait_until_gone("hba-old")
+    diagnosis = await tester.wait_for("edit-ignored", f"`{app}` in the dynamic configuration")
+    await tester.repair(diagnosis, f'sed -i \'s|  pg_hba: ."local|  pg_hba: ["{app}", "local|\' {YAML}' + FIX)
+    await tester.wait_until_gone("edit-ignored")
+    await tester.run(f"{edit(YAML, '')[1]}; systemctl reload patroni")
     await rules(*good, "host all all 10.0.0.0/99 md5")
     diagnosis = await tester.wait_for("hba-error")
-    await tester.wait_until_gone("hba-old")
     await tester.repair(diagnosis, in_editor("/99 md5/d") + FIX)
-    await tester.wait_until_gone("hba-error", "hba-old")
+    await tester.wait_until_gone("hba-error")
     await rules(local, here, own, copies, app.replace("host", "hostssl"))
     diagnosis = await tester.wait_for("hba-no-ssl", "are active")
     assert await tester.diagnose("hba-error") == []
-    await tester.wait_for("application-refused", "no pg_hba.conf entry")
     await tester.repair(diagnosis, in_editor("s/hostssl/host/") + FIX)
-    await tester.wait_until_gone("hba-no-ssl", "application-refused")
+    await tester.wait_until_gone("hba-no-ssl")
+    await rules(local, here, own, copies)
+    diagnosis = await tester.wait_for("application-refused", "no pg_hba.conf entry")
+    await tester.repair(diagnosis, in_editor(f"s|{own}|&\\n  - {app}|") + FIX)
+    await tester.wait_until_gone("application-refused")
 
 
 async def check_archiving(tester):
@@ -453,8 +446,9 @@ async def check_tags(tester):
     """The tags of every server forbid it to take over."""
     tag = "sed -i 's/nofailover: {}/nofailover: {}/' /pgha/config/patroni.yaml"
     await tester.run_everywhere(tag.format("false", "true"))
-    await tester.wait_for("nofailover")
-    await tester.run_everywhere(tag.format("true", "false") + "; sudo systemctl reload patroni")
+    diagnosis = await tester.wait_for("nofailover")
+    await tester.run_everywhere(tag.format("true", "false"))
+    await tester.follow(diagnosis)
     await tester.wait_until_gone("nofailover")
 
 
@@ -491,9 +485,7 @@ async def check_lost_majority(tester):
     first, *two = tester.lab.nodes.values()
     for node in two:
         await node.run(END_ETCD, timeout=30)
-    missing = "(running members: 1, needed: 2)"
-    for name, words in (("etcd-waits", missing), ("patroni-no-majority", missing), ("nobody-writes", "Read-only:")):
-        await tester.wait_for(name, words, of=first)
+    await tester.wait_for("patroni-no-majority", "(running members: 1, needed: 2)", of=first)
     for node in two:
         await node.run(START_ETCD, user="postgres")
 
@@ -503,14 +495,11 @@ async def check_stopped_cluster(tester):
     last = await leader(tester)
     others = [node for node in tester.lab.nodes.values() if node is not last]
     await asyncio.gather(*(node.run(END_PATRONI, timeout=60) for node in others))
-    assert await tester.diagnose("patroni-led-last") == [], "it leads"
+    assert "last leader" not in (await tester.wait_for("patroni-ended")).fix, "it leads"
     await last.run(END_PATRONI, timeout=60)
-    (found,) = await tester.diagnose("patroni-led-last")
-    assert found.problem.startswith(f"{last.name} was the last leader (timeline ")
     for node in tester.lab.nodes.values():
         (found,) = await tester.diagnose("patroni-ended", of=node)
-        assert found.nodes == (node.name,)
-    tester.reported |= {"patroni-led-last", "patroni-ended"}
+        assert found.nodes == (node.name,) and f"first on {last.name}, which was the last leader" in found.fix
     await last.run(START_PATRONI, user="postgres")
     await wait_on_node(last, "curl -sf localhost:8008/primary")
     await asyncio.gather(*(node.run(START_PATRONI, user="postgres") for node in others))

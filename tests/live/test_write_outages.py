@@ -31,9 +31,9 @@ WAYS = (
         ("read-only-default", ALTER.format(f"{who} set {READ_ONLY} = on"), ALTER.format(f"{who} reset {READ_ONLY}"))
         for who in ("database postgres", "role bubba", "system")
     ),
-    ("standby-missing", ALTER.format("system set synchronous_standby_names = 'absent'"),
+    (None, ALTER.format("system set synchronous_standby_names = 'absent'"),
      ALTER.format("system reset synchronous_standby_names")),
-    ("hba-no-clients", f"sed -i.good /bubba/d {HBA}; {RELOAD}", f"mv {HBA}.good {HBA}; {RELOAD}"),
+    (None, f"sed -i.good /bubba/d {HBA}; {RELOAD}", f"mv {HBA}.good {HBA}; {RELOAD}"),
     ("connections-used", FILL, "kill $(cat /tmp/clients)"),
     ("server-hangs", f"kill -STOP {POSTMASTER}", f"kill -CONT {POSTMASTER}"),
     ("disk-full", f"mv {WAL} {WAL}.away; ln -s /dev/shm {WAL}; dd if=/dev/zero of=/dev/shm/fill bs=1M; true",
@@ -41,7 +41,7 @@ WAYS = (
     ("restore-hangs", f"{CTL} edit-config --force -q -s '{HANG}'; until psql -h {{second}} -U bubba postgres -Atc"
      f" 'show restore_command' | grep sleep; do sleep 0.5; done; {CTL} switchover --candidate {{second}} --force", ""),
 )  # fmt: skip
-"""The diagnosis, and the commands that cause and end it on the leader."""
+"""The diagnosis unless the alert is enough, and the commands that cause and end it on the leader."""
 
 
 async def wait_for_status(lab, health, cause=None):

@@ -1,11 +1,12 @@
 """A wrong line in etcd.yaml or patroni.yaml is named, and following the advice ends in a healthy cluster."""
 
 import os
+from contextlib import aclosing
 
 import pytest
 import yaml
 
-from pghalab.course.config_files.reference import PATHS
+from pghalab.course.config_files.reference import PATHS, read_config_files
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.snapshots import store
@@ -36,7 +37,8 @@ async def test_two_wrong_lines_are_named_and_corrected(runner):
 
 async def test_working_file_is_the_reference_also_in_a_clone(cluster, make_settings, engine):
     async def list_differing_nodes(runner):
-        return [drift.nodes[0] for drift in (await runner.diagnose_lab()).drifts]
+        async with aclosing(runner.evaluator.new_probe()) as probe:
+            return [file.node.name for file in await read_config_files(probe) if file.text != file.reference]
 
     async with cluster.open_runner() as runner:
         trial = WrongLineTrial(runner)
@@ -46,6 +48,7 @@ async def test_working_file_is_the_reference_also_in_a_clone(cluster, make_setti
         await trial.run(restarted, "sudo systemctl restart patroni")
         assert await trial.ask_doctor() == ""
         assert await list_differing_nodes(runner) == [restarted.name, edited.name]
+        assert [drift.nodes for drift in (await runner.diagnose_lab()).drifts] == [(edited.name,)]
         assert (await run_step(runner, runner.course.step("leader-roles"), SilentReporter(), RunOptions(again=True))).ok
         assert await list_differing_nodes(runner) == [edited.name]
     cluster.pghalab("snapshot", "edited")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import math
 import re
@@ -9,6 +10,7 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
+from itertools import takewhile
 from typing import Final, Literal
 
 from pghalab.course.checks.probe import ClusterProbe
@@ -136,14 +138,16 @@ async def read_exit(probe: ClusterProbe, node: Node, program: str) -> Exit | Non
     return replace(ended, error=format_log_excerpt(probe, error))
 
 
-async def read_repeated_error(probe: ClusterProbe, node: Node, program: Program) -> str:
-    """Return the error that a running program keeps logging; empty if there is none."""
+async def read_repeated_line(probe: ClusterProbe, node: Node, program: Program) -> str:
+    """Return the error that a running program keeps logging, or else Patroni's repeated decision; empty without any."""
     logs = await fetch_logs(probe, node, LOGS[program])
     errors = [error for log in logs for error in _list_repeated_errors(log)]
     if program == "etcd":
-        errors = [error for error in errors if not _PEER_IS_AWAY.search(error)]
+        own_errors = [error for error in errors if not _PEER_IS_AWAY.search(error)]
+        if own_errors or not await _is_majority_running(probe):
+            errors = own_errors
     if not errors:
-        return ""
+        return format_log_excerpt(probe, _find_repeated_decision(logs)) if program == "patroni" else ""
     # Patroni only reports that a program or a login has failed. The reason is in another log.
     if _NO_LOGIN in errors[0]:
         reasons = _REFUSED_LOGIN.findall(await _read_server_log(probe, node, _RECENT_SECONDS))
@@ -152,14 +156,22 @@ async def read_repeated_error(probe: ClusterProbe, node: Node, program: Program)
     return format_log_excerpt(probe, reasons[-1] if reasons else errors[0])
 
 
-async def read_repeated_decision(probe: ClusterProbe, node: Node) -> str:
-    """Return the last line of a running Patroni if it repeats it in each loop, and is not that of a healthy member."""
-    for log in await fetch_logs(probe, node, LOGS["patroni"]):
+async def _is_majority_running(probe: ClusterProbe) -> bool:
+    """Return whether etcd is running on so many nodes that a member should not have to wait for the others."""
+    nodes = probe.lab.nodes.values()
+    lists = await asyncio.gather(*map(probe.processes, nodes), return_exceptions=True)
+    running = [one for one in lists if isinstance(one, Sequence) and any(process.name == "etcd" for process in one)]
+    return len(running) > len(nodes) // 2
+
+
+def _find_repeated_decision(logs: Sequence[LogTail]) -> str:
+    """Return the last line of Patroni, at any level, if it has repeated it since it was last a healthy member."""
+    for log in logs:
         lines = [entry.text for entry in _parse_last_start(log.text) if entry.at is not None]
-        decisions = [line for line in lines if not line.startswith(_LOOP_BEGINS)][-_LAST_LINES:]
-        if log.age <= _RECENT_SECONDS and decisions:
-            is_stuck = decisions.count(decisions[-1]) > 1 and not decisions[-1].startswith(_NO_ACTION)
-            return format_log_excerpt(probe, decisions[-1]) if is_stuck else ""
+        if log.age <= _RECENT_SECONDS and lines:
+            latest_first = (line for line in reversed(lines[-_LAST_LINES:]) if not line.startswith(_LOOP_BEGINS))
+            decisions = list(takewhile(lambda line: _NO_ACTION not in line, latest_first))
+            return decisions[0] if decisions and decisions.count(decisions[0]) > 1 else ""
     return ""
 
 

@@ -7,8 +7,13 @@ import re
 from pghalab.image.node_programs.paths import PGDATA
 
 SERVER_LOGS = f"{PGDATA}/log/postgresql-*.log"
-_FATAL = re.compile(r"^(?!pg_\w+: |.*\buser=[^,]).*?\b(?:FATAL|PANIC):  (?!terminating |the database system is )(.*)$")
-"""An error of the server itself. Errors of its clients name their user, or begin with the client's name."""
+_OF_SESSION = (
+    r"terminating |the database system is |no pg_hba.conf entry|pg_hba.conf rejects|\w+ authentication failed"
+    r'|(?:role|database) "|permission denied for database|sorry, too many clients|remaining connection slots'
+)
+"""The errors with which a server ends or refuses a session, such as that of a probe of pghalab."""
+_FATAL = re.compile(rf"^(?!pg_\w+: |.*\buser=[^,]).*?\b(?:FATAL|PANIC):  (?!{_OF_SESSION})(.*)$")
+"""An error of the server itself. Other errors of its clients name their user, or begin with the client's name."""
 _OF_REPLICATION = re.compile(r"could not [^:]*(?:primary|WAL stream)")
 _SUPPLEMENT = re.compile(r"\b(DETAIL|HINT|CONTEXT):  (.*)$")
 

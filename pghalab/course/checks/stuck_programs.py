@@ -9,8 +9,7 @@ from pghalab.course.checks.probe import LABELS, ClusterProbe
 from pghalab.course.checks.program_logs import (
     PROGRAMS,
     read_exit,
-    read_repeated_decision,
-    read_repeated_error,
+    read_repeated_line,
     read_repeated_server_error,
 )
 from pghalab.lab.types import LabError, Node
@@ -39,10 +38,8 @@ async def _quote_node(probe: ClusterProbe, node: Node) -> dict[str, str]:
         for program in PROGRAMS:
             if ended := await read_exit(probe, node, program):
                 quotes[program] = ended.describe()
-            elif program in running and (error := await read_repeated_error(probe, node, program)):
-                quotes[program] = f"keeps logging: {error}"
-        if "patroni" in running and "patroni" not in quotes and (line := await read_repeated_decision(probe, node)):
-            quotes["patroni"] = f"keeps logging: {line}"
+            elif program in running and (line := await read_repeated_line(probe, node, program)):
+                quotes[program] = f"keeps logging: {line}"
         if error := await read_repeated_server_error(probe, node):
             quotes["postgres"] = f"keeps logging: {error}"
     except LabError as problem:

@@ -1,11 +1,12 @@
 """Detect common mistakes on a running lab, and explain each with its evidence.
 
 Start with `base.py`, which defines a mistake and its detector. `diagnose` checks for the mistakes that a lesson step
-lists, and `lab_diagnosis.py` checks a whole lab. A fix is printed only if the evidence shows the cause; otherwise, a
-diagnosis says where to look next. Most mistakes need no detector: `service_errors.py` quotes the program's error, and
-`config_drift.py` shows the line that differs from the last known-good file. Add an entry to `MISTAKES` only for a
-mistake that needs specific advice. `contradictions.py` withdraws a mistake whose effects the cluster contradicts,
-and `least_harm.py` chooses between fixes.
+lists, and `lab_diagnosis.py` checks a whole lab. A diagnosis only explains a failure that is observed now: each mistake
+names that failure, and `gate.py` runs its detector only then. A mistake that names none is a *notice*.
+
+A fix is printed only if the evidence shows the cause; otherwise, a diagnosis says where to look next. Most mistakes
+need no detector: `service_errors.py` quotes the program's error, and `config_drift.py` shows the line that differs from
+the last known-good file. Add an entry to `MISTAKES` only for a mistake that needs specific advice.
 
 A *mistake* is a common error in the lab's setup. Its *detector* is a coroutine that returns None or no symptoms if the
 mistake is absent. A *symptom* has the affected nodes and a *detail*, the text that fills `{detail}` in the mistake's
@@ -16,7 +17,7 @@ repair.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 
 from pghalab.course.checks.probe import ClusterProbe
@@ -25,7 +26,6 @@ from pghalab.course.diagnostics import (
     etcd,
     futile_edits,
     hba,
-    leftover_settings,
     login_shell,
     node_resources,
     nodes,
@@ -39,10 +39,10 @@ from pghalab.course.diagnostics import (
     unapplied_settings,
     writes,
 )
-from pghalab.course.diagnostics.base import Detection, Diagnosis, MistakeType, detect_mistake
+from pghalab.course.diagnostics.base import Detection, Diagnosis, MistakeType
 from pghalab.course.diagnostics.causes import find_effects, find_possible_causes, select_causes
 from pghalab.course.diagnostics.config_drift import ConfigDrift, add_evidence
-from pghalab.course.diagnostics.least_harm import select_least_harmful
+from pghalab.course.diagnostics.gate import detect_mistake
 from pghalab.course.models import Step
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import Node
@@ -66,7 +66,6 @@ MISTAKES: Mapping[str, MistakeType] = {
     **dynamic_config.MISTAKES,
     **unapplied_settings.MISTAKES,
     **futile_edits.MISTAKES,
-    **leftover_settings.MISTAKES,
 }
 
 
@@ -78,26 +77,26 @@ async def diagnose(
     mistake_types: Mapping[str, MistakeType] = MISTAKES,
     drifts: Sequence[ConfigDrift] = (),
 ) -> tuple[Diagnosis, ...]:
-    """Detect the named `mistakes`, and return their diagnoses in that order; `nodes` are the current step's nodes.
+    """Detect the named `mistakes`, and return their diagnoses in that order; `nodes` are the failing step's nodes.
 
     If a mistake follows from another one, its cause is returned instead. `drifts` are the changed configuration files,
-    which are added as evidence.
+    which are added as evidence. An unknown name is skipped, because a course may name a mistake of another release.
     """
 
-    async def detect(types: Mapping[str, MistakeType]) -> list[Detection]:
-        groups = await asyncio.gather(*(detect_mistake(name, mistake, probe, nodes) for name, mistake in types.items()))
-        return [detection for group in groups for detection in group]
+    async def detect(selected: Iterable[str], goal_nodes: Sequence[Node]) -> list[Detection]:
+        detecting = (detect_mistake(name, mistake_types[name], probe, goal_nodes) for name in selected)
+        return [detection for group in await asyncio.gather(*detecting) for detection in group]
 
-    detections = await detect({name: mistake_types[name] for name in mistakes})
+    detections = await detect([name for name in mistakes if name in mistake_types], nodes)
     possible = find_possible_causes({detection.name for detection in detections}, mistake_types) - set(mistakes)
-    others = await detect({name: mistake_types[name] for name in mistake_types if name in possible})
+    others = await detect([name for name in mistake_types if name in possible], ())
     detections += [
         detection
         for detection in others
         if any(effect in detections for effect in find_effects(detection, [*detections, *others]))
     ]
-    describe = partial(Detection.describe, nodes=nodes, names=names, step=True)
-    return add_evidence(select_least_harmful(select_causes(detections)), detections, drifts, describe)
+    describe = partial(Detection.describe, names=names, in_step=True)
+    return add_evidence(select_causes(detections), detections, drifts, describe)
 
 
 def find_step_nodes(step: Step, probe: ClusterProbe, names: LabNames) -> list[Node]:

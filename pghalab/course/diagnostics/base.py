@@ -8,31 +8,30 @@ from __future__ import annotations
 
 import asyncio
 import json
-import logging
+import posixpath
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from enum import Enum, IntEnum
+from enum import Enum, Flag, auto
 from functools import partial
+from itertools import pairwise
 from typing import Any, Final, NoReturn, TypeVar
 
 from pghalab.cluster.alert_kind import AlertKind
-from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.models import Severity
 from pghalab.course.checks.addresses import Address
 from pghalab.course.checks.node_files import parse_node_yaml
 from pghalab.course.checks.probe import ClusterProbe, Process
-from pghalab.course.checks.program_logs import LOGS, Program
+from pghalab.course.checks.program_logs import Program
 from pghalab.course.config_files.values import Key
 from pghalab.course.diagnostics.fixes import REPAIR_KEY
 from pghalab.course.templating import LabNames
 from pghalab.course.yaml_lines import YamlError
-from pghalab.image.node_programs.paths import ETCD_YAML, PGDATA, SWAP_STATE
+from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
 from pghalab.suggested_commands import complete_commands
 from pghalab.text import join_words
 
 T = TypeVar("T")
-_log = logging.getLogger(__name__)
 
 
 class Unknown(Enum):
@@ -71,12 +70,26 @@ async def query_nodes(nodes: Sequence[Node], question: Callable[[Node], Awaitabl
     return dict(zip(nodes, answers, strict=True))
 
 
-class Harm(IntEnum):
-    """What a fix takes away from the cluster, from the least to the most. `least_harm.py` uses this order."""
+class Failure(Flag):
+    """What must be failing now for a mistake to be reported. Of several, one is enough; `gate.py` observes them."""
 
     NONE = 0
-    REMOVES_MEMBER = 1
-    TURNS_OFF_PROTECTION = 2
+    """The mistake is a notice. Its fix never stops, kills or deletes anything."""
+    GOAL = auto()
+    """The goal of a step that lists the mistake."""
+
+    CONTAINER = auto()
+    ETCD = auto()
+    PATRONI = auto()
+    """These three are services on a node. Patroni also fails if its server is neither the leader nor streaming."""
+
+    WRITES = auto()
+    REPLICAS = auto()
+    FAILOVER = auto()
+    ETCD_CLUSTER = auto()
+    NODES = auto()
+    HEALTH = WRITES | REPLICAS | FAILOVER | ETCD_CLUSTER | NODES
+    """The five questions of `cluster/health`. One fails if its answer is no."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,7 +110,6 @@ class Diagnosis:
     """Lines to show as they are: the program's own error, or the lines in which its file differs."""
     has_drift: bool = False
     """Whether the evidence shows lines in which a configuration file differs from its last known-good copy."""
-    harm: Harm = Harm.NONE
 
     @property
     def advice(self) -> str:
@@ -111,10 +123,13 @@ class Diagnosis:
 
 @dataclass(frozen=True, slots=True)
 class DiagnosisContext:
-    """The lab to diagnose, and the nodes that the current step is about."""
+    """The lab to diagnose, and the nodes on which a detector may look for its mistake."""
 
     probe: ClusterProbe
     nodes: tuple[Node, ...]
+    """The nodes on which the failure is observed that the mistake would explain."""
+    goal_nodes: tuple[Node, ...] = ()
+    """The nodes that the failing step is about, if it lists the mistake."""
 
     @property
     def all_nodes(self) -> tuple[Node, ...]:
@@ -122,11 +137,11 @@ class DiagnosisContext:
         return tuple(self.probe.lab.nodes.values())
 
     @property
-    def data_nodes(self) -> tuple[Node, ...]:
-        """The PostgreSQL nodes among `nodes`. If there are none, the step concerns the cluster: then all such nodes."""
-        nodes = self.probe.data_nodes()
-        names = {node.name for node in self.nodes}
-        return tuple(node for node in nodes if node.name in names) or tuple(nodes)
+    def servers(self) -> tuple[Node, ...]:
+        """The database servers among `nodes`. If the step is about some servers, the others are left out."""
+        servers = self.probe.data_nodes()
+        meant = [server for server in servers if server in self.goal_nodes] or servers
+        return tuple(node for node in self.nodes if node in meant)
 
 
 @dataclass(frozen=True, slots=True)
@@ -140,15 +155,10 @@ class Symptom:
     explains: tuple[str, ...] | None = None
     """If not None, this replaces `MistakeType.explains`, the list of the mistake's effects."""
     sections: tuple[Key, ...] | None = None
-    severity: Severity | None = None
-    """If not None, `sections` and `severity` override the fields of the same name in `MistakeType`."""
-    etcd_node: str = ""
-    """The node whose etcd member the symptom is about, if it was observed in the member list."""
+    """If not None, this replaces `MistakeType.sections`."""
 
 
 Detector = Callable[[DiagnosisContext], Awaitable[Sequence[Symptom]]]
-Scope = Callable[[ClusterProbe], Awaitable[Sequence[Node]]]
-"""Returns the nodes on which a whole-lab diagnosis checks for a mistake, such as `nodes_with_patroni`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -156,17 +166,16 @@ class MistakeType:
     """A common mistake: how to detect it, and what to tell the user.
 
     `problem`, `fix` and `fix_in_step` may contain `{nodes}`, `{members}` (the same names for a command, separated by
-    spaces), `{detail}`, `{command}` and `{meant}` (the nodes that the step is about).
+    spaces), `{detail}` and `{command}`.
     """
 
+    needs: Failure
     detect: Detector
     problem: str
     fix: str
     fix_in_step: str = ""
     """Replaces `fix` while a step is open."""
     severity: Severity = "warning"
-    scope: Scope | None = None
-    """Selects the nodes that a whole-lab diagnosis checks for this mistake. None means every node."""
     explains: tuple[str, ...] = ()
     """The effects of this mistake on the same nodes, or in the whole cluster, which are not reported beside it.
 
@@ -180,16 +189,8 @@ class MistakeType:
     """The sections of that configuration file that can cause the mistake. None means any line."""
     is_concealable: bool = False
     """Whether the mistake is hidden, like configuration drift, while the learner must find the cause of a fault."""
-    hinders_steps: bool = True
-    """Whether the mistake may explain any failed step. If False, it is shown only for steps that list it."""
-    is_latent: bool = False
-    """Whether it would harm any cluster at the next start, reload or failover, so that it counts on a healthy one too.
-
-    Its `problem` must then claim no present failure that its detector has not observed. See `contradictions.py`.
-    """
     assumes_tutorial: bool = False
     """Whether it is a mistake only by the tutorial's plan. It is not detected while the learner builds alone."""
-    harm: Harm = Harm.NONE
 
 
 MISSING_ETCD_MEMBER = (
@@ -204,17 +205,14 @@ NO_ETCD = ("etcd-ended", "etcd-exited", *MISSING_ETCD_MEMBER)
 """The mistakes and alerts that result if etcd does not run on a node."""
 NO_WAL = (AlertKind.REPLICA_NOT_STREAMING, "server-error", "server-busy", "patroni-error")
 """The mistakes and alerts that result if a replica cannot stream."""
-UNREACHABLE_SERVER = (
-    "hba-old",
+NO_SERVER = (
     AlertKind.MEMBER_DOWN,
     AlertKind.NO_LEADER,
     AlertKind.LEADER_SILENT,
     AlertKind.NO_WRITABLE_SERVER,
     *NO_WAL,
 )
-"""The mistakes and alerts that result if the other nodes cannot reach a server."""
-NO_SERVER = ("patroni-led-last", *UNREACHABLE_SERVER)
-"""The mistakes and alerts that result if a server is not working, even if its Patroni is running."""
+"""The mistakes and alerts that result if a server is not working or cannot be reached."""
 NO_PATRONI = ("patroni-ended", "patroni-exited", *NO_SERVER)
 """The mistakes and alerts that result if Patroni or its server does not run on a node."""
 START_AGAIN = (
@@ -227,20 +225,24 @@ NodeDetector = Callable[[ClusterProbe, Node], Awaitable[Symptom | str | None]]
 """Checks one node. Returns None if it lacks the mistake, else a `Symptom` or just its detail, which may be empty."""
 
 
-def on_nodes(
-    detect: NodeDetector, select_nodes: Callable[[DiagnosisContext], Sequence[Node]] = lambda context: context.nodes
-) -> Detector:
-    """Return a detector that checks several nodes in parallel and ignores those that cannot be checked."""
+def on_nodes(detect: NodeDetector) -> Detector:
+    """Return a detector that checks the failing nodes."""
+    return lambda context: detect_on(context.probe, context.nodes, detect)
 
-    async def detect_all(context: DiagnosisContext) -> Sequence[Symptom]:
-        details = await query_nodes(select_nodes(context), partial(detect, context.probe))
-        return group_symptoms(
-            (node, Symptom((), detail) if isinstance(detail, str) else detail)
-            for node, detail in details.items()
-            if detail is not UNKNOWN and detail is not None
-        )
 
-    return detect_all
+def on_servers(detect: NodeDetector) -> Detector:
+    """Return a detector that checks the failing database servers."""
+    return lambda context: detect_on(context.probe, context.servers, detect)
+
+
+async def detect_on(probe: ClusterProbe, nodes: Sequence[Node], detect: NodeDetector) -> list[Symptom]:
+    """Check several nodes in parallel, and ignore those that cannot be checked."""
+    details = await query_nodes(nodes, partial(detect, probe))
+    return group_symptoms(
+        (node, Symptom((), detail) if isinstance(detail, str) else detail)
+        for node, detail in details.items()
+        if detail is not UNKNOWN and detail is not None
+    )
 
 
 def group_symptoms(found: Iterable[tuple[Node, Symptom]]) -> list[Symptom]:
@@ -249,16 +251,6 @@ def group_symptoms(found: Iterable[tuple[Node, Symptom]]) -> list[Symptom]:
     for node, symptom in found:
         groups.setdefault(symptom, []).append(node.name)
     return [replace(symptom, nodes=tuple(names)) for symptom, names in groups.items()]
-
-
-def all_nodes(context: DiagnosisContext) -> Sequence[Node]:
-    """Return every node, for a mistake that may show on nodes outside of the step."""
-    return context.all_nodes
-
-
-def data_nodes(context: DiagnosisContext) -> Sequence[Node]:
-    """Return the nodes of the step that run PostgreSQL."""
-    return context.data_nodes
 
 
 async def read_logs(probe: ClusterProbe, node: Node, *paths: str, lines: int = 60) -> str:
@@ -295,6 +287,19 @@ async def config_unreadable(probe: ClusterProbe, node: Node, path: str) -> str |
     return None if config and isinstance(config, Mapping) else "it has no `key: value` lines"
 
 
+async def list_foreign_paths(probe: ClusterProbe, node: Node, read: str, written: Sequence[str]) -> str:
+    """Return the paths that belong to another user, so that postgres cannot read or write them, with their owners."""
+    foreign = []
+    for path in (read, *written):
+        file = await probe.file(node, path)
+        if file is None or file.owner == "postgres":
+            continue
+        status, _ = await probe.command(node, f"runuser -u postgres -- test {'-r' if path == read else '-w'} {path}")
+        if status:
+            foreign.append(f"{path} ({file.owner})")
+    return join_words(foreign) if foreign else ""
+
+
 async def find_process_user(probe: ClusterProbe, node: Node, name: str) -> str:
     """Return the user that runs a program on a node, or an empty string if it is not running."""
     return next((process.user for process in await probe.processes(node) if process.name == name), "")
@@ -315,7 +320,13 @@ def is_patroni_server(process: Process) -> bool:
     arguments = process.line.split()
     if process.name != "postgres" or arguments[:1] == ["postgres:"]:
         return False
-    return "-D" not in arguments or PGDATA in arguments
+    directories = [path for option, path in pairwise(arguments) if option == "-D"]
+    return all(map(is_data_directory, directories))
+
+
+def is_data_directory(path: str) -> bool:
+    """Return whether a path is a spelling of the lab's data directory. A relative one may be."""
+    return not posixpath.isabs(path) or posixpath.normpath(f"/{path.lstrip('/')}") == PGDATA
 
 
 async def cluster_config(probe: ClusterProbe) -> Mapping[str, Any]:
@@ -345,6 +356,7 @@ class Detection:
     name: str
     mistake: MistakeType
     symptom: Symptom
+    severity: Severity
 
     @property
     def nodes(self) -> tuple[str, ...]:
@@ -361,97 +373,24 @@ class Detection:
         """The sections of the program's configuration file that can cause the mistake. None means any line."""
         return self.mistake.sections if self.symptom.sections is None else self.symptom.sections
 
-    def describe(self, nodes: Sequence[Node], names: LabNames, *, step: bool) -> Diagnosis:
-        """Return the diagnosis. With `step`, a step is open and `nodes` are those that it is about."""
+    def describe(self, names: LabNames, *, in_step: bool) -> Diagnosis:
+        """Return the diagnosis. With `in_step`, its fix is worded for an open step."""
         mistake = self.mistake
-        symptom = self.symptom
-        step_nodes = join_words([node.name for node in nodes])
-        fix = mistake.fix_in_step if step and mistake.fix_in_step else mistake.fix
+        fix = mistake.fix_in_step if in_step and mistake.fix_in_step else mistake.fix
         return Diagnosis(
             self.name,
-            _fill(mistake.problem, symptom, step_nodes, names),
-            _fill(fix, symptom, step_nodes, names),
-            symptom.nodes,
-            mistake.severity,
+            _fill(mistake.problem, self.symptom, names),
+            _fill(fix, self.symptom, names),
+            self.nodes,
+            self.severity,
             (self.name, *self.explains),
-            harm=mistake.harm,
         )
 
 
-async def detect_mistake(
-    name: str, mistake: MistakeType, probe: ClusterProbe, nodes: Sequence[Node], faulty: list[str] | None = None
-) -> list[Detection]:
-    """Run a mistake's detector on `nodes`, and return its detections.
-
-    The list is empty if the lab cannot be queried: see `ClusterProbe.failures`. If the detector crashes, the exception
-    is logged and `name` is appended to `faulty`.
-    """
-    try:
-        symptoms = await mistake.detect(DiagnosisContext(probe, tuple(nodes)))
-        if symptoms and mistake.assumes_tutorial and await has_own_cluster(probe):
-            return []
-    except LabError:
-        return []
-    except Exception:
-        # A faulty detector must not hide the other diagnoses.
-        _log.exception("diagnosis %s", name)
-        if faulty is not None:
-            faulty.append(name)
-        return []
-    return [
-        Detection(name, replace(mistake, severity=symptom.severity or mistake.severity), symptom)
-        for symptom in symptoms
-    ]
-
-
-def _fill(text: str, symptom: Symptom, step_nodes: str, names: LabNames) -> str:
+def _fill(text: str, symptom: Symptom, names: LabNames) -> str:
     return names.adapt_command(complete_commands(text)).format(
         nodes=join_words(list(symptom.nodes)),
         members=" ".join(symptom.nodes),
         detail=symptom.detail,
         command=complete_commands(symptom.command),
-        meant=step_nodes,
     )
-
-
-TRACE_PATHS = (ETCD_YAML, ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, *LOGS["etcd"], *LOGS["patroni"])
-"""Files that the services and their setup scripts leave behind."""
-
-
-async def no_nodes(probe: ClusterProbe) -> Sequence[Node]:
-    """Return no nodes. A mistake with this node selection is checked only for a step that lists the mistake."""
-    return []
-
-
-async def once_etcd_started(probe: ClusterProbe) -> Sequence[Node]:
-    """Return every node if etcd was started on any of them."""
-    return list(probe.lab.nodes.values()) if await _nodes_with_any(probe, *LOGS["etcd"], ETCD_MEMBER_DIR) else []
-
-
-async def once_quorum_existed(probe: ClusterProbe) -> Sequence[Node]:
-    """Return every node if a majority of them has been an etcd member."""
-    nodes = list(probe.lab.nodes.values())
-    return nodes if len(await _nodes_with_any(probe, ETCD_MEMBER_DIR)) > len(nodes) // 2 else []
-
-
-async def nodes_with_etcd_yaml(probe: ClusterProbe) -> Sequence[Node]:
-    """Return the nodes on which /etcdSetup.sh has written etcd.yaml."""
-    return await _nodes_with_any(probe, ETCD_YAML)
-
-
-async def nodes_with_patroni(probe: ClusterProbe) -> Sequence[Node]:
-    """Return the nodes on which Patroni was started."""
-    started = await _nodes_with_any(probe, *LOGS["patroni"], PATRONI_MARKER_PATH)
-    return [node for node in probe.data_nodes() if node in started]
-
-
-async def has_own_cluster(probe: ClusterProbe) -> bool:
-    """Return whether the tutorial's cluster is set aside for one that the learner builds alone."""
-    answers = await query_nodes(list(probe.lab.nodes.values()), lambda node: probe.find_existing(node, [SWAP_STATE]))
-    return any(existing is not UNKNOWN and SWAP_STATE in existing for existing in answers.values())
-
-
-async def _nodes_with_any(probe: ClusterProbe, *paths: str) -> list[Node]:
-    """Return the nodes that are known to have one of `paths`, all of which must be in `TRACE_PATHS`."""
-    traces = await query_nodes(list(probe.lab.nodes.values()), lambda node: probe.find_existing(node, TRACE_PATHS))
-    return [node for node, existing in traces.items() if existing is not UNKNOWN and existing & set(paths)]

@@ -46,17 +46,9 @@ def select_causes(detections: Sequence[Detection]) -> list[Detection]:
         nodes = find_unexplained(detection.name, detection.nodes, detections)
         if nodes is None:
             continue
-        severity = min(
-            (effect.mistake.severity for effect in [detection, *find_effects(detection, detections)]),
-            key=RANK.__getitem__,
-        )
-        causes.append(
-            replace(
-                detection,
-                symptom=replace(detection.symptom, nodes=nodes),
-                mistake=replace(detection.mistake, severity=severity),
-            )
-        )
+        effects = [detection, *find_effects(detection, detections)]
+        severity = min((effect.severity for effect in effects), key=RANK.__getitem__)
+        causes.append(replace(detection, symptom=replace(detection.symptom, nodes=nodes), severity=severity))
     return causes
 
 

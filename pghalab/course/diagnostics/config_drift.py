@@ -1,6 +1,7 @@
 """Attach evidence to diagnoses: the program's error message, and the configuration drift that may have caused it.
 
 Drift of etcd.yaml or patroni.yaml is only a clue: it is shown beside a problem, and is never a problem itself.
+A file that its program has loaded is compared only while that program fails.
 """
 
 from __future__ import annotations
@@ -12,21 +13,24 @@ from dataclasses import dataclass, replace
 from pathlib import PurePosixPath
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
+from pghalab.cluster.health import assess_cluster
 from pghalab.course.checks.node_files import UNDECODED
 from pghalab.course.checks.probe import LABELS, ClusterProbe
 from pghalab.course.config_files.comparison import ConfigDifference, compare
 from pghalab.course.config_files.listing import format_differences, is_named_in_error, rank
-from pghalab.course.config_files.reference import SAVED_PATHS, ConfigFile, read_config_files
+from pghalab.course.config_files.reference import SAVED_PATHS, ConfigFile, is_running_with, read_config_files
 from pghalab.course.config_files.values import Key
 from pghalab.course.diagnostics import service_errors
-from pghalab.course.diagnostics.base import UNKNOWN, Detection, Diagnosis, result_or_unknown
+from pghalab.course.diagnostics.base import UNKNOWN, Detection, Diagnosis, Failure, result_or_unknown
 from pghalab.course.diagnostics.causes import find_effects
 from pghalab.course.diagnostics.file_repair import describe_repair
+from pghalab.course.diagnostics.gate import find_failing_nodes, is_failing, is_working
 from pghalab.redact import MARK
 
 FILE_DIFFERS = "file-differs"
 """The name of the diagnosis for drift that is not related to any detected mistake."""
 _VALID_STATE = re.compile(r"""initial-cluster-state: +(['"]?)(?:new|existing)\1\s*(?:#.*)?""")
+_OF_PATRONI = Failure.PATRONI | Failure.WRITES | Failure.REPLICAS | Failure.FAILOVER
 DifferenceFilter = Callable[[ConfigFile, ConfigDifference], bool]
 """Returns whether a difference may be shown."""
 
@@ -45,13 +49,13 @@ class ConfigDrift:
     repair: str
     """The advice on what to do after correcting the file, such as restarting the program."""
     password: str
-    is_working: bool
-    """Whether the file's program is observed to work on that node."""
+    is_failing: bool
+    """Whether the file's program was started on that node, and is not working."""
 
     @property
     def is_suspect(self) -> bool:
         """Whether the file may explain why its program is not working, if no mistake does."""
-        return not self.is_working and any(difference.key[:1] != ("bootstrap",) for difference in self.differences)
+        return self.is_failing and any(difference.key[:1] != ("bootstrap",) for difference in self.differences)
 
     def may_cause(self, detection: Detection) -> bool:
         """Return whether a wrong line in this file can cause a mistake."""
@@ -75,16 +79,29 @@ async def find_config_drift(probe: ClusterProbe, shows: DifferenceFilter = show_
         differences = tuple(difference for difference in all_differences if shows(file, difference))
         if any(map(_is_cluster_state, differences)) and await result_or_unknown(_has_joined(probe, file)) is True:
             differences = tuple(difference for difference in differences if not _is_cluster_state(difference))
-        if not differences:
+        if not differences or await result_or_unknown(_is_proven(probe, file)) is not False:
             return None
         repair = await result_or_unknown(describe_repair(probe, file, differences))
         if repair is UNKNOWN:
             repair = f"{LABELS[file.program]} reads the file at its next start."
-        is_working = await service_errors.is_working(probe, file.node, file.program)
-        return ConfigDrift(file, differences, repair, probe.lab.password, is_working)
+        fails = await result_or_unknown(is_failing(probe, file.node, file.program))
+        return ConfigDrift(file, differences, repair, probe.lab.password, fails is True)
 
     drifts = await asyncio.gather(*map(find, await read_config_files(probe)))
     return [drift for drift in drifts if drift is not None]
+
+
+async def _is_proven(probe: ClusterProbe, file: ConfigFile) -> bool:
+    """Return whether a program has loaded its file, and works with it.
+
+    A wrong address or password in patroni.yaml shows only on other servers, so their failures count too.
+    """
+    if not await is_working(probe, file.node, file.program) or not await is_running_with(probe, file):
+        return False
+    if file.program == "patroni":
+        return not await find_failing_nodes(probe, _OF_PATRONI)
+    alerts = assess_cluster(await probe.cluster_state()).etcd.alerts
+    return not any(file.node.name in alert.nodes for alert in alerts)
 
 
 def _is_cluster_state(difference: ConfigDifference) -> bool:
@@ -120,17 +137,17 @@ def add_evidence(
         nodes = tuple(node for node in cause.nodes if all(node != drift.file.node.name for drift in related))
         if nodes or not related:
             rest = _move_to(cause, nodes)
-            quotes = [describe(error).problem for error in find_effects(rest, errors) if nodes or rest.mistake.program]
-            diagnoses.append(replace(describe(rest), evidence=tuple(quotes[:1])))
+            quotes = tuple(describe(effect).problem for effect in find_effects(rest, detections) if effect in errors)
+            diagnoses.append(replace(describe(rest), evidence=quotes))
     return tuple(diagnoses)
 
 
 def describe_other_drift(causes: Sequence[Detection], drifts: Sequence[ConfigDrift]) -> tuple[Diagnosis, ...]:
     """Return a notice for each drifted file that can explain none of `causes`, and that `add_evidence` thus omits.
 
-    A notice only shows the lines. It has a fix only if the file's program is not working, and no cause was found.
+    A notice only shows the lines. If the file's program is failing and no cause was found, it is a warning with a fix.
     """
-    problems = [cause for cause in causes if cause.mistake.severity != "notice"]
+    problems = [cause for cause in causes if cause.severity != "notice"]
     diagnoses = []
     for drift in drifts:
         if any(map(drift.may_cause, causes)):
@@ -138,11 +155,12 @@ def describe_other_drift(causes: Sequence[Detection], drifts: Sequence[ConfigDri
         node = drift.file.node.name
         reference = "the last one that worked" if drift.file.saved else "the lesson's"
         problem = f"{PurePosixPath(drift.file.path).name} on {node} differs from {reference}."
-        diagnosis = Diagnosis(FILE_DIFFERS, problem, "", (node,), "notice")
+        diagnosis = Diagnosis(FILE_DIFFERS, problem, "", (node,))
         own = [cause for cause in problems if node in cause.nodes]
         texts = " ".join(f"{cause.mistake.problem} {cause.symptom.detail}" for cause in own or causes)
         diagnosis = _add_drift(diagnosis, drift, "", _list_mentioned_keys(drift, texts))
-        diagnoses.append(diagnosis if drift.is_suspect and not problems else replace(diagnosis, fix=""))
+        is_cause = drift.is_suspect and not problems
+        diagnoses.append(diagnosis if is_cause else replace(diagnosis, fix="", severity="notice"))
     return tuple(diagnoses)
 
 

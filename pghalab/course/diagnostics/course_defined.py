@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from pghalab.course.checks import evaluate
 from pghalab.course.checks.base import CheckContext
 from pghalab.course.definition import CourseDefinition, DiagnosisSpec
-from pghalab.course.diagnostics.base import Detector, DiagnosisContext, MistakeType, Symptom, no_nodes
+from pghalab.course.diagnostics.base import Detector, DiagnosisContext, Failure, MistakeType, Symptom
 from pghalab.course.models import CheckSpec
 from pghalab.course.templating import LabNames
 
@@ -20,7 +20,7 @@ from pghalab.course.templating import LabNames
 def create_mistakes(definition: CourseDefinition) -> Mapping[str, MistakeType]:
     """Return the mistakes that a course defines, by name."""
     return {
-        name: MistakeType(_detector(spec), _to_format(spec.problem), _to_format(spec.fix), scope=no_nodes)
+        name: MistakeType(Failure.GOAL, _detector(spec), _to_format(spec.problem), _to_format(spec.fix))
         for name, spec in definition.diagnoses.items()
     }
 

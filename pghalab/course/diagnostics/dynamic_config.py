@@ -16,10 +16,10 @@ from pghalab.course.config_files.values import Key
 from pghalab.course.diagnostics.base import (
     UNKNOWN,
     DiagnosisContext,
+    Failure,
     MistakeType,
     Symptom,
     cluster_config,
-    nodes_with_patroni,
     result_or_unknown,
 )
 from pghalab.course.diagnostics.config_keys import KEYS_BY_SECTION, PARAMETERS, StrayKey, find_stray_keys
@@ -83,8 +83,7 @@ async def key_unknown(context: DiagnosisContext) -> Sequence[Symptom]:
         if stray.home is None:
             similar = next(filter(None, (find_near_spelling(name, known) for name in reversed(stray.key))), "")
             question = f" Did you mean {similar}?" if similar else ""
-            command = format_change(context.probe, {stray.key: None})
-            symptoms.append(Symptom((), f"{'.'.join(stray.key)}.{question}", command))
+            symptoms.append(Symptom((), f"{'.'.join(stray.key)}.{question}"))
     return symptoms
 
 
@@ -112,11 +111,11 @@ def format_change(probe: ClusterProbe, values: Mapping[Key, object]) -> str:
 
 MISTAKES: Mapping[str, MistakeType] = {
     SETTINGS_LOST: MistakeType(
+        Failure.NONE,
         settings_lost,
         "The dynamic configuration has lost {detail}.",
         "In a patch, a key without indented lines below it deletes its whole section. Undo the edits since then, and "
         "make yours again. {command}",
-        scope=nodes_with_patroni,
         explains=(
             "postgres-setting-misplaced",
             "patroni-setting-misplaced",
@@ -125,32 +124,31 @@ MISTAKES: Mapping[str, MistakeType] = {
             "archiving-failed",
             AlertKind.ARCHIVE_FAILING,
         ),
-        is_latent=True,
         assumes_tutorial=True,
     ),
     "postgres-setting-misplaced": MistakeType(
+        Failure.NONE,
         partial(setting_misplaced, of_postgres=True),
         "PostgreSQL's setting {detail}.",
         "{command}",
-        scope=nodes_with_patroni,
     ),
     "patroni-setting-misplaced": MistakeType(
+        Failure.NONE,
         partial(setting_misplaced, of_postgres=False),
         "Patroni's setting {detail}.",
         "{command}",
-        scope=nodes_with_patroni,
     ),
     "hba-top-level": MistakeType(
+        Failure.NONE,
         rules_misplaced,
         "pg_hba has no effect {detail}. It belongs directly under postgresql.",
         f"Move the list. It then replaces all rules. {EDIT_CONFIG}",
     ),
     "setting-unknown": MistakeType(
+        Failure.NONE,
         key_unknown,
         "Patroni ignores the unknown key {detail}",
-        "You can remove it. {command}",
-        severity="notice",
-        scope=nodes_with_patroni,
+        f"Correct its name. {EDIT_CONFIG}",
         is_concealable=True,
     ),
 }

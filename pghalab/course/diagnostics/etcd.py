@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from datetime import datetime
-from ipaddress import AddressValueError, IPv4Address
-from urllib.parse import urlsplit
+from posixpath import dirname
 
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
-from pghalab.cluster.models import EtcdEndpoint, EtcdMember, EtcdView, find_largest_cluster
+from pghalab.cluster.models import EtcdEndpoint, find_largest_cluster
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.checks.program_logs import LOGS
 from pghalab.course.diagnostics.base import (
@@ -21,17 +18,14 @@ from pghalab.course.diagnostics.base import (
     NO_ETCD,
     NO_PATRONI,
     START_AGAIN,
-    UNKNOWN,
     DiagnosisContext,
-    Harm,
+    Failure,
     MistakeType,
     Symptom,
-    all_nodes,
     find_process_user,
     has_stopped,
-    no_nodes,
+    list_foreign_paths,
     on_nodes,
-    once_quorum_existed,
     query_nodes,
     read_config,
     read_logs,
@@ -44,10 +38,7 @@ from pghalab.lab.types import Node
 from pghalab.text import join_words
 
 LOG = LOGS["etcd"][0]
-START_ETCD = f"nohup etcd --config-file {ETCD_YAML} > {LOG} 2>&1 &"
-MAX_ERROR_AGE_SECONDS = 600
-"""Seconds for which an error in the log is reported. It stays in the log until etcd is started again."""
-_CHOWN = "chown -R postgres:postgres /pgha/data/etcd /var/log/etcd"
+_CHOWN = "chown -R postgres:postgres /pgha /var/log/etcd"
 FIX_OWNER = format_commands("To start it as postgres,", "{nodes}", _CHOWN, "systemctl start etcd", user="root")
 _RUNNING = '"msg":"Running: "'
 """The first line of each start."""
@@ -59,43 +50,12 @@ async def etcd_as_root(probe: ClusterProbe, node: Node) -> str | None:
     return user if user and user != "postgres" else None
 
 
-async def log_owner(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that etcd's log belongs to another user than postgres."""
+async def has_foreign_files(probe: ClusterProbe, node: Node) -> str | None:
+    """Detect that etcd has stopped, and that postgres cannot use its file, its data or its log."""
     if await find_process_user(probe, node, "etcd"):
         return None
-    file = await probe.file(node, LOG)
-    return file.owner if file is not None and file.owner != "postgres" else None
-
-
-async def member_owner(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that the member's data belongs to another user than postgres."""
-    file = await probe.file(node, ETCD_MEMBER_DIR)
-    if file is None or file.owner == "postgres" or await find_process_user(probe, node, "etcd") not in ("", "postgres"):
-        return None
-    return file.owner
-
-
-async def started_twice(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect a recent second start, which failed because the port was in use."""
-    return "" if await has_logged(probe, node, "address already in use") else None
-
-
-async def has_logged(probe: ClusterProbe, node: Node, words: str) -> bool:
-    """Return whether the running etcd of a node has logged a text recently."""
-    if not await find_process_user(probe, node, "etcd"):
-        return False
-    _, out = await probe.command(node, f"date +%s; grep -aF '{words}' {LOG} 2>/dev/null | tail -n 1; true")
-    now, _, line = out.partition("\n")
-    moment = _parse_time(line)
-    return moment is not None and now.isdigit() and int(now) - moment < MAX_ERROR_AGE_SECONDS
-
-
-def _parse_time(line: str) -> float | None:
-    """Return the time of a line in etcd's log, in seconds since the epoch."""
-    try:
-        return datetime.fromisoformat(str(json.loads(line)["ts"]).replace("Z", "+00:00")).timestamp()
-    except (ValueError, KeyError, TypeError, RecursionError):
-        return None
+    written = (dirname(ETCD_MEMBER_DIR), ETCD_MEMBER_DIR, dirname(LOG), LOG)
+    return await list_foreign_paths(probe, node, ETCD_YAML, written) or None
 
 
 async def was_removed(probe: ClusterProbe, node: Node) -> Symptom | None:
@@ -170,15 +130,6 @@ async def forces_new_cluster(probe: ClusterProbe, node: Node) -> str | None:
     return "" if (await read_config(probe, node, ETCD_YAML)).get("force-new-cluster") is True else None
 
 
-async def no_quorum(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect that some members run, but fewer than a majority."""
-    view = await context.probe.etcd_view()
-    if not view.alive or view.alive >= view.majority or view.unsure:
-        return []
-    running = join_words([row.node for row in view.endpoints if row.runs and not view.is_foreign(row)])
-    return [Symptom((), f"running members: {view.alive}, needed: {view.majority}", running)]
-
-
 async def separate_cluster(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect a member whose cluster ID differs from the cluster ID of the other members."""
     answers = await asyncio.gather(
@@ -214,30 +165,6 @@ async def not_joined(context: DiagnosisContext) -> Sequence[Symptom]:
     return [Symptom(waiting)] if waiting and view.has_quorum else []
 
 
-async def other_network(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect that most peer URLs in etcd's member list have IP addresses that belong to no node of the lab."""
-
-    addresses = {node.address for node in context.all_nodes}
-    networks: dict[str, Node] = {}
-    for node, listed in (await query_nodes(context.all_nodes, context.probe.etcd_members)).items():
-        if listed is UNKNOWN:
-            continue
-        hosts = {urlsplit(url).hostname or "" for member in listed for url in member.peer_urls}
-        foreign = sorted(host for host in hosts if _is_address(host) and host not in addresses)
-        if len(foreign) > len(hosts) // 2:
-            networks.setdefault(foreign[0].rpartition(".")[0], node)
-    subnet = context.probe.lab.subnet
-    return [Symptom((node.name,), f"{net}.x instead of {subnet}.x") for net, node in networks.items()]
-
-
-def _is_address(host: str) -> bool:
-    try:
-        IPv4Address(host)
-    except AddressValueError:
-        return False
-    return True
-
-
 FREE_SPACE = (
     "etcdctl compact $(etcdctl endpoint status -w json | grep -o '\"revision\":[0-9]*' | cut -d: -f2) && "
     "etcdctl defrag --cluster && etcdctl alarm disarm"
@@ -252,33 +179,10 @@ async def no_space(context: DiagnosisContext) -> Sequence[Symptom]:
 async def member_unstarted(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect members that were added but never started."""
     view = await context.probe.etcd_view()
-    return [_to_symptom(context, view, member) for member in view.unstarted]
-
-
-async def added_too_early(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect that etcd refused a new member because another one is stopped."""
-    view = await context.probe.etcd_view()
-    silent = _find_stopped(view)
-    if not silent:
-        return []
-    running = [context.probe.lab.nodes[row.node] for row in view.endpoints if row.runs]
-    refused = await asyncio.gather(*(has_logged(context.probe, node, "rejecting member add") for node in running))
-    return [_to_symptom(context, view, member) for member in silent] if any(refused) else []
-
-
-def _find_stopped(view: EtcdView) -> list[EtcdMember]:
-    """Return the listed members that are stopped; none while an endpoint cannot be checked."""
-    if any(not row.runs and not row.refused for row in view.endpoints):
-        return []
-    running = {row.member_id for row in view.endpoints if row.runs}
-    return [member for member in view.listed if member.member_id not in running]
-
-
-def _to_symptom(context: DiagnosisContext, view: EtcdView, member: EtcdMember) -> Symptom:
-    """Return the symptom about an entry of the member list, with the command that removes it."""
-    detail = f"{member.member_id} ({member.name or ', '.join(member.peer_urls)})"
-    node = next((node.name for node in context.all_nodes if find_member(context.probe, view, node) == member), "")
-    return Symptom((), detail, f"etcdctl member remove {member.member_id}", etcd_node=node)
+    return [
+        Symptom((), f"{member.member_id} ({', '.join(member.peer_urls)})", f"etcdctl member remove {member.member_id}")
+        for member in view.unstarted
+    ]
 
 
 _MEMBERSHIP = (
@@ -291,101 +195,70 @@ _MEMBERSHIP = (
     ("listen-peer-urls",),
 )
 """The keys of etcd.yaml that decide which cluster a member joins."""
-_LEFT_OUT_STEPS = (
-    "folders-missing",
-    "etcd-yaml-missing",
-    "vars-missing",
-    "endpoints-missing",
-    "data-unprepared",
-)
-"""The mistakes of skipped setup commands. A node that has lost its volumes shows the same symptoms."""
 
 MISTAKES: Mapping[str, MistakeType] = {
     "etcd-root": MistakeType(
-        on_nodes(etcd_as_root, all_nodes),
+        Failure.GOAL,
+        on_nodes(etcd_as_root),
         "etcd is running as {detail} on {nodes}, so postgres cannot use the files that it writes.",
         format_commands(
             "To start it as postgres,", "{nodes}", "systemctl stop etcd", _CHOWN, "systemctl start etcd", user="root"
         ),
-        explains=NO_ETCD,
-        is_latent=True,
-    ),
-    "etcd-log-owner": MistakeType(
-        on_nodes(log_owner),
-        "postgres cannot write etcd's log on {nodes}, because it belongs to {detail}.",
-        FIX_OWNER,
-        explains=NO_ETCD,
     ),
     "etcd-member-owner": MistakeType(
-        on_nodes(member_owner),
-        f"etcd cannot open its data on {{nodes}}, because {ETCD_MEMBER_DIR} belongs to {{detail}}.",
+        Failure.ETCD,
+        on_nodes(has_foreign_files),
+        "etcd on {nodes} cannot use files of another user: {detail}.",
         FIX_OWNER,
         explains=NO_ETCD,
-        is_latent=True,
-    ),
-    "etcd-twice": MistakeType(
-        on_nodes(started_twice, all_nodes),
-        "etcd was started twice on {nodes}. The first process is still running; the second emptied its log and exited.",
-        "No data is lost.",
-        fix_in_step="No data is lost. This step is about {meant}: check the node name in the prompt.",
-        severity="notice",
     ),
     "etcd-bootstrapped": MistakeType(
-        on_nodes(lost_data, all_nodes),
+        Failure.ETCD,
+        on_nodes(lost_data),
         "etcd on {nodes} has lost its data, but the cluster still lists it as a member.",
         "{command}",
-        explains=(AlertKind.ETCD_MEMBER_UNSTARTED, "etcd-added-too-early", *NO_ETCD),
+        explains=(AlertKind.ETCD_MEMBER_UNSTARTED, *NO_ETCD),
         program="etcd",
         sections=(("name",), ("data-dir",), ("wal-dir",)),
     ),
     "node-empty": MistakeType(
-        on_nodes(lost_volumes, all_nodes),
+        Failure.ETCD_CLUSTER,
+        on_nodes(lost_volumes),
         "The data and the configuration are gone on {nodes}, which etcd still lists as a member.",
         "`pghalab restore` puts the whole lab back to its newest snapshot. `pghalab snapshots` shows how old that is.",
-        scope=once_quorum_existed,
-        explains=(*_LEFT_OUT_STEPS, *NO_ETCD, *NO_PATRONI),
+        explains=("etcd-yaml-missing", "data-unprepared", *NO_ETCD, *NO_PATRONI),
     ),
     "etcd-damaged": MistakeType(
-        on_nodes(data_damaged, all_nodes),
+        Failure.ETCD,
+        on_nodes(data_damaged),
         "etcd stopped on {nodes}, because its data is damaged ({detail}).",
         "Starting it again does not help. {command}",
         explains=NO_ETCD,
     ),
     "etcd-forced": MistakeType(
-        on_nodes(forces_new_cluster, all_nodes),
+        Failure.NONE,
+        on_nodes(forces_new_cluster),
         "etcd.yaml on {nodes} has force-new-cluster, which removes all other members at each start.",
         f"Remove force-new-cluster from {ETCD_YAML} there, before you add any member again.",
-        severity="critical",
     ),
     "etcd-removed": MistakeType(
-        on_nodes(was_removed, all_nodes),
+        Failure.ETCD,
+        on_nodes(was_removed),
         "etcd on {nodes} was removed from the cluster.",
         "{command}",
-        explains=NO_ETCD,
-    ),
-    "etcd-file-name": MistakeType(
-        on_nodes(exited_with("etcd", r"failed to verify flags: open (\S+): no such file"), all_nodes),
-        "etcd stopped on {nodes}, because there is no file {detail}.",
-        f"Run this as postgres on {{nodes}}: {START_ETCD}",
-        explains=NO_ETCD,
+        explains=(AlertKind.ETCD_MEMBER_UNSTARTED, *NO_ETCD),
     ),
     "etcd-ended": MistakeType(
-        on_nodes(has_stopped("etcd", ETCD_MEMBER_DIR), all_nodes),
+        Failure.ETCD,
+        on_nodes(has_stopped("etcd", ETCD_MEMBER_DIR)),
         "etcd is not running on {nodes}.",
         START_AGAIN,
         fix_in_step="Run `sudo systemctl start etcd` there. If it stops again, `journalctl -u etcd` shows why.",
         explains=MISSING_ETCD_MEMBER,
         program="etcd",
     ),
-    "etcd-waits": MistakeType(
-        no_quorum,
-        "etcd has no quorum ({detail}). It is running only on {command}.",
-        "Start etcd on the next node that still has its data. Until then, it answers no requests.",
-        severity="critical",
-        scope=once_quorum_existed,
-        explains=("patroni-no-majority", AlertKind.NO_QUORUM),
-    ),
     "etcd-stranger": MistakeType(
+        Failure.ETCD_CLUSTER,
         separate_cluster,
         "etcd on {nodes} is running in a separate cluster ({detail}).",
         "{command}",
@@ -395,23 +268,16 @@ MISTAKES: Mapping[str, MistakeType] = {
         sections=_MEMBERSHIP,
     ),
     "etcd-not-joined": MistakeType(
+        Failure.ETCD,
         not_joined,
         "etcd is running on {nodes}, but is waiting for members that do not answer.",
         "`journalctl -u etcd` there shows their addresses. Compare them with `etcdctl member list` on another node.",
-        scope=no_nodes,
         explains=(AlertKind.ETCD_MEMBER_DOWN, "etcd-error"),
         program="etcd",
         sections=_MEMBERSHIP,
     ),
-    "etcd-elsewhere": MistakeType(
-        other_network,
-        "etcd's data contains the addresses of another network: {detail}.",
-        "Recreate the lab with its old addresses. Or start over: `pghalab down -f` deletes the lab's databases and "
-        "snapshots, so save what you need with pg_dumpall first.",
-        severity="critical",
-        explains=("etcd-not-joined", *NO_ETCD),
-    ),
     "etcd-no-space": MistakeType(
+        Failure.ETCD_CLUSTER,
         no_space,
         "The etcd database is full (alarm NOSPACE). All members are running, but refuse writes.",
         f"Free space and clear the alarm. Run this as postgres on any node: {FREE_SPACE}",
@@ -419,16 +285,9 @@ MISTAKES: Mapping[str, MistakeType] = {
         explains=(AlertKind.ETCD_ALARM, "etcd-error", "patroni-error"),
     ),
     "etcd-unstarted": MistakeType(
+        Failure.ETCD_CLUSTER,
         member_unstarted,
         "The etcd member {detail} was added but never started. It counts toward the majority.",
         "Start it, or remove it: {command}",
-        explains=("etcd-added-too-early",),
-        harm=Harm.REMOVES_MEMBER,
-    ),
-    "etcd-added-too-early": MistakeType(
-        added_too_early,
-        "etcd refused a new member (unhealthy cluster), because {detail} is not running. Waiting does not help.",
-        "Start that member if it still has its data. Remove it only if that is lost: {command}",
-        harm=Harm.REMOVES_MEMBER,
     ),
 }

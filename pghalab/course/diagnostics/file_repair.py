@@ -19,7 +19,7 @@ from pghalab.course.config_files.reference import ConfigFile, is_running_with
 from pghalab.course.config_files.values import Key
 from pghalab.course.diagnostics.base import cluster_config, find_process_user
 from pghalab.course.diagnostics.fixes import MOVE_DATABASE, MOVE_ETCD_DATA, RELOAD_PATRONI, REPAIR_KEY, format_commands
-from pghalab.course.diagnostics.service_errors import is_working
+from pghalab.course.diagnostics.gate import is_working
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.suggested_commands import complete_commands
 

@@ -21,11 +21,11 @@ from pghalab.course.config_files.values import Key
 from pghalab.course.diagnostics.base import (
     UNKNOWN,
     DiagnosisContext,
+    Failure,
     MistakeType,
     Symptom,
     cluster_config,
     group_symptoms,
-    nodes_with_patroni,
     query_nodes,
     read_config,
 )
@@ -33,13 +33,14 @@ from pghalab.course.diagnostics.config_keys import KEYS_BY_SECTION, PARAMETERS, 
 from pghalab.course.diagnostics.dynamic_config import format_change
 from pghalab.course.diagnostics.file_repair import is_newer_than_config
 from pghalab.course.diagnostics.fixes import EDIT_CONFIG, RELOAD_PATRONI, format_commands
+from pghalab.course.diagnostics.gate import is_working
 from pghalab.course.diagnostics.hba import describe_rule_change
 from pghalab.course.diagnostics.nodes import PG_VERSION_FILE
-from pghalab.course.diagnostics.service_errors import is_working
 from pghalab.course.diagnostics.setting_sources import (
     AUTO_FILE,
     DYNAMIC_ONLY,
     get_parameters,
+    get_rules,
     list_rules,
     read_applied_config,
     read_file_rules,
@@ -231,6 +232,17 @@ async def _find_local_edits(probe: ClusterProbe, node: Node) -> list[Symptom]:
     return _report_settings(probe, "in patroni.yaml", await _select_not_in_force(probe, node, values))
 
 
+async def _find_shadowed_rules(probe: ClusterProbe, node: Node) -> list[Symptom]:
+    """Find the pg_hba rules of the dynamic configuration that lose against a list in patroni.yaml."""
+    local = get_rules(await read_config(probe, node, PATRONI_YAML))
+    ignored = [rule for rule in get_rules(await cluster_config(probe)) if rule not in local]
+    if not local or not ignored:
+        return []
+    opening = "The list postgresql.pg_hba in patroni.yaml wins, so make the change there. Then"
+    advice = format_commands(opening, node.name, RELOAD_PATRONI)
+    return [Symptom((), f"{_quote_rules(probe, ignored)} in the dynamic configuration", advice)]
+
+
 async def _read_settings(probe: ClusterProbe, node: Node) -> dict[str, tuple[str, str]]:
     """Return the value and the unit of each setting of a server."""
     return {name: (str(value), unit or "") for name, value, unit in await probe.query(node, _SETTINGS_QUERY)}
@@ -318,19 +330,19 @@ async def _find_rule_file_edits(probe: ClusterProbe, node: Node) -> list[Symptom
 
 MISTAKES: Mapping[str, MistakeType] = {
     "edit-ignored": MistakeType(
-        partial(_detect_on_servers, (_find_bootstrap_edits, _find_local_edits, _find_overridden_lines)),
+        Failure.NONE,
+        partial(
+            _detect_on_servers, (_find_bootstrap_edits, _find_local_edits, _find_shadowed_rules, _find_overridden_lines)
+        ),
         "An edit has no effect on {nodes}, because Patroni ignores or overrides it: {detail}.",
         "{command}",
-        severity="notice",
-        scope=nodes_with_patroni,
         is_concealable=True,
     ),
     "edit-overwritten": MistakeType(
+        Failure.NONE,
         partial(_detect_on_servers, (_find_server_file_edits, _find_rule_file_edits)),
         "An edit will be lost on {nodes}, because Patroni overwrites the file at its next reload or start: {detail}.",
         "{command}",
-        severity="notice",
-        scope=nodes_with_patroni,
         is_concealable=True,
     ),
 }

@@ -12,6 +12,7 @@ from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import pairwise
 from typing import Any
 
 from pghalab.cluster.alert_kind import AlertKind
@@ -22,7 +23,7 @@ from pghalab.cluster.models import ClusterAlert
 from pghalab.course.checks.probe import LABELS, ClusterProbe, is_conclusive
 from pghalab.course.config_files import reference
 from pghalab.course.diagnostics import MISTAKES
-from pghalab.course.diagnostics.base import TRACE_PATHS, Detection, Diagnosis, detect_mistake, nodes_with_patroni
+from pghalab.course.diagnostics.base import Detection, Diagnosis
 from pghalab.course.diagnostics.causes import find_unexplained, select_causes
 from pghalab.course.diagnostics.config_drift import (
     DifferenceFilter,
@@ -31,16 +32,8 @@ from pghalab.course.diagnostics.config_drift import (
     find_config_drift,
     show_all,
 )
-from pghalab.course.diagnostics.contradictions import withdraw_contradicted
-from pghalab.course.diagnostics.least_harm import keep_protections, select_least_harmful
-from pghalab.course.diagnostics.nodes import (
-    CREATE_ROLES,
-    ETCD_CONF,
-    FOLDERS,
-    HOSTS,
-    PG_VERSION_FILE,
-    PROFILE,
-)
+from pghalab.course.diagnostics.gate import TRACE_PATHS, detect_mistake, list_started_servers
+from pghalab.course.diagnostics.nodes import PG_VERSION_FILE
 from pghalab.course.diagnostics.setting_sources import HBA_FILE
 from pghalab.course.templating import LabNames
 from pghalab.lab.speed import Deadline
@@ -51,18 +44,7 @@ from pghalab.text import join_words
 TIMEOUT_SECONDS = 8.0
 """The timeout for all detectors together, counted after the first query of each node. It grows on a slow machine."""
 
-_FILES = (
-    *FOLDERS,
-    *reference.FILES,
-    ETCD_CONF,
-    CREATE_ROLES,
-    PG_VERSION_FILE,
-    PATRONI_MARKER_PATH,
-    ETCD_MEMBER_DIR,
-    HBA_FILE,
-    HOSTS,
-    PROFILE,
-)
+_FILES = (*reference.FILES, PG_VERSION_FILE, PATRONI_MARKER_PATH, ETCD_MEMBER_DIR, HBA_FILE)
 """The files that most detectors need, read with the first command on each node."""
 
 _CLUSTER_WIDE_ALERTS = (AlertKind.SPLIT_BRAIN,)
@@ -100,9 +82,7 @@ class LabDiagnosis:
             return RANK[severity], place, replace(diagnosis, severity=severity)
 
         weighed = sorted(map(weigh, self.diagnoses), key=lambda entry: entry[:2])
-        diagnoses = [diagnosis for *_, diagnosis in weighed]
-        has_alert = any(alert.severity != "notice" for alert in alerts)
-        return replace(self, diagnoses=keep_protections(diagnoses, has_alert=has_alert))
+        return replace(self, diagnoses=tuple(diagnosis for *_, diagnosis in weighed))
 
     def to_json(self) -> dict[str, Any]:
         """Return the field `why` of `pghalab status --json`; its keys must not change."""
@@ -124,21 +104,20 @@ async def diagnose_lab(
     names: LabNames,
     lessons: Collection[str] = (),
     shows: DifferenceFilter = show_all,
-    step_nodes: Sequence[Node] = (),
     *,
+    in_step: bool = False,
     conceals: bool = False,
 ) -> LabDiagnosis:
     """Run all detectors on the lab in parallel, with a timeout of a few seconds.
 
     `lessons` are the ids of the lessons in progress; mistakes that they cause on purpose are not reported. `shows`
-    selects which differences between a configuration file and its last working copy are reported. `step_nodes` are the
-    nodes of the lesson step on the screen, if any; the advice is then worded for that step. `conceals` omits the
-    mistakes that would reveal the cause of an exercise's fault.
+    selects which differences between a configuration file and its last working copy are reported. `in_step` words the
+    advice for an open step. `conceals` omits the mistakes that would reveal the cause of an exercise's fault.
     """
     nodes = list(probe.lab.nodes.values())
-    answers = await asyncio.gather(
-        *(probe.inspect(node, _FILES, TRACE_PATHS) for node in nodes), return_exceptions=True
-    )
+    inspecting = [probe.inspect(node, _FILES, TRACE_PATHS) for node in nodes]
+    # The health checks have timeouts of their own.
+    *answers, _ = await asyncio.gather(*inspecting, probe.cluster_state(), return_exceptions=True)
     checked: list[Node] = []
     errors_by_node: dict[str, str] = {}
     broken: list[str] = []
@@ -160,7 +139,7 @@ async def diagnose_lab(
     if conceals:
         mistakes = [name for name in mistakes if not MISTAKES[name].is_concealable]
     faulty: list[str] = []
-    tasks = {name: asyncio.ensure_future(_detect_in_scope(name, probe, faulty)) for name in mistakes}
+    tasks = {name: asyncio.ensure_future(detect_mistake(name, MISTAKES[name], probe, (), faulty)) for name in mistakes}
     keys = asyncio.ensure_future(_describe_unread_keys(probe))
     comparing = asyncio.ensure_future(find_config_drift(probe, shows))
     deadline = Deadline(TIMEOUT_SECONDS, probe.lab.speed)
@@ -183,10 +162,10 @@ async def diagnose_lab(
     if late:
         limit = f"{deadline.seconds:.3g} s{' on this slow machine' if deadline.is_slow else ''}"
         unchecked.append(f"{len(late)} of {len(tasks)} checks did not finish within {limit}: {', '.join(late)}")
-    causes = sorted(select_least_harmful(select_causes(detections)), key=lambda cause: RANK[cause.mistake.severity])
-    describe = partial(Detection.describe, nodes=step_nodes or nodes, names=names, step=bool(step_nodes))
+    causes = sorted(select_causes(detections), key=lambda cause: RANK[cause.severity])
+    describe = partial(Detection.describe, names=names, in_step=in_step)
     return LabDiagnosis(
-        keep_protections(add_evidence(causes, detections, drifts, describe)),
+        add_evidence(causes, detections, drifts, describe),
         tuple(unchecked),
         tuple(node.name for node in checked),
         tuple(map(describe, detections)),
@@ -196,7 +175,7 @@ async def diagnose_lab(
 
 async def _describe_unread_keys(probe: ClusterProbe) -> str:
     """Return why Patroni's keys in etcd cannot be read; empty if they can, or if Patroni was never started."""
-    if not await nodes_with_patroni(probe):
+    if not await list_started_servers(probe):
         return ""
     try:
         json.loads((await probe.dcs()).get("config") or "{}")
@@ -213,7 +192,7 @@ def _describe_failures(probe: ClusterProbe, detections: Sequence[Detection]) -> 
     An error is definite if it shows the program's state, like a refused connection. It is left out if it comes from
     etcd, which then has an alert, or from a node on which a mistake was found.
     """
-    mistaken = {node for detection in detections if detection.mistake.severity != "notice" for node in detection.nodes}
+    mistaken = {node for detection in detections if detection.severity != "notice" for node in detection.nodes}
     groups: dict[tuple[str, str], list[str]] = {}
     for (node, program), error in sorted(probe.failures.items()):
         # An etcd that refuses the connection counts as a missing member, which has an alert.
@@ -237,26 +216,18 @@ def _describe_unreachable(errors: Mapping[str, str]) -> list[str]:
     ]
 
 
-async def _detect_in_scope(name: str, probe: ClusterProbe, faulty: list[str]) -> Sequence[Detection]:
-    mistake = MISTAKES[name]
-    nodes: Sequence[Node] = list(probe.lab.nodes.values()) if mistake.scope is None else await mistake.scope(probe)
-    detections = await detect_mistake(name, mistake, probe, nodes, faulty) if nodes else []
-    return await withdraw_contradicted(detections, probe, MISTAKES)
-
-
 def to_findings(lab_diagnosis: LabDiagnosis, alerts: Sequence[ClusterAlert]) -> list[DoctorFinding]:
     """Return the findings for `pghalab doctor`, the most severe first: the mistakes, and the alerts that none explains.
 
-    Mistakes with the same fix are one finding.
+    A fix that several mistakes in a row share is printed once, below the last of them.
     """
-    ranked = []
-    by_fix: dict[str, list[Diagnosis]] = {}
-    for diagnosis in lab_diagnosis.rank_by(alerts).diagnoses:
-        by_fix.setdefault(diagnosis.advice, []).append(diagnosis)
-    for fix, group in by_fix.items():
-        severity = min((diagnosis.severity for diagnosis in group), key=RANK.__getitem__)
-        problem = " ".join(diagnosis.problem for diagnosis in group)
-        ranked.append((RANK[severity], DoctorFinding("lab", severity == "notice", problem, fix)))
+    ranked = [
+        (
+            RANK[diagnosis.severity],
+            DoctorFinding("lab", diagnosis.severity == "notice", diagnosis.problem, diagnosis.advice),
+        )
+        for diagnosis in lab_diagnosis.rank_by(alerts).diagnoses
+    ]
     ranked += [
         (
             RANK[alert.severity],
@@ -267,6 +238,9 @@ def to_findings(lab_diagnosis: LabDiagnosis, alerts: Sequence[ClusterAlert]) -> 
         if not (alert.kind == AlertKind.UNKNOWN and alert.nodes and {*alert.nodes} <= {*lab_diagnosis.nodes})
     ]
     findings = [finding for _, finding in sorted(ranked, key=lambda entry: entry[0])]
+    for index, (finding, following) in enumerate(list(pairwise(findings))):
+        if finding.fix == following.fix:
+            findings[index] = replace(finding, fix="")
     findings += map(to_unchecked_finding, lab_diagnosis.unchecked)
     if not all(finding.ok for finding in findings):
         findings += [DoctorFinding("lab", True, drift.problem, drift.advice) for drift in lab_diagnosis.drifts]

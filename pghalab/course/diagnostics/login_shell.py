@@ -8,9 +8,9 @@ from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import (
     UNKNOWN,
     DiagnosisContext,
+    Failure,
     MistakeType,
     Symptom,
-    all_nodes,
     on_nodes,
     query_nodes,
 )
@@ -30,7 +30,7 @@ async def login_shell_ends(probe: ClusterProbe, node: Node) -> str | None:
 
 async def pgpass_missing(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect the nodes on which postgres has no ~/.pgpass."""
-    answers = await query_nodes(all_nodes(context), lambda node: _try_login(context.probe, node))
+    answers = await query_nodes(context.nodes, lambda node: _try_login(context.probe, node))
     lines_by_node = {node.name: lines for node, lines in answers.items() if lines is not UNKNOWN and "ready" in lines}
     lacking = tuple(name for name, lines in lines_by_node.items() if "no pgpass" in lines)
     if not lacking:
@@ -43,15 +43,15 @@ async def pgpass_missing(context: DiagnosisContext) -> Sequence[Symptom]:
 
 MISTAKES: Mapping[str, MistakeType] = {
     "login-shell-ends": MistakeType(
-        on_nodes(login_shell_ends, all_nodes),
+        Failure.NONE,
+        on_nodes(login_shell_ends),
         "On {nodes}, the login shell of postgres ends before it runs a command.",
         "As root on {nodes}, look for `exit` or `exec` in ~postgres/.profile and ~postgres/.bashrc.",
-        is_latent=True,
     ),
     "pgpass-missing": MistakeType(
+        Failure.NONE,
         pgpass_missing,
         "On {nodes}, postgres has no ~/.pgpass, so psql has no password for other servers.",
         "{command}",
-        is_latent=True,
     ),
 }

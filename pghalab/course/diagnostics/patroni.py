@@ -1,12 +1,8 @@
-"""Detect mistakes in starting Patroni, and replicas that cannot follow the leader.
-
-The step's nodes are those that the current step of the lesson is about.
-"""
+"""Detect mistakes in starting Patroni, and replicas that cannot follow the leader."""
 
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -28,23 +24,31 @@ from pghalab.course.diagnostics.base import (
     START_AGAIN,
     UNKNOWN,
     DiagnosisContext,
+    Failure,
     MistakeType,
     Symptom,
     cluster_config,
-    data_nodes,
+    detect_on,
     find_process_user,
     has_stopped,
-    nodes_with_patroni,
-    on_nodes,
+    on_servers,
     read_config,
     read_logs,
     result_or_unknown,
 )
 from pghalab.course.diagnostics.data_repair import describe_fresh_start
 from pghalab.course.diagnostics.etcd import describe_quorum_fix
-from pghalab.course.diagnostics.fixes import AS_POSTGRES, PATRONICTL, RELOAD_PATRONI, RESUME, SAVE_ROWS, format_commands
+from pghalab.course.diagnostics.fixes import (
+    AS_POSTGRES,
+    GIVE_TO_POSTGRES,
+    PATRONICTL,
+    RELOAD_PATRONI,
+    RESUME,
+    SAVE_ROWS,
+    format_commands,
+)
+from pghalab.course.diagnostics.gate import is_working, list_started_servers
 from pghalab.course.diagnostics.hba import describe_rule_change
-from pghalab.course.diagnostics.patroni_yaml import START_PATRONI
 from pghalab.course.diagnostics.postgres import describe_changed_rows, writes_beside_leader
 from pghalab.course.diagnostics.rewind import FORKED, LOGGED_IN, REWIND_FAILED, find_refusing_host
 from pghalab.course.diagnostics.server_state import (
@@ -55,7 +59,7 @@ from pghalab.course.diagnostics.server_state import (
     read_patroni_log,
     read_server_log,
 )
-from pghalab.course.diagnostics.service_errors import exited_with, has_changed_since_exit, is_working
+from pghalab.course.diagnostics.service_errors import exited_with, has_changed_since_exit
 from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words
@@ -64,16 +68,9 @@ MIN_REPEATS = 3
 """How often an error must be logged to count. A replica retries every 5 s, and a normal start has brief errors."""
 MAX_REWIND_DELAY_SECONDS = 30
 """Patroni waits for a checkpoint of the new leader, so a rewind can begin some loops after the first error."""
-_COUNT_ROLES = """runuser -u postgres -- psql -XAt -v replicator={replicator} <<END
-select (select count(*) from pg_roles where rolname in (:'replicator', 'bubba'))
-     + (select count(*) from pg_database where not datistemplate and datname <> 'postgres')
-END"""
-"""Counts the roles and databases that a new cluster gets; the socket needs no password."""
-_HAS_CREATED_DATA = f"grep -aE 'INFO: (initialized a new cluster|bootstrapped from)' {PATRONI_LOG}"
 _IS_STREAMING = (
     "runuser -u postgres -- psql -XAtc \"select exists (select from pg_stat_wal_receiver where status = 'streaming')\""
 )
-_IS_REPLICATOR_EXPIRED = "select rolvaliduntil < now() from pg_roles where rolname = 'replicator'"
 _ACCOUNTS = ("postgresql", "authentication")
 _AT = r'connection to server at "(?!localhost|127\.)[^\n]*'
 """The start of a client's error about the server of another node.
@@ -84,6 +81,7 @@ _NO_RULE = f"{_AT}no pg_hba.conf entry for replication connection"
 _HOST = re.compile(r'connection to server at "(?!localhost|127\.)([^"]*)')
 _DIVERGED = f"{FORKED}|is behind recovery timeline"
 """Errors of a replica whose timeline has diverged from its leader's."""
+_WAL_REMOVED = r"could not receive data from WAL stream: [^\n]* has already been removed"
 _KEYS_OF_CLUSTER = {"config", "status", "history"}
 """Keys in etcd of which at least one exists after a cluster was created."""
 _REINIT = f"{AS_POSTGRES}: {PATRONICTL} reinit pgha_patroni_cluster {{members}}"
@@ -173,24 +171,6 @@ async def no_majority(context: DiagnosisContext) -> Sequence[Symptom]:
     return [Symptom((), f"running members: {view.alive}, needed: {majority}", await describe_quorum_fix(context))]
 
 
-async def no_writer(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect that no server accepts writes because etcd has no quorum."""
-    if not await no_majority(context):
-        return []
-    recovering: list[str] = []
-    for node in context.probe.data_nodes():
-        try:
-            rows = await context.probe.query(node, "select pg_is_in_recovery()")
-        except LabError as error:
-            if not is_conclusive(error):
-                return []  # this server may accept writes
-            continue
-        if rows and not rows[0][0]:
-            return []
-        recovering.append(node.name)
-    return [Symptom(tuple(recovering), command=await describe_quorum_fix(context))] if recovering else []
-
-
 async def cluster_unfinished(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect that Patroni stopped before it had created its cluster.
 
@@ -204,9 +184,9 @@ async def cluster_unfinished(context: DiagnosisContext) -> Sequence[Symptom]:
         if await find_process_user(probe, node, "patroni"):
             return []
     # Patroni usually deletes the key before it exits.
-    ended = [node for node in context.data_nodes if BOOTSTRAP_FAILED in await read_patroni_log(probe, node)]
+    ended = [node for node in context.servers if BOOTSTRAP_FAILED in await read_patroni_log(probe, node)]
     if _is_unfinished(keys):
-        first = (ended or await nodes_with_patroni(probe) or context.data_nodes)[0]
+        first = (ended or await list_started_servers(probe) or probe.data_nodes())[0]
         fix = await describe_fresh_start(probe, first, may_recreate=True)
         return [Symptom((), "its `initialize` key is still in etcd, and Patroni is not running", fix)]
     if not ended:
@@ -220,37 +200,15 @@ def _is_unfinished(keys: Mapping[str, str]) -> bool:
     return "initialize" in keys and not _KEYS_OF_CLUSTER & set(keys)
 
 
-async def last_leader_stopped(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect that the cluster has no leader and that Patroni is stopped on the member with the newest data."""
-    situation = await read_start_context(context.probe)
+async def _find_last_leader(probe: ClusterProbe) -> str:
+    """Return the stopped member with the newest data if the cluster has no leader; else an empty string."""
+    situation = await read_start_context(probe)
     # A cluster that was never created completely has no data to lose.
-    if situation.leader or not situation.etcd_answers or _is_unfinished(await context.probe.dcs()):
-        return []
+    if situation.leader or not situation.etcd_answers or _is_unfinished(await probe.dcs()):
+        return ""
     readable = [member for member in situation.members if member.data != "unknown"]
     decisions = [decide_start_order(situation, member.name) for member in readable]
-    first = {decision.first for decision in decisions if decision.verdict == "first"}
-    return [
-        Symptom((member.name,), f"timeline {member.timeline}") for member in situation.members if member.name in first
-    ]
-
-
-async def used_existing_data(probe: ClusterProbe, node: Node) -> Symptom | None:
-    """Detect a leader without the roles and databases that a new cluster gets."""
-    keys = await probe.dcs()
-    if keys.get("leader") != node.name or "config" not in keys:
-        return None
-    replicator = get_value(await read_config(probe, node, PATRONI_YAML), *_ACCOUNTS, "replication", "username")
-    status, out = await probe.command(
-        node, _COUNT_ROLES.format(replicator=shlex.quote(str(replicator or "replicator")))
-    )
-    if status or out.split() != ["0"]:
-        return None
-    # Dropped roles give the same sign, but then Patroni has created or copied this data.
-    _, created = await probe.command(node, _HAS_CREATED_DATA)
-    if created.strip():
-        return Symptom((), "", "`\\du` in psql there lists the roles that are left.")
-    cause = " Patroni used an existing data directory instead of creating a new cluster."
-    return Symptom((), cause, await describe_fresh_start(probe, node, may_recreate=True))
+    return next((decision.first for decision in decisions if decision.verdict == "first"), "")
 
 
 async def paused(context: DiagnosisContext) -> Sequence[Symptom]:
@@ -276,47 +234,39 @@ async def patroni_stopped(probe: ClusterProbe, node: Node) -> str | None:
 
 async def patroni_not_running(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect that Patroni has stopped. If the last leader must start first, the advice names that node."""
-    symptoms = await on_nodes(patroni_stopped, data_nodes)(context)
-    last = await last_leader_stopped(context) if symptoms else []
-    order = f", first on {last[0].nodes[0]}, which was the last leader" if last else ""
+    symptoms = await detect_on(context.probe, context.servers, patroni_stopped)
+    last = await _find_last_leader(context.probe) if symptoms else ""
+    order = f", first on {last}, which was the last leader" if last else ""
     return [replace(symptom, command=order) for symptom in symptoms]
 
 
-async def superuser_password(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that the superuser's password is no longer the lab's password."""
-    try:
-        await probe.query(node, "select 1")
-    except LabError as error:
-        refused = 'password authentication failed for user "postgres"' in error.what
-        # Without any password, Patroni did not create the server: see `no_password`.
-        return "" if refused and await no_password(probe, node) is None else None
-    return None
-
-
-async def replicator_rejected(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect that the leader rejects the password of `replicator`, which includes a missing or expired role."""
-    pattern = f'{_AT}password authentication failed for user "replicator"'
-    symptoms = await on_nodes(partial(_has_logged, pattern=pattern), data_nodes)(context)
-    if not symptoms:
-        return []
-    names = symptoms[0].nodes
-    rows = await result_or_unknown(_read_replicator(context.probe))
-    if rows is UNKNOWN:
-        return [Symptom(names, "", "The DETAIL line after that error in the leader's log has the reason.")]
-    if not rows:
+async def replicator_rejected(probe: ClusterProbe, node: Node) -> Symptom | None:
+    """Detect that the leader rejects the password for replication, which includes a missing or expired role."""
+    account = get_value(await read_config(probe, node, PATRONI_YAML), *_ACCOUNTS, "replication", "username")
+    role = str(account or "replicator")
+    if await _has_logged(probe, node, f'{_AT}password authentication failed for user "{re.escape(role)}"') is None:
+        return None
+    expiries = await result_or_unknown(_read_expiries(probe))
+    if expiries is UNKNOWN:
+        return Symptom((), role, "The DETAIL line after that error in the leader's log has the reason.")
+    if role not in expiries:
         repair = "List the roles with `\\du` in psql on the leader. Give the role its name back, or create it again."
-        return [Symptom(names, " It has no role of that name.", repair)]
-    if rows[0][0]:
-        repair = "Run this in psql on the leader: alter role replicator valid until 'infinity'"
-        return [Symptom(names, " That password has expired.", repair)]
-    loads = [await read_config_load(context.probe, context.probe.lab.nodes[name], "patroni") for name in names]
-    if any(load is not None and not load.is_current for load in loads):
-        repair = format_commands(
-            "Patroni has not loaded the present patroni.yaml, so", join_words(names), RELOAD_PATRONI
-        )
+        return Symptom((), f"{role}. It has no role of that name", repair)
+    if expiries[role]:
+        repair = f"Run this in psql on the leader: alter role \"{role}\" valid until 'infinity'"
+        return Symptom((), f"{role}. That password has expired", repair)
+    load = await read_config_load(probe, node, "patroni")
+    if load is not None and not load.is_current:
+        repair = format_commands("Patroni has not loaded the present patroni.yaml, so", node.name, RELOAD_PATRONI)
     else:
         repair = f"The password in {PATRONI_YAML} there must be the role's. `pghalab ask login-failed` has the details."
-    return [Symptom(names, "", repair)]
+    return Symptom((), role, repair)
+
+
+async def _read_expiries(probe: ClusterProbe) -> dict[str, bool | None]:
+    """Return for each role of the leader whether its password has expired."""
+    rows = await probe.query(await probe.leader(), "select rolname, rolvaliduntil < now() from pg_roles")
+    return {row[0]: row[1] for row in rows}
 
 
 async def replicator_without_rule(probe: ClusterProbe, node: Node) -> Symptom | None:
@@ -326,10 +276,6 @@ async def replicator_without_rule(probe: ClusterProbe, node: Node) -> Symptom | 
     host = _HOST.findall(await _read_current_logs(probe, node))[-1]
     source = probe.lab.nodes.get(host) or await probe.leader()
     return Symptom((), source.name, await describe_rule_change(probe, source))
-
-
-async def _read_replicator(probe: ClusterProbe) -> Sequence[tuple[object, ...]]:
-    return await probe.query(await probe.leader(), _IS_REPLICATOR_EXPIRED)
 
 
 async def last_error(probe: ClusterProbe, node: Node) -> str | None:
@@ -388,33 +334,36 @@ async def was_given_wrong_file(probe: ClusterProbe, node: Node) -> Symptom | str
 
 MISTAKES: Mapping[str, MistakeType] = {
     "patroni-root": MistakeType(
-        on_nodes(patroni_as_root, data_nodes),
+        Failure.PATRONI,
+        on_servers(patroni_as_root),
         "Patroni was started as {detail} on {nodes}, but PostgreSQL refuses to run as root.",
         format_commands(
             "To start it as postgres,",
             "{nodes}",
             "systemctl stop patroni",
-            "chown -R postgres:postgres /pgha /pgdata /var/log/patroni",
+            GIVE_TO_POSTGRES,
             "systemctl start patroni",
             user="root",
         ),
         explains=("server-not-starting", "data-owner", *NO_PATRONI),
     ),
     "patroni-file-name": MistakeType(
-        on_nodes(was_given_wrong_file, data_nodes),
+        Failure.PATRONI,
+        on_servers(was_given_wrong_file),
         "Patroni on {nodes} found no configuration, because the file name in the command is wrong.",
-        f"Run this as postgres on {{nodes}}: {START_PATRONI}",
+        "Run this as postgres on {nodes}: sudo systemctl start patroni",
         explains=NO_PATRONI,
     ),
     "patroni-no-majority": MistakeType(
+        Failure.PATRONI,
         no_majority,
         "Patroni is waiting, because etcd has no quorum ({detail}).",
         "{command}",
         severity="critical",
-        scope=nodes_with_patroni,
-        explains=("nobody-writes", AlertKind.LEADER_READ_ONLY, *NO_SERVER),
+        explains=(AlertKind.LEADER_READ_ONLY, *NO_SERVER),
     ),
     "patroni-given-up": MistakeType(
+        Failure.PATRONI,
         cluster_unfinished,
         "Patroni started to create a cluster but did not finish: {detail}.",
         "`journalctl -u patroni` shows the cause. Correct that first. {command}",
@@ -423,7 +372,8 @@ MISTAKES: Mapping[str, MistakeType] = {
         program="patroni",
     ),
     "patroni-other-system": MistakeType(
-        on_nodes(system_id_mismatch, data_nodes),
+        Failure.PATRONI,
+        on_servers(system_id_mismatch),
         "Patroni stopped on {nodes}, because the data directory belongs to another cluster.",
         "{command}",
         explains=NO_PATRONI,
@@ -431,6 +381,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         sections=(("scope",), ("namespace",), ("postgresql", "data_dir")),
     ),
     "patroni-ended": MistakeType(
+        Failure.PATRONI,
         patroni_not_running,
         "Patroni is not running on {nodes}.",
         START_AGAIN,
@@ -439,39 +390,27 @@ MISTAKES: Mapping[str, MistakeType] = {
         explains=NO_SERVER,
         program="patroni",
     ),
-    "patroni-led-last": MistakeType(
-        last_leader_stopped,
-        "{nodes} was the last leader ({detail}), but Patroni is stopped there.",
-        "Start Patroni on {nodes} first. Otherwise a member with older data becomes the leader, and you lose rows.",
-        severity="critical",
-    ),
-    "patroni-took-over": MistakeType(
-        on_nodes(used_existing_data, data_nodes),
-        "The leader {nodes} lacks the role for replication, so replicas cannot connect.{detail}",
-        "{command}",
-        severity="critical",
-        explains=("replicator-password", "replicator-rule"),
-        program="patroni",
-        sections=(_ACCOUNTS, ("bootstrap",), ("postgresql", "data_dir")),
-    ),
     "patroni-no-password": MistakeType(
-        on_nodes(no_password, data_nodes),
+        Failure.PATRONI,
+        on_servers(no_password),
         "Patroni on {nodes} cannot log in to PostgreSQL, because {detail}.",
         "{command}",
-        explains=("superuser-password", "patroni-other-system", *NO_PATRONI),
+        explains=("patroni-other-system", *NO_PATRONI),
         program="patroni",
         sections=(_ACCOUNTS, ("postgresql", "data_dir")),
     ),
     "replicator-password": MistakeType(
-        replicator_rejected,
-        "The leader rejected the password of replicator from {nodes}.{detail}",
+        Failure.PATRONI,
+        on_servers(replicator_rejected),
+        "{nodes} cannot replicate, because the leader rejected the password of {detail}.",
         "{command}",
         explains=("file-not-loaded", *NO_WAL),
         program="patroni",
         sections=(_ACCOUNTS, ("postgresql", "pgpass")),
     ),
     "replicator-rule": MistakeType(
-        on_nodes(replicator_without_rule, data_nodes),
+        Failure.PATRONI,
+        on_servers(replicator_without_rule),
         "{detail} has no pg_hba rule for the replication from {nodes}.",
         "Add a rule for `replication`, as in lesson 12. {command}",
         explains=NO_WAL,
@@ -479,48 +418,33 @@ MISTAKES: Mapping[str, MistakeType] = {
         sections=(_ACCOUNTS,),
     ),
     "replica-behind": MistakeType(
-        on_nodes(
-            partial(_has_logged, pattern=r"could not receive data from WAL stream: [^\n]* has already been removed"),
-            data_nodes,
-        ),
+        Failure.PATRONI,
+        on_servers(partial(_has_logged, pattern=_WAL_REMOVED)),
         "{nodes} cannot replicate, because the leader no longer has the required WAL.",
         f"Replace its data with the leader's. {_REINIT}",
         explains=NO_WAL,
     ),
     "replica-diverged": MistakeType(
-        on_nodes(diverged, data_nodes),
+        Failure.PATRONI,
+        on_servers(diverged),
         "{nodes} cannot replicate, because it has changes that the leader does not have{detail}.",
         f"{SAVE_ROWS} If the server does not start, copy its files instead "
         f"(cp -a {PGDATA} {PGDATA}.old). Then replace its data with the leader's. {_REINIT}",
         explains=NO_WAL,
     ),
     "server-error": MistakeType(
-        on_nodes(last_error, data_nodes),
+        Failure.PATRONI,
+        on_servers(last_error),
         "PostgreSQL on {nodes} keeps logging an error: {detail}.",
         f"The lines before it are in {PGDATA}/log.",
         explains=(AlertKind.REPLICA_NOT_STREAMING, "patroni-error", "server-busy"),
         program="patroni",
     ),
-    "nobody-writes": MistakeType(
-        no_writer,
-        "No server accepts writes, because etcd has no quorum. Read-only: {nodes}.",
-        "{command} Patroni elects a leader once etcd has a quorum.",
-        severity="critical",
-        explains=(AlertKind.NO_LEADER, AlertKind.LEADER_READ_ONLY, AlertKind.NO_WRITABLE_SERVER),
-    ),
     "paused": MistakeType(
+        Failure.NONE,
         paused,
         "The cluster is in maintenance mode, so Patroni does not fail over.",
         RESUME,
-        severity="notice",
         lessons=("maintenance",),
-    ),
-    "superuser-password": MistakeType(
-        on_nodes(superuser_password, data_nodes),
-        "PostgreSQL on {nodes} rejects the password of postgres that this lab was created with.",
-        "Set that password again, in psql on the leader: alter role postgres password '…'",
-        program="patroni",
-        sections=(_ACCOUNTS,),
-        explains=("patroni-error",),
     ),
 }

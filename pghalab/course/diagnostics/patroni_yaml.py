@@ -7,11 +7,9 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
-from pghalab.cluster import etcd
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.patroni import NAMESPACE, SCOPE, forbids_failover
-from pghalab.cluster.postgres import LOOPBACK_HOSTS
-from pghalab.course.checks.addresses import parse_address, parse_addresses
+from pghalab.course.checks.addresses import parse_address
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.config_files.reference import read_config_load
@@ -20,36 +18,29 @@ from pghalab.course.diagnostics.base import (
     NO_WAL,
     UNKNOWN,
     DiagnosisContext,
+    Failure,
     MistakeType,
     Symptom,
+    cluster_config,
     config_unreadable,
-    data_nodes,
     is_node_address,
-    nodes_with_patroni,
-    on_nodes,
+    on_servers,
     query_nodes,
     read_config,
 )
-from pghalab.course.diagnostics.fixes import PATRONICTL, RELOAD_PATRONI, RESTART_PATRONI, format_commands
-from pghalab.course.diagnostics.leftover_settings import is_set
+from pghalab.course.diagnostics.fixes import AS_POSTGRES, PATRONICTL, RELOAD_PATRONI, RESTART_PATRONI, format_commands
 from pghalab.image.node_programs.paths import PATRONI_YAML
 from pghalab.lab.types import Node
 from pghalab.text import join_words
 
-START_PATRONI = f"nohup patroni {PATRONI_YAML} > /var/log/patroni/patroni.out 2>&1 &"
 _ADDRESSES = (("restapi", "connect_address"), ("postgresql", "connect_address"))
 """The keys with the addresses that a member advertises to the other servers and to clients."""
+_RELOAD_ALL = f"{AS_POSTGRES}: {PATRONICTL} reload {SCOPE}"
 _WATCHDOG = "/dev/watchdog"
 
 
-async def written_for_other_node(probe: ClusterProbe, node: Node, path: str = PATRONI_YAML) -> str | None:
-    """Detect that a file was written for another node."""
-    name = str((await read_config(probe, node, path)).get("name", node.name))
-    return name if name in probe.lab.nodes and name != node.name else None
-
-
 async def describe_other_cluster(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that patroni.yaml names another cluster than the lab's, in Patroni's keys or in etcd's hosts."""
+    """Detect that patroni.yaml names another cluster than the lab's."""
     config = await read_config(probe, node, PATRONI_YAML)
     if not config:
         return None
@@ -57,12 +48,6 @@ async def describe_other_cluster(probe: ClusterProbe, node: Node) -> str | None:
         value = str(config.get(key, "service" if key == "namespace" else ""))
         if value.strip("/") != expected:
             return f"{key} {value} instead of {expected}, which is another cluster"
-    hosts = get_value(config, "etcd3", "hosts")
-    for address in parse_addresses(hosts) if hosts else ():
-        port = address.port or etcd.PORT
-        is_node = any(is_node_address(probe, other, address) for other in probe.lab.nodes.values())
-        if port != etcd.PORT or not (is_node or address.host in LOOPBACK_HOSTS):
-            return f"the etcd host {address.host}:{port}, which is not a member of this lab's etcd"
     return None
 
 
@@ -93,7 +78,8 @@ async def no_candidate(context: DiagnosisContext) -> Sequence[Symptom]:
     if not allowed:
         return [Symptom(tuple(tags), "nofailover")] if tags else []
     # In synchronous mode, only a synchronous standby may take over.
-    if all(own.get("nosync") for own in allowed.values()) and await is_set(context, "synchronous_mode"):
+    mode = str((await cluster_config(context.probe)).get("synchronous_mode")).lower()
+    if all(own.get("nosync") for own in allowed.values()) and mode in ("true", "on", "yes", "1", "quorum"):
         return [Symptom(tuple(allowed), "nosync", explains=(AlertKind.NO_CANDIDATE,))]
     return []
 
@@ -163,22 +149,16 @@ def _get_login(config: Mapping[str, Any], section: str) -> str:
 
 MISTAKES: Mapping[str, MistakeType] = {
     "patroni-yaml-broken": MistakeType(
-        on_nodes(partial(config_unreadable, path=PATRONI_YAML), data_nodes),
+        Failure.NONE,
+        on_servers(partial(config_unreadable, path=PATRONI_YAML)),
         "Patroni cannot read patroni.yaml on {nodes}: {detail}.",
         f"Correct that in {PATRONI_YAML}.",
         explains=("patroni-file-name", "patroni-ended", "patroni-exited", "file-not-loaded"),
         program="patroni",
-        is_latent=True,
-    ),
-    "patroni-yaml-other": MistakeType(
-        on_nodes(written_for_other_node, data_nodes),
-        "patroni.yaml on {nodes} is the file of {detail}.",
-        f"Correct `name` and both `connect_address` in {PATRONI_YAML} there.",
-        explains=("patroni-yaml-address", *NO_PATRONI),
-        program="patroni",
     ),
     "patroni-yaml-cluster": MistakeType(
-        on_nodes(describe_other_cluster, data_nodes),
+        Failure.PATRONI | Failure.WRITES | Failure.NODES,
+        on_servers(describe_other_cluster),
         "patroni.yaml on {nodes} has {detail}.",
         "If a server there accepts writes, first save the rows that only it has (pg_dumpall -f /pgha/saved.sql). "
         + format_commands("Correct that line. Then", "{nodes}", RESTART_PATRONI),
@@ -187,15 +167,17 @@ MISTAKES: Mapping[str, MistakeType] = {
         program="patroni",
     ),
     "patroni-yaml-address": MistakeType(
-        on_nodes(has_wrong_address, data_nodes),
+        Failure.PATRONI | Failure.REPLICAS | Failure.FAILOVER,
+        on_servers(has_wrong_address),
         "patroni.yaml on {nodes} has an address that is not its own: {detail}.",
-        f"Write its own name there. Then run this as postgres: {PATRONICTL} reload {SCOPE} {{members}}",
+        format_commands("Write its own name there. Then", "{nodes}", RELOAD_PATRONI),
         explains=(AlertKind.REST_API_UNREACHABLE, AlertKind.FAILOVER_LOGIN, *NO_WAL),
         program="patroni",
         sections=_ADDRESSES,
     ),
     "watchdog-missing": MistakeType(
-        on_nodes(lacks_watchdog, data_nodes),
+        Failure.PATRONI | Failure.FAILOVER,
+        on_servers(lacks_watchdog),
         "{nodes} cannot become the leader: patroni.yaml requires a watchdog, but Patroni cannot use {detail}.",
         format_commands(
             "A container has none, so set `mode: automatic` under `watchdog`. Then", "{nodes}", RESTART_PATRONI
@@ -210,9 +192,9 @@ MISTAKES: Mapping[str, MistakeType] = {
         ),
         program="patroni",
         sections=(("watchdog",),),
-        is_latent=True,
     ),
     "rest-passwords": MistakeType(
+        Failure.NONE,
         api_logins_differ,
         "The logins of the REST API differ ({detail}), so a switchover or a restart can fail with HTTP 401.",
         format_commands(
@@ -221,21 +203,20 @@ MISTAKES: Mapping[str, MistakeType] = {
             "{nodes}",
             RELOAD_PATRONI,
         ),
-        severity="notice",
-        scope=nodes_with_patroni,
         lessons=("secure",),
         is_concealable=True,
     ),
     "replica-ring": MistakeType(
+        Failure.REPLICAS,
         replicas_in_ring,
         "The tags replicatefrom form a ring without the leader: {detail}.",
-        f"Remove the tag from patroni.yaml on one of them. Then run this as postgres: {PATRONICTL} reload {SCOPE}",
+        f"Remove the tag from patroni.yaml on one of them. {_RELOAD_ALL}",
         explains=NO_WAL,
     ),
     "nofailover": MistakeType(
+        Failure.NONE,
         no_candidate,
         "No replica may take over, because patroni.yaml on {nodes} has the tag {detail}.",
-        f"Set `{{detail}}: false` there on one of them. Then run this as postgres: {PATRONICTL} reload {SCOPE}",
-        severity="notice",
+        f"Set `{{detail}}: false` there on one of them. {_RELOAD_ALL}",
     ),
 }

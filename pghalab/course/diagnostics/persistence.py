@@ -24,7 +24,6 @@ _PERMANENT_IN_PATRONI: Final = ("patroni-ended", "patroni-yaml-cluster", "watchd
 """These mistakes, and those in `_PERMANENT_IN_ETCD`, persist until the user acts. Others can be transient."""
 _STOPPED_AGAIN: Final = "Starting it has not helped. The end of its log in /var/log/{} shows why."
 FIXED_BY_REBUILD: Final = (
-    "folders-missing",
     "etcd-plain-only",
     "etcd-yaml-missing",
     "patroni-yaml-missing",
@@ -36,14 +35,10 @@ _TRANSIENT: Final = (
     *FIXED_BY_REBUILD,
     CHECK_FAILS,
     "node-stopped",
-    "folders-owner",
-    "etcd-yaml-owner",
-    "patroni-yaml-owner",
     "etcd-ended",
-    "etcd-waits",
+    "etcd-not-joined",
     "patroni-ended",
     "patroni-no-majority",
-    "nobody-writes",
     "rewind-refused",
     "server-error",
     "etcd-error",

@@ -1,13 +1,12 @@
 """Detect faults of a running PostgreSQL server: split brain, hangs, failing WAL archiving and unused slots.
 
-This module also checks where the shop's `writer` is running.
+This module also checks that the shop's `writer` is running.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.server_role import ARCHIVING, find_archive_problem
@@ -17,22 +16,21 @@ from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import (
     NO_WAL,
     DiagnosisContext,
+    Failure,
     MistakeType,
     Symptom,
     cluster_config,
-    data_nodes,
+    detect_on,
     is_patroni_server,
-    no_nodes,
-    on_nodes,
+    on_servers,
 )
 from pghalab.course.diagnostics.fixes import RESTART_PATRONI, RESUME, SAVE_ROWS, format_commands
+from pghalab.course.diagnostics.gate import is_working
 from pghalab.course.diagnostics.patroni_yaml import describe_other_cluster
 from pghalab.course.diagnostics.server_state import find_data_operation, is_recently_started, read_server_log
-from pghalab.course.diagnostics.service_errors import is_working
 from pghalab.course.diagnostics.setting_sources import describe_setting_origin
 from pghalab.lab.types import LabError, Node
 from pghalab.redact import Secrets
-from pghalab.text import join_words
 
 _SQL = "runuser -u postgres -- psql -XAt"
 _SYSTEM_ID_IF_WRITABLE = (
@@ -87,7 +85,7 @@ async def two_writers(context: DiagnosisContext) -> Sequence[Symptom]:
             fix = format_commands("Then", node.name, RESTART_PATRONI)
         return Symptom((), detail, fix)
 
-    return await on_nodes(detect, data_nodes)(context)
+    return await detect_on(context.probe, context.servers, detect)
 
 
 async def _accepts_writes(probe: ClusterProbe, node: Node) -> bool:
@@ -106,15 +104,6 @@ async def describe_changed_rows(probe: ClusterProbe, node: Node) -> str:
     return f"; changed rows: {', '.join(out.splitlines())}" if out.strip() else ""
 
 
-async def server_hangs(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect servers that run but do not answer. The repair depends on whether SIGSTOP has paused them."""
-    symptoms = []
-    for symptom in await on_nodes(_hangs, data_nodes)(context):
-        repair = _CONTINUE if symptom.detail else _FIND_WAIT
-        symptoms.append(replace(symptom, command=repair.format(join_words(symptom.nodes))))
-    return symptoms
-
-
 _CONTINUE = (
     "If it was the leader and another server has taken over, kill it as in lesson 38, before it accepts writes again. "
     "Otherwise run this as root on {}: pkill -CONT -x postgres"
@@ -122,20 +111,23 @@ _CONTINUE = (
 _FIND_WAIT = "Check the load and the disk of {}, then ask again. Lesson 38 shows what to do with a server that hangs."
 
 
-async def _hangs(probe: ClusterProbe, node: Node) -> str | None:
+async def server_hangs(probe: ClusterProbe, node: Node) -> Symptom | None:
+    """Detect a server that runs but does not answer. The repair depends on whether SIGSTOP has paused it."""
     server = next(filter(is_patroni_server, await probe.processes(node)), None)
     if server is None or await find_data_operation(probe, node):
         return None
     # Asked first: other commands soon wait for the server, and use up the node's sessions.
     _, state = await probe.command(node, f"ps -o stat= -p {server.pid}")
     if state.strip().startswith("T"):
-        return ", because a signal has paused it"
+        return Symptom((), ", because a signal has paused it", _CONTINUE.format(node.name))
     try:
         await probe.query(node, "select 1")
     except LabError as error:
         # A starved server is late too. Patroni queries its server for each answer, so a working one does not hang.
         if error.kind == "no-answer" and not await probe.lab.speed.is_slow():
-            return None if await is_working(probe, node, "patroni") else ""
+            return (
+                None if await is_working(probe, node, "patroni") else Symptom((), command=_FIND_WAIT.format(node.name))
+            )
     return None
 
 
@@ -200,39 +192,18 @@ async def slot_unused(context: DiagnosisContext) -> Sequence[Symptom]:
 _WRITER = "/opt/patroni/bin/python3 /usr/local/bin/writer run"
 
 
-def _find_workload_node(probe: ClusterProbe) -> Node | None:
-    return find_writer_node(probe.lab.nodes, len(probe.data_nodes()))
-
-
-def _writer_nodes(context: DiagnosisContext) -> Sequence[Node]:
-    home = _find_workload_node(context.probe)
-    return [] if home is None else [home]
-
-
-def _other_nodes(context: DiagnosisContext) -> Sequence[Node]:
-    return [node for node in context.all_nodes if node not in _writer_nodes(context)]
-
-
-async def writer_missing(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that no writer is running."""
-    return None if await _runs_writer(probe, node) else ""
-
-
-async def writer_elsewhere(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that the writer is running on another node than the one that the lab assigns to it.
-
-    The detail is the name of the assigned node.
-    """
-    home = _find_workload_node(probe)
-    return home.name if home is not None and await _runs_writer(probe, node) else None
-
-
-async def _runs_writer(probe: ClusterProbe, node: Node) -> bool:
-    return any(process.line.startswith(_WRITER) for process in await probe.processes(node))
+async def writer_missing(context: DiagnosisContext) -> Sequence[Symptom]:
+    """Detect that no writer is running on the node that the lab assigns to it."""
+    probe = context.probe
+    node = find_writer_node(probe.lab.nodes, len(probe.data_nodes()))
+    if node is None or any(process.line.startswith(_WRITER) for process in await probe.processes(node)):
+        return []
+    return [Symptom((node.name,))]
 
 
 MISTAKES: Mapping[str, MistakeType] = {
     "two-writers": MistakeType(
+        Failure.WRITES | Failure.NODES,
         two_writers,
         "{nodes} is a primary, and so is {detail}.",
         f"Patroni will discard the rows that only {{nodes}} has. {SAVE_ROWS} {{command}}",
@@ -240,7 +211,8 @@ MISTAKES: Mapping[str, MistakeType] = {
         explains=(AlertKind.OTHER_CLUSTER, AlertKind.PAUSED, "replica-diverged", AlertKind.SPLIT_BRAIN),
     ),
     "server-hangs": MistakeType(
-        server_hangs,
+        Failure.PATRONI | Failure.WRITES,
+        on_servers(server_hangs),
         "PostgreSQL is running on {nodes}, but does not answer{detail}.",
         "{command}",
         explains=(
@@ -252,26 +224,22 @@ MISTAKES: Mapping[str, MistakeType] = {
         ),
     ),
     "archiving-failed": MistakeType(
-        on_nodes(archiving_fails, data_nodes),
+        Failure.NODES,
+        on_servers(archiving_fails),
         "{nodes} cannot archive its WAL: {detail}",
         "Until that works, the server keeps all WAL, and its disk fills. {command}",
         explains=(AlertKind.ARCHIVE_FAILING,),
     ),
     "slot-unused": MistakeType(
+        Failure.NONE,
         slot_unused,
         "{detail} for a client that does not connect.",
         "Find out whether the client of the slot {command} will return. If not, follow `pghalab ask drop-slot`.",
     ),
     "writer-missing": MistakeType(
-        on_nodes(writer_missing, _writer_nodes),
+        Failure.GOAL,
+        writer_missing,
         "The writer is not running on {nodes}, so the write outage cannot be measured.",
         "Run this as postgres on {nodes}: writer start",
-        scope=no_nodes,
-    ),
-    "writer-elsewhere": MistakeType(
-        on_nodes(writer_elsewhere, _other_nodes),
-        "The writer is running on {nodes}, but belongs on {detail}, which has no database to take down.",
-        "Run this as postgres on {nodes}, then start the writer on {detail}: writer stop",
-        severity="notice",
     ),
 }

@@ -16,19 +16,19 @@ from pghalab.course.checks.program_logs import PATRONI_STARTED
 from pghalab.course.checks.server_log import SERVER_LOGS
 from pghalab.course.diagnostics.base import (
     NO_WAL,
+    Failure,
     MistakeType,
     Symptom,
     cluster_config,
     find_process_user,
-    has_own_cluster,
-    on_nodes,
+    on_servers,
     read_config,
     read_logs,
 )
 from pghalab.course.diagnostics.fixes import REPAIR_KEY
+from pghalab.course.diagnostics.gate import has_own_cluster, is_working
 from pghalab.course.diagnostics.hba import describe_rule_change
 from pghalab.course.diagnostics.server_state import PATRONI_LOG, find_data_operation
-from pghalab.course.diagnostics.service_errors import is_working
 from pghalab.course.diagnostics.setting_sources import get_rules, read_applied_config
 from pghalab.image.node_programs.paths import PATRONI_YAML
 from pghalab.lab.types import Node
@@ -123,9 +123,10 @@ async def rewind_refused(probe: ClusterProbe, node: Node) -> Symptom | None:
 
 MISTAKES: Mapping[str, MistakeType] = {
     "rewind-refused": MistakeType(
-        on_nodes(rewind_refused, lambda context: context.probe.data_nodes()),
+        Failure.PATRONI,
+        on_servers(rewind_refused),
         "{nodes} needs a rewind after a failover, but the new leader {detail} had no pg_hba rule for that login.",
         "{command}",
-        explains=("server-not-starting", "hba-old", AlertKind.MEMBER_DOWN, AlertKind.REWIND_LOGIN, *NO_WAL),
+        explains=("server-not-starting", AlertKind.MEMBER_DOWN, AlertKind.REWIND_LOGIN, *NO_WAL),
     ),
 }

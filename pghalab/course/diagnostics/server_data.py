@@ -1,4 +1,4 @@
-"""Detect that the servers' data is gone, or that postgres cannot write a data directory."""
+"""Detect that the servers' data is gone, or that postgres cannot use Patroni's files."""
 
 from __future__ import annotations
 
@@ -13,21 +13,21 @@ from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import (
     NO_PATRONI,
     DiagnosisContext,
+    Failure,
     MistakeType,
     Symptom,
-    data_nodes,
     find_process_user,
-    nodes_with_patroni,
-    on_nodes,
+    is_data_directory,
+    list_foreign_paths,
+    on_servers,
     read_config,
 )
 from pghalab.course.diagnostics.data_repair import describe_fresh_start
-from pghalab.course.diagnostics.fixes import REPAIR_KEY, format_commands
-from pghalab.course.diagnostics.server_state import find_data_operation
-from pghalab.course.diagnostics.service_errors import is_working
+from pghalab.course.diagnostics.fixes import GIVE_TO_POSTGRES, REPAIR_KEY, format_commands
+from pghalab.course.diagnostics.gate import list_started_servers
+from pghalab.course.diagnostics.server_state import PATRONI_LOG, find_data_operation
 from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
 from pghalab.lab.types import Node
-from pghalab.text import join_words
 
 DATA_PARENT = posixpath.dirname(PGDATA)
 _DATA_MODES = ("700", "750")
@@ -46,7 +46,7 @@ async def cluster_data_lost(context: DiagnosisContext) -> Sequence[Symptom]:
     for node in context.all_nodes:
         if await _may_get_data(probe, node):
             return []
-    started = await nodes_with_patroni(probe)
+    started = await list_started_servers(probe)
     if not started:
         return []
     return [Symptom((), command=await _describe_recovery(probe, started[0]))]
@@ -61,7 +61,7 @@ async def _may_get_data(probe: ClusterProbe, node: Node) -> bool:
 
 async def _uses_pgdata(probe: ClusterProbe, node: Node) -> bool:
     data_dir = get_value(await read_config(probe, node, PATRONI_YAML), "postgresql", "data_dir")
-    return data_dir is None or str(data_dir).rstrip("/") == PGDATA
+    return data_dir is None or is_data_directory(str(data_dir))
 
 
 async def _describe_recovery(probe: ClusterProbe, node: Node) -> str:
@@ -75,38 +75,38 @@ async def _describe_recovery(probe: ClusterProbe, node: Node) -> str:
     return f"No snapshot has the data. {await describe_fresh_start(probe, node, may_recreate=True)}"
 
 
-async def data_has_wrong_owner(probe: ClusterProbe, node: Node) -> Symptom | None:
-    """Detect that the data directory, or the one in which Patroni has to create it, belongs to another user."""
-    if await is_working(probe, node, "patroni") or not await _uses_pgdata(probe, node):
+async def has_foreign_files(probe: ClusterProbe, node: Node) -> Symptom | None:
+    """Detect that postgres cannot use patroni.yaml, the log, the data directory or the place for a new one."""
+    data = await probe.file(node, PGDATA)
+    written = [posixpath.dirname(PATRONI_LOG), PATRONI_LOG]
+    if await _uses_pgdata(probe, node):
+        written.append(DATA_PARENT if data is None else PGDATA)
+    foreign = await list_foreign_paths(probe, node, PATRONI_YAML, written)
+    if not foreign:
         return None
-    folders = {path: folder for path in (DATA_PARENT, PGDATA) if (folder := await probe.file(node, path))}
-    # Only the innermost one must belong to postgres.
-    if not folders or list(folders.values())[-1].owner == "postgres":
-        return None
-    wrong = [f"{path} ({folder.owner})" for path, folder in folders.items() if folder.owner != "postgres"]
-    commands = [f"chown -R postgres:postgres {DATA_PARENT}"]
-    if PGDATA in folders and folders[PGDATA].mode not in _DATA_MODES:
+    commands = [GIVE_TO_POSTGRES]
+    if data is not None and data.mode not in _DATA_MODES:
         commands.append(f"chmod 700 {PGDATA}")
     if not await find_process_user(probe, node, "patroni"):
         commands.append("systemctl start patroni")
-    return Symptom((), join_words(wrong), format_commands("To give it to postgres,", node.name, *commands, user="root"))
+    return Symptom((), foreign, format_commands("To give them to postgres,", node.name, *commands, user="root"))
 
 
 MISTAKES: Mapping[str, MistakeType] = {
     "cluster-data-lost": MistakeType(
+        Failure.PATRONI,
         cluster_data_lost,
         f"etcd remembers a cluster, but no server has its data in {PGDATA}. So Patroni does not create a new one.",
         "{command}",
         severity="critical",
-        scope=nodes_with_patroni,
         explains=("data-unprepared", "server-not-starting", "server-hangs", AlertKind.NO_REPLICA, *NO_PATRONI),
         lessons=("all-servers-lost",),
     ),
     "data-owner": MistakeType(
-        on_nodes(data_has_wrong_owner, data_nodes),
-        "Wrong owner of the data directory on {nodes}, should be postgres: {detail}.",
+        Failure.PATRONI,
+        on_servers(has_foreign_files),
+        "Patroni on {nodes} cannot use files of another user: {detail}.",
         "{command}",
-        scope=nodes_with_patroni,
         explains=("server-not-starting", "patroni-given-up", *NO_PATRONI),
     ),
 }

@@ -11,11 +11,11 @@ from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.server_log import SERVER_LOGS, find_fatal_error
 from pghalab.course.diagnostics.base import (
     NO_SERVER,
+    Failure,
     MistakeType,
     Symptom,
-    data_nodes,
     find_process_user,
-    on_nodes,
+    on_servers,
     query_nodes,
     read_logs,
 )
@@ -151,15 +151,17 @@ async def _is_rejected_everywhere(probe: ClusterProbe, name: str) -> bool:
 
 MISTAKES: Mapping[str, MistakeType] = {
     "server-not-starting": MistakeType(
-        on_nodes(not_starting, data_nodes),
+        Failure.PATRONI,
+        on_servers(not_starting),
         "PostgreSQL does not start on {nodes}: {detail}",
         "{command}",
-        explains=("superuser-password", *NO_SERVER),
+        explains=NO_SERVER,
         program="patroni",
         sections=(("postgresql",), ("bootstrap",)),
     ),
     "server-busy": MistakeType(
-        on_nodes(find_activity, data_nodes),
+        Failure.PATRONI,
+        on_servers(find_activity),
         "PostgreSQL on {nodes} is {detail}.",
         "Wait a moment. If it lasts, `journalctl -u patroni` there shows more.",
         severity="notice",

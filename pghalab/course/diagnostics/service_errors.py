@@ -1,4 +1,4 @@
-"""Generic detectors that quote the error with which etcd or Patroni has exited, or which it keeps logging."""
+"""Generic detectors that quote the error with which etcd or Patroni has exited, or the line that it keeps logging."""
 
 from __future__ import annotations
 
@@ -7,21 +7,18 @@ from collections.abc import Mapping
 from functools import partial
 
 from pghalab.cluster.alert_kind import AlertKind
-from pghalab.cluster.patroni import get_role
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.checks.program_logs import LOGS, Exit, Program, read_exit, read_repeated_error
+from pghalab.course.checks.program_logs import LOGS, Exit, Program, read_exit, read_repeated_line
 from pghalab.course.config_files.reference import PATHS
 from pghalab.course.diagnostics.base import (
     MISSING_ETCD_MEMBER,
     NO_SERVER,
-    UNKNOWN,
+    Failure,
     MistakeType,
     NodeDetector,
-    all_nodes,
     find_process_user,
     is_patroni_server,
     on_nodes,
-    result_or_unknown,
 )
 from pghalab.course.diagnostics.server_state import find_data_operation, is_recently_started
 from pghalab.lab.types import Node
@@ -64,50 +61,41 @@ async def has_exited(probe: ClusterProbe, node: Node, program: Program) -> str |
     return None if ended is None else ended.describe()
 
 
-async def repeats_error(probe: ClusterProbe, node: Node, program: Program) -> str | None:
-    """Detect that a program is running, is not doing its work, and keeps logging the same error."""
-    if not await find_process_user(probe, node, program) or await is_working(probe, node, program):
+async def repeats_line(probe: ClusterProbe, node: Node, program: Program) -> str | None:
+    """Detect that a program is running, and keeps logging the same line."""
+    if not await find_process_user(probe, node, program):
         return None
     if program == "patroni" and await find_data_operation(probe, node):
         return None
-    error = await read_repeated_error(probe, node, program)
-    if _NO_LOCAL_SERVER.search(error):
+    line = await read_repeated_line(probe, node, program)
+    if _NO_LOCAL_SERVER.search(line):
         # This only repeats that the server is down, or that it was before its latest start.
         servers = filter(is_patroni_server, await probe.processes(node))
         if all(is_recently_started(probe, server) for server in servers):
             return None
-    return error or None
-
-
-async def is_working(probe: ClusterProbe, node: Node, program: Program) -> bool:
-    """Return whether etcd reports that it has a leader, or Patroni that its server is the leader or streaming."""
-    if program == "etcd":
-        endpoint = await result_or_unknown(probe.endpoint(node))
-        return endpoint is not UNKNOWN and bool(endpoint.follows)
-    status = await result_or_unknown(probe.patroni(node))
-    if status is UNKNOWN:
-        return False
-    leads = get_role(status) == "leader" and status.get("state") == "running"
-    return leads or status.get("replication_state") == "streaming"
+    return line or None
 
 
 MISTAKES: Mapping[str, MistakeType] = {
     "etcd-exited": MistakeType(
-        on_nodes(partial(has_exited, program="etcd"), all_nodes),
+        Failure.ETCD,
+        on_nodes(partial(has_exited, program="etcd")),
         "etcd on {nodes} {detail}",
         "`journalctl -u etcd` there shows more. Once the cause is corrected, run: sudo systemctl start etcd",
         explains=("etcd-ended", *MISSING_ETCD_MEMBER),
         program="etcd",
     ),
     "etcd-error": MistakeType(
-        on_nodes(partial(repeats_error, program="etcd"), all_nodes),
-        "etcd on {nodes} keeps logging an error: {detail}",
+        Failure.ETCD,
+        on_nodes(partial(repeats_line, program="etcd")),
+        "etcd on {nodes} keeps logging: {detail}",
         "`journalctl -u etcd` there shows more.",
         explains=(AlertKind.ETCD_MEMBER_DOWN,),
         program="etcd",
     ),
     "patroni-exited": MistakeType(
-        on_nodes(partial(has_exited, program="patroni"), all_nodes),
+        Failure.PATRONI,
+        on_nodes(partial(has_exited, program="patroni")),
         "Patroni on {nodes} {detail}",
         "`journalctl -u patroni` there shows more. Once the cause is corrected, start Patroni again, first on the "
         "last leader: sudo systemctl start patroni",
@@ -115,8 +103,9 @@ MISTAKES: Mapping[str, MistakeType] = {
         program="patroni",
     ),
     "patroni-error": MistakeType(
-        on_nodes(partial(repeats_error, program="patroni"), all_nodes),
-        "Patroni on {nodes} keeps logging an error: {detail}",
+        Failure.PATRONI,
+        on_nodes(partial(repeats_line, program="patroni")),
+        "Patroni on {nodes} keeps logging: {detail}",
         "`journalctl -u patroni` there shows more.",
         explains=(AlertKind.MEMBER_DOWN, AlertKind.REPLICA_NOT_STREAMING, "server-busy"),
         program="patroni",

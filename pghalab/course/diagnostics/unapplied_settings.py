@@ -21,22 +21,21 @@ from pghalab.course.config_files.reference import read_config_files, read_config
 from pghalab.course.diagnostics.base import (
     UNKNOWN,
     DiagnosisContext,
+    Failure,
     MistakeType,
     Symptom,
     cluster_config,
-    data_nodes,
     find_process_user,
     group_symptoms,
-    nodes_with_patroni,
-    on_nodes,
+    on_servers,
     query_nodes,
     result_or_unknown,
 )
 from pghalab.course.diagnostics.config_keys import NUMBERS, SWITCHES, TIMERS
 from pghalab.course.diagnostics.fixes import EDIT_CONFIG, RELOAD_PATRONI
+from pghalab.course.diagnostics.gate import is_working
 from pghalab.course.diagnostics.server_start import find_file_fix
 from pghalab.course.diagnostics.server_state import PATRONI_LOG, SERVER_STARTED, is_server_running
-from pghalab.course.diagnostics.service_errors import is_working
 from pghalab.course.diagnostics.setting_sources import (
     SettingSource,
     describe_setting_origin,
@@ -185,9 +184,9 @@ async def _find_patroni_warning(probe: ClusterProbe, node: Node, pattern: str) -
 
 
 async def _find_override(probe: ClusterProbe, node: Node, name: str, observed: str) -> Symptom:
-    notice = Symptom((), observed, severity="notice")
+    symptom = Symptom((), observed)
     if name in MANAGED:
-        return replace(notice, command="Patroni sets this itself, or takes it from postgresql.recovery_conf.")
+        return replace(symptom, command="Patroni sets this itself, or takes it from postgresql.recovery_conf.")
     setting = (await read_settings(probe, node)).get(name.lower())
     # Patroni does not pass a change on to a server that is starting.
     if setting is None or setting.origin is SettingSource.SHARED:
@@ -195,8 +194,8 @@ async def _find_override(probe: ClusterProbe, node: Node, name: str, observed: s
             f"postgresql.conf there lacks that value. `{RELOAD_PATRONI}` lets Patroni write the file again. "
             "To keep another value, set it with `patronictl edit-config`."
         )
-        return replace(notice, command=advice, explains=("edit-overwritten",))
-    return replace(notice, command=f"It is also set in {setting.origin.value} there, which wins.")
+        return replace(symptom, command=advice, explains=("edit-overwritten",))
+    return replace(symptom, command=f"It is also set in {setting.origin.value} there, which wins.")
 
 
 async def server_reload_failed(probe: ClusterProbe, node: Node) -> Symptom | None:
@@ -258,24 +257,24 @@ async def edit_not_loaded(context: DiagnosisContext) -> Sequence[Symptom]:
 
 MISTAKES: Mapping[str, MistakeType] = {
     "setting-ignored": MistakeType(
+        Failure.NONE,
         not_in_force,
         "A setting is not in force on {nodes}: {detail}.",
         "{command}",
-        scope=nodes_with_patroni,
         is_concealable=True,
     ),
     "reload-failed": MistakeType(
-        on_nodes(reload_failed, data_nodes),
+        Failure.NONE,
+        on_servers(reload_failed),
         "The last reload failed on {nodes}. {detail}.",
         "{command}",
-        scope=nodes_with_patroni,
         is_concealable=True,
     ),
     "file-not-loaded": MistakeType(
+        Failure.NONE,
         edit_not_loaded,
         "{detail} on {nodes} has changed since it was loaded, so it was not tried.",
         "{command}",
-        severity="notice",
         explains=(AlertKind.CONFIG_NOT_LOADED,),
         is_concealable=True,
     ),

@@ -6,10 +6,9 @@ import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 
-from pghalab.cluster import login, postgres
+from pghalab.cluster import postgres
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.server_role import (
-    APPLICATION_ROLE,
     IS_CLIENT_ROLE,
     READ_ONLY_SETTINGS,
     ROLE_QUERY,
@@ -21,16 +20,13 @@ from pghalab.course.checks.program_logs import format_log_excerpt
 from pghalab.course.diagnostics.base import (
     NO_WAL,
     DiagnosisContext,
+    Failure,
     MistakeType,
     Symptom,
-    cluster_config,
-    data_nodes,
     is_patroni_server,
-    nodes_with_patroni,
-    on_nodes,
+    on_servers,
 )
 from pghalab.course.diagnostics.fixes import EDIT_CONFIG, RESTART_PATRONI, format_commands
-from pghalab.course.diagnostics.hba import describe_rule_change
 from pghalab.course.diagnostics.setting_sources import SettingSource, describe_setting_origin, read_settings
 from pghalab.lab.types import LabError, Node
 
@@ -83,38 +79,6 @@ async def read_only_default(context: DiagnosisContext) -> Sequence[Symptom]:
     return [Symptom((leader.name,), statement, command)]
 
 
-async def standby_missing(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect that the leader's commits wait for a synchronous standby."""
-    leader, role = await _read_leader_role(context.probe)
-    if role is None or not role.sync_wait:
-        return []
-    if (await cluster_config(context.probe)).get("synchronous_mode"):
-        origin = "Patroni chooses it, because synchronous_mode is on."
-    else:
-        origin = await describe_setting_origin(context.probe, leader, "synchronous_standby_names")
-    return [Symptom((leader.name,), role.sync_wait, origin)]
-
-
-async def clients_rejected(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect that the leader rejects the application, and that its pg_hba.conf admits no other client either."""
-    probe = context.probe
-    leader = await probe.leader()
-    try:
-        _, role = await _read_leader_role(probe)
-        if role is None or not role.rejects_clients(probe.lab, leader):
-            return []
-    except LabError as error:
-        if postgres.HBA_REJECTION_TEXT not in error.what:
-            raise
-    # The file may differ from the loaded rules, so only a login shows what they do.
-    target = login.build_application_login(leader.name, APPLICATION_ROLE)
-    for client in login.list_clients(probe.lab.nodes, len(probe.data_nodes()), leader.name):
-        status, output = await probe.command(client, login.build_command(target))
-        if postgres.HBA_REJECTION_TEXT in login.parse_result(target, status, output).message:
-            return [Symptom((leader.name,), command=await describe_rule_change(probe, leader))]
-    return []
-
-
 async def listens_elsewhere(probe: ClusterProbe, node: Node) -> str | None:
     """Detect a server that does not listen where the lab's clients connect; the detail is where it does."""
     if not any(map(is_patroni_server, await probe.processes(node))):
@@ -164,47 +128,36 @@ async def restore_hangs(probe: ClusterProbe, node: Node) -> Symptom | None:
 
 MISTAKES: Mapping[str, MistakeType] = {
     "read-only-default": MistakeType(
+        Failure.WRITES,
         read_only_default,
         "The leader {nodes} refuses writes, because {detail} has set default_transaction_read_only.",
         "{command}",
         severity="critical",
         explains=(AlertKind.READ_ONLY_DEFAULT,),
     ),
-    "standby-missing": MistakeType(
-        standby_missing,
-        "Commits on {nodes} are waiting for a synchronous standby that is not streaming: {detail}.",
-        "`patronictl list` shows the state of the replicas. {command}",
-        severity="critical",
-        explains=(AlertKind.SYNC_WAIT,),
-    ),
-    "hba-no-clients": MistakeType(
-        clients_rejected,
-        "pg_hba.conf on the leader {nodes} rejects the clients from other nodes.",
-        "Add a rule for your clients, above any `reject` that matches them. {command}",
-        severity="critical",
-        explains=(AlertKind.CLIENTS_REFUSED,),
-    ),
     "server-listen": MistakeType(
-        on_nodes(listens_elsewhere, data_nodes),
+        Failure.WRITES | Failure.REPLICAS | Failure.FAILOVER,
+        on_servers(listens_elsewhere),
         "PostgreSQL on {nodes} listens {detail}.",
         "Under `postgresql` in patroni.yaml there, set `listen: 0.0.0.0:5432`, and the same port in `connect_address`. "
         + format_commands(
             "Patroni then needs a restart, which can change the leader. For that,", "{nodes}", RESTART_PATRONI
         ),
-        scope=nodes_with_patroni,
         explains=(AlertKind.CLIENTS_REFUSED, AlertKind.APPLICATION_LOGIN, AlertKind.FAILOVER_LOGIN),
         program="patroni",
         sections=(("postgresql", "listen"),),
     ),
     "connections-used": MistakeType(
-        on_nodes(connections_used, data_nodes),
+        Failure.PATRONI | Failure.WRITES,
+        on_servers(connections_used),
         "All connections of PostgreSQL on {nodes} are in use{detail}.",
         "Stop that client, or put a connection pool in front of the server.",
         severity="critical",
         explains=(AlertKind.CONNECTIONS_EXHAUSTED,),
     ),
     "restore-hangs": MistakeType(
-        on_nodes(restore_hangs, data_nodes),
+        Failure.PATRONI | Failure.WRITES,
+        on_servers(restore_hangs),
         "PostgreSQL on {nodes} is waiting for its restore_command, which hangs: {detail}",
         "{command} `ps axf` there shows the program for which it is waiting.",
         explains=(AlertKind.LEADER_READ_ONLY, AlertKind.NO_WRITABLE_SERVER, *NO_WAL),

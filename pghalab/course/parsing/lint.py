@@ -172,13 +172,9 @@ def _check_route_nights(course: Course) -> Iterator[Problem]:
 def find_blocking_errors(lesson: Lesson, definition: CourseDefinition) -> Iterator[tuple[int, str]]:
     """Yield the line and message of each problem that makes a single lesson unusable."""
     nodes = list_lesson_nodes(definition.nodes)
-    mistakes = (*MISTAKES, *definition.diagnoses)
     if not lesson.credit and "credit" not in definition.unread_keys:
         or_for_all = "" if definition.id == BUILTIN else f"; or set it for all lessons, in {FILE_NAME}"
         yield 1, f"the front matter needs `credit` with the source of the lesson's text{or_for_all}"
-    for name in lesson.causes or ():
-        if name not in mistakes:
-            yield 1, f"`causes`: unknown diagnosis `{name}`{suggest(name, sorted(mistakes))}"
     if lesson.own_cluster and not lesson.end:
         yield 1, "`own_cluster` needs `end`, to bring the course's cluster back"
     for finding in (*lesson.marks, *lesson.still_broken):
@@ -186,7 +182,7 @@ def find_blocking_errors(lesson: Lesson, definition: CourseDefinition) -> Iterat
     values: list[str] = []
     for number, step in enumerate(lesson.steps):
         values += step.keeps
-        yield from _check_step(step, nodes, mistakes, values)
+        yield from _check_step(step, nodes, values)
         later_ids = [later.id for later in lesson.steps[number + 1 :]]
         if step.needed_until and step.needed_until not in later_ids and not lesson.has_unread_steps:
             yield step.line_of("needed_until"), f"`needed_until`: the lesson has no later step `{step.needed_until}`"
@@ -445,9 +441,7 @@ def _check_course_diagnoses(definition: CourseDefinition) -> Iterator[tuple[int,
                 yield spec.line, f"the diagnosis `{name}`: {message}"
 
 
-def _check_step(
-    step: Step, nodes: Sequence[str], mistakes: Collection[str], values: Sequence[str]
-) -> Iterator[tuple[int, str]]:
+def _check_step(step: Step, nodes: Sequence[str], values: Sequence[str]) -> Iterator[tuple[int, str]]:
     """Yield a step's problems. `values` are the names that it and the earlier steps of its lesson capture (`keeps`)."""
     for message in step.kind.find_problems(step):
         yield step.line, message
@@ -466,9 +460,6 @@ def _check_step(
         yield step.line, "`guard` and `guard_reason` must be used together"
     for key, word, similar in find_misspelt_placeholders(step, (*PLACEHOLDERS, *values)):
         yield step.line_of(key), f"unknown placeholder `{{{{{word}}}}}`; did you mean `{{{{{similar}}}}}`?"
-    for name in step.diagnoses:
-        if name not in mistakes:
-            yield step.line, f"unknown diagnosis `{name}`{suggest(name, sorted(mistakes))}"
     for spec in step.guard:
         if not spec.otherwise:
             yield spec.line, f"the guard `{spec.name}` needs `otherwise`: what the user can do if it fails"

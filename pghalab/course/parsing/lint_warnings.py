@@ -6,7 +6,9 @@ import re
 from collections.abc import Collection, Iterator
 
 from pghalab.course.definition import to_local_id
+from pghalab.course.diagnostics import MISTAKES
 from pghalab.course.models import Course, Lesson, Problem, Step
+from pghalab.course.name_suggestions import suggest
 from pghalab.course.parsing.lint import find_misspelt_placeholders
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.templating import PLACEHOLDERS
@@ -19,9 +21,23 @@ def find_warnings(course: Course) -> list[Problem]:
     """Return the warnings about a course's own lessons. Lessons inherited from another course are not checked."""
     warnings = []
     for lesson in course.own_lessons:
-        for line, message in (*_check_placeholders(lesson, course), *_check_recordings(lesson)):
+        for line, message in (
+            *_check_placeholders(lesson, course),
+            *_check_diagnoses(lesson, course),
+            *_check_recordings(lesson),
+        ):
             warnings.append(Problem(lesson.path, line, f"warning: {message}"))
     return warnings
+
+
+def _check_diagnoses(lesson: Lesson, course: Course) -> Iterator[tuple[int, str]]:
+    """Yield a warning for each unknown diagnosis. The lesson still runs, because another release may have had it."""
+    known = sorted([*MISTAKES, *course.definition.diagnoses])
+    named = [(1, name) for name in lesson.causes or ()]
+    named += [(step.line_of("diagnoses"), name) for step in lesson.steps for name in step.diagnoses]
+    for line, name in named:
+        if name not in known:
+            yield line, f"the unknown diagnosis `{name}` is ignored{suggest(name, known)}"
 
 
 def _check_recordings(lesson: Lesson) -> Iterator[tuple[int, str]]:

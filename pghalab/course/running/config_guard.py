@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.diagnostics.base import detect_mistake
 from pghalab.course.diagnostics.dynamic_config import MISTAKES, SETTINGS_LOST
+from pghalab.course.diagnostics.gate import detect_mistake
 from pghalab.course.events import CheckResult
 from pghalab.course.models import Step
 from pghalab.course.running.manual_completion import Results
@@ -16,8 +16,7 @@ async def add_lost_settings(step: Step, groups: Results, probe: ClusterProbe) ->
     # A setup step is not the learner's edit, and may have to clean up after it. A disruption may do this on purpose.
     if not groups or step.kind.is_setup or step.disrupts or "edit-config" not in step.kind.target.command:
         return groups
-    nodes = probe.data_nodes()
-    detections = await detect_mistake(SETTINGS_LOST, MISTAKES[SETTINGS_LOST], probe, nodes)
-    problems = [detection.describe(nodes, LabNames.from_lab(probe.lab), step=True).problem for detection in detections]
+    detections = await detect_mistake(SETTINGS_LOST, MISTAKES[SETTINGS_LOST], probe, ())
+    problems = [detection.describe(LabNames.from_lab(probe.lab), in_step=True).problem for detection in detections]
     failures = [CheckResult("the other settings are kept", False, problem, "") for problem in problems]
     return ((*failures, *groups[0]), *groups[1:])

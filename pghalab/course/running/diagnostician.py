@@ -60,11 +60,9 @@ class Diagnostician:
         # For a step, an intended mistake is detected too, so that its effects are left out with it.
         lessons = [lesson.id for lesson in self._list_open_lessons(None)] if step is None else []
         async with aclosing(self._evaluator.new_probe()) as probe:
-            nodes = () if step is None else find_step_nodes(step, probe, names)
             shows = self._create_filter(step, reveals=reveals)
-            return await diagnose_lab(
-                probe, names, lessons, shows, nodes, conceals=not reveals and self._conceals_cause(step)
-            )
+            conceals = not reveals and self._conceals_cause(step)
+            return await diagnose_lab(probe, names, lessons, shows, in_step=step is not None, conceals=conceals)
 
     async def diagnose_step(self, step: Step) -> tuple[Diagnosis, ...]:
         """Return why a step may have failed: the mistakes that it lists, or else those that the doctor finds."""
@@ -73,8 +71,7 @@ class Diagnostician:
             return listed
         lab = await self.diagnose_lab(step)
         unlisted = [diagnosis for diagnosis in lab.diagnoses if diagnosis.name not in step.diagnoses]
-        hindering = [diagnosis for diagnosis in unlisted if MISTAKES[diagnosis.name].hinders_steps]
-        found = self._select_unintended(step, hindering)
+        found = self._select_unintended(step, unlisted)
         if lab.unchecked and not found:
             # On a busy machine, the doctor can run out of time before it has read the logs.
             found = await self.find_program_errors(step)

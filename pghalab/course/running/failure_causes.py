@@ -5,9 +5,12 @@ Each cause is returned as a diagnosis.
 
 from __future__ import annotations
 
+import asyncio
 from contextlib import aclosing, suppress
 
+from pghalab.cluster.models import ClusterState
 from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.checks.sources import ProbeSources
 from pghalab.course.diagnostics.base import Diagnosis
 from pghalab.course.diagnostics.fixes import REPAIR_KEY
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab
@@ -87,13 +90,26 @@ async def _find_left_out_step(runner: Runner, step: Step) -> tuple[Diagnosis, ..
     return ()
 
 
-async def diagnose_lab_once(lab: Lab) -> LabDiagnosis:
+class _SharedPoll(ProbeSources):
+    """Judges the cluster's health from a poll that the caller has started."""
+
+    def __init__(self, poll: asyncio.Future[ClusterState]) -> None:
+        super().__init__()
+        self._poll = poll
+
+    async def cluster_state(self, lab: Lab, data_nodes: int) -> ClusterState:
+        """Return the result of the caller's poll."""
+        return await asyncio.shield(self._poll)
+
+
+async def diagnose_lab_once(lab: Lab, poll: asyncio.Future[ClusterState] | None = None) -> LabDiagnosis:
     """Check a lab for all known mistakes, for a caller that has no `Runner` of the course.
 
     The saved progress shows which lessons the user is working on. If the course cannot be loaded, the lab is checked
-    without it.
+    without it. With the caller's `poll` of the cluster, the diagnoses explain the same state that the caller shows.
     """
+    sources = None if poll is None else _SharedPoll(poll)
     with suppress(LabError):  # A mistake in the course must not prevent the diagnosis.
-        return await Runner.open(lab, lab_folder(lab.name), read_only=True).diagnose_lab()
-    async with aclosing(ClusterProbe(lab)) as probe:
+        return await Runner.open(lab, lab_folder(lab.name), read_only=True, sources=sources).diagnose_lab()
+    async with aclosing(ClusterProbe(lab, sources)) as probe:
         return await diagnose_lab(probe, LabNames.from_lab(lab))

@@ -19,7 +19,7 @@ from pghalab.course.config_files.reference import (
     read_config_files,
 )
 from pghalab.course.diagnostics.base import config_unreadable
-from pghalab.course.diagnostics.service_errors import is_working
+from pghalab.course.diagnostics.gate import is_working
 from pghalab.course.models import Step
 from pghalab.course.progress.lesson_progress import list_needed_steps
 from pghalab.course.running.evaluator import StepEvaluator

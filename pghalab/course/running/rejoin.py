@@ -18,8 +18,8 @@ from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import UNKNOWN, find_process_user, query_nodes, result_or_unknown
 from pghalab.course.diagnostics.fixes import REPAIR_KEY
+from pghalab.course.diagnostics.gate import is_working
 from pghalab.course.diagnostics.rewind import REWIND_FAILED, is_locked_out, lacks_rule, read_rewind_attempts
-from pghalab.course.diagnostics.service_errors import is_working
 from pghalab.course.diagnostics.setting_sources import HBA_FILE
 from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.course.running.unreplicated_commits import count_unreplicated_commits

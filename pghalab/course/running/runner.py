@@ -93,10 +93,18 @@ class Runner:
         self._start_order = StartOrderGuard(course, self.evaluator)
 
     @classmethod
-    def open(cls, lab: Lab, state: Path, *, course: Course | None = None, read_only: bool = False) -> Runner:
+    def open(
+        cls,
+        lab: Lab,
+        state: Path,
+        *,
+        course: Course | None = None,
+        read_only: bool = False,
+        sources: ProbeSources | None = None,
+    ) -> Runner:
         """Return a runner that keeps progress and journal in `state`, by default for the chosen course."""
         progress = Progress.load(state / FILE_NAME, read_only=read_only)
-        return cls(course or load_course(), lab, progress, Journal(state / "journal", read_only=read_only))
+        return cls(course or load_course(), lab, progress, Journal(state / "journal", read_only=read_only), sources)
 
     def with_course(self, course: Course) -> Runner:
         """Return a runner for a changed course on the same lab. This one must not be used any more."""

@@ -9,7 +9,6 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
 from pghalab.course.checks.probe import build_file_command
-from pghalab.course.diagnostics.nodes import FOLDERS
 from pghalab.image.node_programs import discovery
 from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.ssh.tunnel import Connection, SshTunnel, Tunnels
@@ -21,6 +20,7 @@ from tests.support.fake_lab.shell import FakeTerminal
 MOMENT = recording("three")
 PS_HEAD = "    PID ELAPSED USER                             COMMAND\n"
 HOUR = 3600
+FOLDERS = ("/pgha/config", "/pgha/data/etcd", "/var/log/etcd", "/var/log/patroni")
 IMAGE_FOLDERS = frozenset(map(build_file_command, FOLDERS))
 """The commands that read the folders which every new node has."""
 Piece = Output | CommandResult
@@ -54,6 +54,8 @@ class FakeNode:
     """The answers to commands, by a part of the command."""
     recorded: Mapping[str, CommandOutput] = field(default_factory=dict)
     """The recorded answers, by the whole command."""
+    traces: tuple[str, ...] = ()
+    """The paths that show which services were once started."""
     script: Script | None = None
     hangs: bool = False
     slow: int = 0
@@ -92,6 +94,8 @@ class FakeNode:
                 return CommandOutput(0, answer, "", 0.0) if isinstance(answer, str) else answer
         if command == discovery.COMMAND and command not in self.recorded:
             return CommandOutput(0, format_services(), "", 0.0)
+        if command.startswith("ls -d ") and self.traces:
+            return CommandOutput(0, "".join(f"{path}\n" for path in self.traces if path in command), "", 0.0)
         if command.endswith("echo ready"):
             return CommandOutput(0, "ready\n", "", 0.0)
         if command in IMAGE_FOLDERS and not self.recorded:

@@ -6,10 +6,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.etcd import WAITING_TEXT
 from pghalab.cluster.models import ClusterState, EtcdEndpoint, EtcdMember
 from pghalab.lab.types import Lab, LabError, Node
 from tests.support.fake_lab.lab import FakeLab
+from tests.support.fake_lab.node import FakeNode
 from tests.support.fake_lab.recording import Login, recording
 
 MOMENT = recording("three")
@@ -141,6 +143,13 @@ def cluster_of_three(lab: FakeLab, sources: FakeSources) -> None:
     for name, node in lab.nodes.items():
         node.processes |= MOMENT.processes(name)
         node.recorded = MOMENT.commands[name]
+        node.traces = (ETCD_MEMBER_DIR, PATRONI_MARKER_PATH) if name in MOMENT.patroni else (ETCD_MEMBER_DIR,)
     sources.patronis = {name: dict(truth) for name, truth in MOMENT.patroni.items()}
     sources.dcs = dict(MOMENT.dcs)
     sources.own = {name: dict(keys) for name, keys in MOMENT.local_keys.items()}
+
+
+def stop_server(node: FakeNode, sources: FakeSources) -> None:
+    """End PostgreSQL on a replica whose Patroni keeps running."""
+    del node.processes["postgres"]
+    sources.patronis[node.name] = {"state": "start failed", "role": "replica"}

@@ -82,7 +82,7 @@ TROUBLES = {
     "force-new-cluster": Trouble(
         f"echo 'force-new-cluster: true' >> {ETCD_YAML}; {END_ETCD}; {START_ETCD}",
         DEGRADED,
-        ("Remove force-new-cluster", *(f"pgha{number} was removed" for number in range(2, 6))),
+        (*(f"pgha{number} was removed" for number in range(2, 6)), "Remove force-new-cluster"),
     ),
     "all-delayed": Trouble(
         f"{edit_config('postgresql.recovery_conf.recovery_min_apply_delay=8h')} && {MANY_ROWS}",

@@ -17,6 +17,8 @@ LATER = "true"
 """The undo command of a mistake that the next one builds on."""
 FIX = "<the printed fix>"
 _PRINTED = re.compile(r"[Rr]un this as (root|postgres) on ([^:,]+)[^:]*:(.*(?:\n  .*)*)")
+HARMFUL = r"\b(stop|restart|reinit|p?kill(all)?|rm|mv|del|[Dd]elete|drop)\b(?!-)"
+"""What the fix of a notice must not do."""
 STREAMS = '$ until curl -s localhost:8008/patroni | grep -q \'"replication_state": "streaming\'; do sleep 0.3; done'
 LEADS = "$ until curl -sf localhost:8008/primary; do sleep 0.3; done"
 IS_MEMBER = "$ until etcdctl endpoint health --cluster; do sleep 0.3; done"
@@ -51,11 +53,6 @@ def edit(path, script):
     return f"cp -p {path} {path}.kept && sed -i {shlex.quote(script)} {path}", f"mv {path}.kept {path}"
 
 
-def drop_lines(path, words):
-    """Return a command that removes lines from a file, which may be a mount."""
-    return f"sed '/{words}/d' {path} > /tmp/lines && cat /tmp/lines > {path}"
-
-
 @dataclass(frozen=True, slots=True)
 class Mistake:
     """A mistake on the third node. Its commands run as root, or as postgres after `$ `."""
@@ -70,71 +67,50 @@ class Mistake:
     """Mistakes that must not be reported instead."""
     cause: str = ""
     """The mistake from which this one follows, if the one before it was not undone."""
-    beside: tuple[str, ...] = ()
-    """The problems that it causes on the other nodes."""
 
 
 ETCD_YAML = "/pgha/config/etcd.yaml"
-VARS = "/pgha/config/patroniVars"
 YAML = "/pgha/config/patroni.yaml"
-HOSTS = "/etc/hosts"
 PROFILE = "/var/lib/postgresql/.profile"
 ETCD_DB = "/pgha/data/etcd/member/snap/db"
 ROLES = "/pgha/config/createRoles.sh"
 VOLUMES = (ETCD_YAML, "/pgha/data/etcd/member", "/pgdata/17/data")
 FILES = (
-    Mistake("folders-missing", "Missing directories on {third}: /var/log/patroni", *move("/var/log/patroni")),
-    Mistake("folders-owner", "/var/log/patroni (root)", "chown root /var/log/patroni",
-            "chown postgres /var/log/patroni"),
-    Mistake("folders-mode", "/var/log/patroni (mode 755)", "chmod 755 /var/log/patroni",
-            "chmod 700 /var/log/patroni"),
-    Mistake("hosts-other", "{first} is 192.0.2.1", "echo '192.0.2.1 {first}' >> /etc/hosts",
-            drop_lines(HOSTS, "192.0.2.1")),
-    Mistake("hosts-some", "The etcd aliases are in /etc/hosts on", "echo '{address} etcd3' >> /etc/hosts",
-            drop_lines(HOSTS, "etcd3")),
     Mistake("endpoints-missing", "does not set ENDPOINTS", *move(PROFILE)),
     Mistake("login-shell-ends", "ends before it runs a command", *edit(PROFILE, "1i exit")),
     Mistake("pgpass-missing", "has no ~/.pgpass", "$ rm ~/.pgpass", FIX),
-    Mistake("endpoints-port", "uses port 2380", *edit(PROFILE, "s/2379/2380/g")),
-    Mistake("etcd-plain-only", "ran without -y", f"touch /pgha/config/etcd.conf; {move(ETCD_YAML)[0]}",
-            f"rm /pgha/config/etcd.conf; {move(ETCD_YAML)[1]}"),
-    Mistake("etcd-yaml-missing", "etcd.yaml is missing", *move(ETCD_YAML)),
+    Mistake("etcd-plain-only", "ran without -y", f"{END_ETCD}; touch /pgha/config/etcd.conf; rm {ETCD_YAML}",
+            f"rm /pgha/config/etcd.conf; {FIX}$ {START_ETCD} {IS_MEMBER}"),
+    Mistake("etcd-yaml-missing", "etcd.yaml is missing", f"{END_ETCD}; rm {ETCD_YAML}",
+            f"{FIX}$ {START_ETCD} {IS_MEMBER}"),
     Mistake("etcd-yaml-broken", "line 2: a tab", *edit(ETCD_YAML, r"2s/^/\t/")),
-    Mistake("etcd-yaml-short", "lists only 1 of 3", *edit(ETCD_YAML, r's/^\(initial-cluster: "[^,]*\),.*"/\1"/')),
-    Mistake("etcd-yaml-other", "is the file of {first}", *edit(ETCD_YAML, "s/^name: .*/name: {first}/")),
-    Mistake("etcd-yaml-owner", "Wrong owner", f"chown root {ETCD_YAML}", f"chown postgres {ETCD_YAML}"),
-    Mistake("vars-missing", "patroniVars is missing", *move(VARS)),
-    Mistake("vars-other", "is the file of {first}", *edit(VARS, 's/^NODE_NAME=.*/NODE_NAME="{first}"/')),
-    Mistake("vars-short", "1 of 3 etcd nodes", *edit(VARS, 's/^ETCD_NODES=.*/ETCD_NODES="a:2379"/')),
-    Mistake("patroni-yaml-missing", "patroni.yaml is missing", *move(YAML)),
-    Mistake("patroni-yaml-other", "is the file of {first}", *edit(YAML, "s/^name: .*/name: {first}/")),
+    Mistake("etcd-forced", "has force-new-cluster", *edit(ETCD_YAML, "1i force-new-cluster: true")),
+    Mistake("patroni-yaml-missing", "patroni.yaml is missing", f"{END_PATRONI}; rm {YAML}",
+            f"{FIX}$ {START_PATRONI} {STREAMS}"),
     Mistake("patroni-yaml-broken", "line 2: a tab", *edit(YAML, r"2s/^/\t/")),
-    Mistake("patroni-yaml-address", "postgresql.connect_address is 127.0.0.1:5432",
-            *edit(YAML, "s/connect_address: .*:5432/connect_address: 127.0.0.1:5432/")),
-    Mistake("packets-blocked", "OUTPUT -d 192.0.2.1/32 -j DROP", "iptables -A OUTPUT -d 192.0.2.1 -j DROP",
-            "firewall-rules remove"),
-    Mistake("filter-broken", "`iptables` does not work on {third}", *move("/usr/sbin/iptables")),
-    Mistake("patroni-yaml-owner", "Wrong owner", f"chown root {YAML}", f"chown postgres {YAML}"),
-    Mistake("roles-missing", "createRoles.sh is missing", *move(ROLES)),
-    Mistake("roles-mode", "its mode is 644", f"chmod 644 {ROLES}", f"chmod 755 {ROLES}"),
+    Mistake("patroni-yaml-address", "restapi.connect_address is 127.0.0.1:8008",
+            edit(YAML, "s/connect_address: .*:8008/connect_address: 127.0.0.1:8008/")[0] + "; systemctl reload patroni",
+            edit(YAML, "")[1] + FIX),
+    Mistake("packets-blocked", "OUTPUT -d 192.0.2.1/32 -j DROP", "iptables -A OUTPUT -d 192.0.2.1 -j DROP", FIX),
 )  # fmt: skip
 ETCD = (
-    Mistake("etcd-twice", "was started twice", f"$ {START_ETCD}", f"{END_ETCD}; $ {START_ETCD}"),
-    Mistake("etcd-ended", "etcd is not running on", END_ETCD, f"$ {START_ETCD}"),
-    Mistake("etcd-file-name", "there is no file /pgha/config/etcd.yml",
-            f"{END_ETCD}; $ {START_ETCD.replace('etcd.yaml', 'etcd.yml')}", FIX + IS_MEMBER),
+    Mistake("etcd-ended", "etcd is not running on", END_ETCD, "$ sudo systemctl start etcd"),
+    Mistake("etcd-exited", "open /pgha/config/etcd.yml: no such file",
+            f"{END_ETCD}; $ {START_ETCD.replace('etcd.yaml', 'etcd.yml')}",
+            f"$ sudo systemctl start etcd; {IS_MEMBER}"),
     Mistake("etcd-exited", 'unexpected clusterState "newer"',
             f"{END_ETCD}; {edit(ETCD_YAML, 's/: new$/: newer/')[0]}; $ {START_ETCD}",
             f"{edit(ETCD_YAML, '')[1]}; $ {START_ETCD}"),
     Mistake("etcd-error", "cluster ID mismatch",
             f"{END_ETCD}; {edit(ETCD_YAML, 's/pgha-token/other/; s,/pgha/data/etcd,/tmp/other,')[0]}; $ {START_ETCD}",
             f"{END_ETCD}; {edit(ETCD_YAML, '')[1]}; $ {START_ETCD}", cause="etcd-stranger"),
-    Mistake("port-taken", "port 2379 of etcd is used by python3",
-            f"{END_ETCD}; $ nohup python3 -m http.server 2379 > /dev/null 2>&1 &",
+    Mistake("etcd-exited", "address already in use",
+            f"{END_ETCD}; $ nohup python3 -m http.server 2379 > /dev/null 2>&1 &"
+            f" until curl -s localhost:2379; do sleep 0.1; done; {START_ETCD}",
             f"pkill -f [h]ttp.server; $ {START_ETCD}"),
     Mistake("etcd-root", "etcd is running as root", f"{END_ETCD}; {START_ETCD}", FIX + IS_MEMBER),
-    Mistake("etcd-log-owner", "cannot write etcd's log", f"{END_ETCD}; chown root {LOG}", FIX + IS_MEMBER),
-    Mistake("etcd-member-owner", "member belongs to root", f"{END_ETCD}; chown root /pgha/data/etcd/member",
+    Mistake("etcd-member-owner", f"{LOG} (root)", f"{END_ETCD}; chown root {LOG}", FIX + IS_MEMBER),
+    Mistake("etcd-member-owner", "etcd/member (root)", f"{END_ETCD}; chown root /pgha/data/etcd/member",
             FIX + IS_MEMBER),
     Mistake("etcd-bootstrapped", "has lost its data",
             f"{END_ETCD}; rm -r /pgha/data/etcd/member; $ {START_ETCD}", FIX + IS_MEMBER),
@@ -157,8 +133,7 @@ ETCD = (
                               'initial-cluster: {third}=http://{address}:2380,test=http://{address}:12380|')[0]
             + f"; $ {START_ETCD}",
             f"{END_ETCD}; rm -rf /pgha/data/etcd/member; {move('/pgha/data/etcd/member')[1]}; {edit(ETCD_YAML, '')[1]};"
-            f" $ {START_ETCD}",
-            cause="etcd-yaml-short"),
+            f" $ {START_ETCD}"),
     Mistake("etcd-no-space", "alarm NOSPACE",
             f"{END_ETCD}; cp -p {ETCD_YAML} {ETCD_YAML}.kept; echo 'quota-backend-bytes: 10000' >> {ETCD_YAML};"
             f" $ {START_ETCD} until etcdctl put full x 2>&1 | grep 'space exceeded'; do sleep 0.3; done",
@@ -180,15 +155,12 @@ START_OVER = f"{END_PATRONI}; $ {FORGET}; rm -rf /pgdata/17/data /var/log/patron
 FIRST = (
     Mistake("patroni-no-password", "cannot log in to PostgreSQL",
             f"$ cp -p /createRoles.sh {ROLES}; /patroniSetup.sh && {{ {START_PATRONI} }}", LATER,
-            other=("replicator-password", "superuser-password")),
-    Mistake("patroni-given-up", "`initialize` key is still in etcd", END_PATRONI, FIX + LEADS,
-            other=("patroni-led-last",)),
+            other=("replicator-password",)),
+    Mistake("patroni-given-up", "`initialize` key is still in etcd", END_PATRONI, FIX + LEADS),
     Mistake("patroni-no-password", "it did not create that data directory",
             f"{START_OVER}; mv /pgdata/17/data.old /pgdata/17/data; {START_PATRONI}", FIX + LEADS),
-    Mistake("patroni-took-over", "Patroni used an existing data directory",
-            f"{START_OVER}; initdb -A trust -D /pgdata/17/data; {START_PATRONI}", FIX + LEADS),
-    Mistake("patroni-given-up", "it gave up on {third}", f"{START_OVER}; {move(ROLES)[0]}; {START_PATRONI}",
-            move(ROLES)[1] + FIX + LEADS, other=("patroni-led-last",)),
+    Mistake("patroni-exited", ROLES, f"{START_OVER}; {move(ROLES)[0]}; {START_PATRONI}", LATER),
+    Mistake("patroni-given-up", "it gave up on {third}", "", move(ROLES)[1] + FIX + LEADS),
     # The lab has no snapshot, so the fix creates a new cluster.
     Mistake("cluster-data-lost", "no server has its data", "rm -r /pgdata/17/data", FIX + LEADS),
 )  # fmt: skip
@@ -226,6 +198,7 @@ PATRONI = (
             cause="data-unprepared"),
     Mistake("data-owner", "/pgdata/17/data (root)",
             f"{END_PATRONI}; rm -r /pgdata/17/data; mkdir /pgdata/17/data; $ {START_PATRONI}", FIX + STREAMS),
+    Mistake("data-owner", f"{YAML} (root)", f"{END_PATRONI}; chown root {YAML}; chmod 600 {YAML}", FIX + STREAMS),
     Mistake("replicator-password", "rejected the password of replicator",
             f"{END_PATRONI}; {edit(YAML, '/username: replicator/{n;s/password: .*/password: wrong/}')[0]};"
             f" $ {START_PATRONI}",
@@ -257,22 +230,22 @@ PATRONI = (
             f"{END_PATRONI}; $ {CTL} edit-config --force -q --pg shared_preload_libraries=missing; {START_PATRONI}",
             FIX + STREAMS),
     Mistake("reload-failed", 'invalid value for parameter "TimeZone"', f"$ {SET} -p timezone=Mars", LATER),
-    Mistake("server-not-starting", 'invalid value for parameter "TimeZone"', "$ pg_ctl stop", FIX + STREAMS,
-            beside=("reload-failed",)),
+    Mistake("server-not-starting", 'invalid value for parameter "TimeZone"', "$ pg_ctl stop", FIX + STREAMS),
     Mistake("reload-failed", "SSL configuration was not reloaded", OPEN_KEY + "; pg_ctl reload", FIX),
     Mistake("server-not-starting", "has group or world access", f"$ chmod 644 {KEY}; pg_ctl stop",
             f"{FIX}{STREAMS}; psql -c 'alter system reset ssl'; pg_ctl reload"),
     Mistake("server-busy", "is copying the data of another server",
             f"{END_PATRONI}; rm -r /pgdata/17/data; {edit(YAML, SLOW_COPY)[0]}; $ {START_PATRONI}",
             f"{END_PATRONI}; rm -rf /pgdata/17/data; {edit(YAML, '')[1]}; $ {START_PATRONI} {STREAMS}",
-            other=("server-error", "server-not-starting", "patroni-error", "hba-old")),
+            other=("server-error", "server-not-starting", "patroni-error")),
     Mistake("server-listen", "only on 127.0.0.1",
             f"{END_PATRONI}; {edit(YAML, 's/0.0.0.0:5432/127.0.0.1:5432/')[0]}; $ {START_PATRONI}",
             edit(YAML, "")[1] + FIX + STREAMS),
     Mistake("patroni-yaml-cluster", "has scope other instead of",
-            edit(YAML, r"s/^scope: .*/scope: other/; s/^tags:/tags: \&tags/")[0], edit(YAML, "")[1] + FIX + STREAMS),
-    Mistake("watchdog-missing", "cannot use /dev/watchdog", edit(YAML, "$a watchdog: {mode: required}")[0],
+            f"{END_PATRONI}; " + edit(YAML, r"s/^scope: .*/scope: other/; s/^tags:/tags: \&tags/")[0],
             edit(YAML, "")[1] + FIX + STREAMS),
+    Mistake("watchdog-missing", "cannot use /dev/watchdog",
+            f"{END_PATRONI}; " + edit(YAML, "$a watchdog: {mode: required}")[0], edit(YAML, "")[1] + FIX + STREAMS),
     # A change of the dynamic configuration logs a reload too, but does not read the file.
     Mistake("file-not-loaded", "patroni.yaml on {third} has changed",
             f"touch {YAML}; $ {SET} -p work_mem=5MB; {shows('work_mem', '5MB')}", "systemctl reload patroni"),
@@ -285,22 +258,20 @@ PATRONI = (
             " \"select slot_name from pg_replication_slots\" | grep unused; do sleep 0.2; done; for i in 1 2 3; do"
             f" {BUBBA} -c \"select pg_logical_emit_message(false, '', '')\" -c 'select pg_switch_wal()'; done",
             f"$ {CTL} edit-config --force -q -s slots=null"),
-    Mistake("failsafe-mode", "failsafe_mode is on", f"$ {SET} -s failsafe_mode=true", FIX),
-    Mistake("tls", "TLS is on for Patroni", *edit(YAML, "s/^restapi:/&\\n  certfile: none/")),
     Mistake("postgres-setting-misplaced", "work_mem has no effect at the top level", f"$ {SET} -s work_mem=8MB",
             FIX + shows("work_mem", "8MB")),
     Mistake("postgres-setting-misplaced", "work_mem has no effect under parameters",
             f"$ {SET} -s parameters.work_mem=64MB", FIX + shows("work_mem", "64MB")),
     Mistake("postgres-setting-misplaced", "max_connections has no effect under postgresql.",
             f"$ {SET} -s postgresql.max_connections=300",
-            f"{FIX}$ until curl -s localhost:8008/patroni | grep pending_restart; do sleep 0.3; done"),
-    Mistake("max-connections", "max_connections is 300", "", FIX, other=("setting-ignored", "reload-failed")),
+            f"{FIX}$ until curl -s localhost:8008/patroni | grep pending_restart; do sleep 0.3; done;"
+            f" {SET} -p max_connections=null"),
     Mistake("patroni-setting-misplaced", "ttl has no effect", f"$ {SET} -p ttl=40",
             f"{FIX}$ {CTL} show-config | grep -x 'ttl: 40' && {SET} -s ttl=30"),
     Mistake("patroni-setting-misplaced", "synchronous_mode has no effect under postgresql.",
-            f"$ {SET} -s postgresql.synchronous_mode=true", FIX),
-    Mistake("synchronous-mode", "synchronous_mode is on", "", FIX),
-    Mistake("setting-unknown", "Did you mean shared_buffers?", f"$ {SET} -p shared_bufers=256MB", FIX),
+            f"$ {SET} -s postgresql.synchronous_mode=true", f"{FIX}$ {SET} -s synchronous_mode=null"),
+    Mistake("setting-unknown", "Did you mean shared_buffers?", f"$ {SET} -p shared_bufers=256MB",
+            in_editor("s/shared_bufers.*/log_checkpoints: true/") + FIX),
     Mistake("setting-ignored", "wal_keep_size=2G failed validation", f"$ {SET} -p wal_keep_size=2G",
             in_editor("s/2G/2GB/") + FIX + shows("wal_keep_size", "2GB")),
     Mistake("setting-ignored", "invalid value=‘ddl’", f"$ {SET} -p log_statement=‘ddl’",
@@ -316,33 +287,24 @@ PATRONI = (
     Mistake("rest-passwords", "one on {third}; none on",
             edit(YAML, "s/^restapi:/&\\n  authentication: {username: admin, password: other}/")[0]
             + "; systemctl reload patroni",
-            edit(YAML, "")[1] + "; systemctl reload patroni"),
+            edit(YAML, "")[1] + FIX),
     Mistake("settings-lost", "such as postgresql.use_pg_rewind", f"$ echo postgresql: | {SET} --apply -",
             f"{FIX}$ {CTL} show-config | grep use_pg_rewind"),
     Mistake("hba-top-level", "no effect at the top level", f"$ {SET} -s pg_hba=x", in_editor("/^pg_hba/d") + FIX),
 )  # fmt: skip
 BY_HAND = {
-    "nodelist-lost", "endpoints-old-shell", "node-stopped", "superuser-password", "replicator-rule",
-    "hba-no-localhost", "hba-old", "hba-error", "etcd-waits", "patroni-no-majority", "nobody-writes",
-    "patroni-led-last", "patroni-ended", "etcd-unstarted", "etcd-added-too-early", "archiving-failed", "nofailover",
-    "read-only-default", "hba-no-ssl",
+    "nodelist-lost", "endpoints-old-shell", "node-stopped", "replicator-rule", "hba-error", "patroni-no-majority",
+    "patroni-ended", "etcd-unstarted", "archiving-failed", "nofailover", "replica-ring", "read-only-default",
+    "hba-no-ssl", "server-error",
 }  # fmt: skip
 """Mistakes in a cluster that have functions of their own."""
-FIRST_BY_HAND = {
-    "etcd-started-elsewhere",
-    "patroni-started-elsewhere",
-    "writer-missing",
-    "writer-elsewhere",
-    "etcd-elsewhere",
-}
+FIRST_BY_HAND = {"etcd-started-elsewhere", "patroni-started-elsewhere", "writer-missing"}
 """Mistakes before the first leader that have functions of their own."""
 ON_CLUSTER = frozenset(mistake.name for mistake in (*FILES, *ETCD, *PATRONI)) | BY_HAND
 BEFORE = frozenset(mistake.name for mistake in FIRST) | FIRST_BY_HAND
-ON_LEADER = frozenset({"read-only-default", "standby-missing", "hba-no-clients", "connections-used", "restore-hangs"})
+ON_LEADER = frozenset({"read-only-default", "connections-used", "restore-hangs"})
 """Mistakes that stop all writes. `test_write_outages.py` makes them."""
 WITHOUT_SERVICES = frozenset({"out-of-memory"})
 """Mistakes that are made on a node where nothing else runs."""
 AFTER_EARLY_FAILOVER = frozenset({"rewind-refused"})
 """Mistakes that `test_early_failover.py` causes."""
-IN_TROUBLES = frozenset({"etcd-forced", "replica-ring", "server-error"})
-"""Mistakes that `misconfigurations.py` makes."""

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from pghalab import cli
+from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
 from pghalab.cluster.models import (
     ClusterEvent,
     ClusterState,
@@ -132,7 +133,7 @@ class FakeMonitor:
 
 
 class OpenedLab(FakeLab):
-    """A lab that was found with damaged settings; etcd was started as root on pgha2, pgha3 is stopped, pgha5 silent."""
+    """A lab that was found with damaged settings; etcd has stopped on pgha2, pgha3 is stopped, pgha5 silent."""
 
     def __init__(self, settings, *, read_only, force=False):
         assert read_only
@@ -142,7 +143,8 @@ class OpenedLab(FakeLab):
             known = recording("three").commands[node.name]
             kept = {one: told for one, told in known.items() if "/member\n" not in one and "dynamic.json" not in one}
             node.recorded = kept
-        self.nodes["pgha2"].processes["etcd"] = "root"
+        self.nodes["pgha2"].answers[f"p={ETCD_MEMBER_DIR}\n"] = "directory|postgres|700\n2\n"
+        self.nodes["pgha2"].traces = (ETCD_MEMBER_DIR,)
         self.nodes["pgha1"].processes["etcd"] = "postgres"
         self.put("exited", "pgha3")
         self.nodes["pgha5"].link = "down"
@@ -175,14 +177,14 @@ def test_status_with_diagnoses(lab, as_json, capsys, tmp_path):
         assert parse_readings(told)["patroni"].value == HEALTHY_PATRONI.value
         stopped, found = told["why"]["found"]
         assert (stopped["name"], stopped["nodes"]) == ("node-stopped", ["pgha3"])
-        assert (found["name"], found["nodes"], found["severity"]) == ("etcd-root", ["pgha2"], "warning")
-        assert found["says"].startswith("etcd is running as root on pgha2") and "chown" in found["todo"]
+        assert (found["name"], found["nodes"], found["severity"]) == ("etcd-ended", ["pgha2"], "warning")
+        assert found["says"].startswith("etcd is not running on pgha2") and "Press `B`" in found["todo"]
         assert told["why"]["unseen"] == ["pgha5 is unreachable: no answer"]
     else:
         assert "★ Leader" in shown.out
         assert shown.out.splitlines()[-3:] == [
             "why: Not running: pgha3 (stopped).",
-            "why: etcd is running as root on pgha2, so postgres cannot use the files that it writes.",
+            "why: etcd is not running on pgha2.",
             "not checked: pgha5 is unreachable: no answer",
         ]
 
@@ -199,8 +201,8 @@ def test_doctor_diagnoses_the_lab_on_request(lab, monkeypatch, capsys):
         printed = capsys.readouterr().out.splitlines()
         assert printed[0] == "ok  engine  answers for demo"
         assert printed[1].startswith("NO  lab     Not running: pgha3 (stopped)")
-        assert printed[3].startswith("NO  lab     etcd is running as root on pgha2") and "chown" in printed[6]
-        assert printed[8] == "NO  lab     not checked: pgha5 is unreachable: no answer"
+        assert printed[2].startswith("NO  lab     etcd is not running on pgha2") and "Press `B`" in printed[3]
+        assert printed[4] == "NO  lab     not checked: pgha5 is unreachable: no answer"
     monkeypatch.setattr(OpenedLab, "wait_for_connections", _fails)
     assert cli.main(["doctor", "--lab", "demo", "--json"]) == 1
     assert json.loads(capsys.readouterr().out)["facts"][-1]["found"] == "not checked: no engine answers"

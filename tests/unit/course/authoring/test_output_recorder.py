@@ -57,7 +57,7 @@ expect: |2
   pgha1 has 3
 
     rows
-diagnoses: [folders-missing, folders-owner]
+diagnoses: [etcd-member-owner, data-owner]
 notes: "Asked: Why? Because."
 checks:
   - path: {path: /x}"""

@@ -5,7 +5,7 @@ from contextlib import aclosing
 import pytest
 
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.checks.program_logs import MAX_QUOTE_CHARACTERS, read_exit, read_repeated_error
+from pghalab.course.checks.program_logs import MAX_QUOTE_CHARACTERS, read_exit, read_repeated_line
 from tests.support.fake_lab.files import FIRST_STARTS, put_logs, put_recorded_logs
 
 
@@ -70,21 +70,21 @@ async def test_earlier_start_is_not_quoted(lab, node):
 )
 async def test_repeated_error_is_quoted_while_it_is_recent(lab, node, program, start, words):
     put_recorded_logs(node, program, start)
-    assert words in await ask(lab, read_repeated_error, program)
+    assert words in await ask(lab, read_repeated_line, program)
     put_recorded_logs(node, program, start, age=60)
-    assert await ask(lab, read_repeated_error, program) == ""
+    assert await ask(lab, read_repeated_line, program) == ""
 
 
 @pytest.mark.parametrize(("count", "is_quoted"), [(2, False), (50, True)])
 async def test_errors_of_one_moment_count_only_as_a_flood(lab, node, count, is_quoted):
     line = recorded("etcd-token/etcd-standalone.log").splitlines(keepends=True)[0]
     put_logs(node, "etcd", (0, line * count))
-    assert bool(await ask(lab, read_repeated_error, "etcd")) is is_quoted
+    assert bool(await ask(lab, read_repeated_line, "etcd")) is is_quoted
 
 
 async def test_error_ends_with_a_quiet_loop(lab, node):
     put_logs(node, "patroni", (0, recorded("password/patroni.log") + recorded("ok/patroni.log").splitlines()[-1]))
-    assert await ask(lab, read_repeated_error) == ""
+    assert await ask(lab, read_repeated_line) == ""
 
 
 async def test_quote_is_short_text_without_the_password(lab, node):
@@ -100,7 +100,7 @@ async def test_quote_is_short_text_without_the_password(lab, node):
 async def test_progress_of_pg_rewind_is_not_an_error(lab, node, printed, quote):
     errors = "".join(f"2027-01-04 14:00:{second},000 ERROR: postmaster is not running\n" for second in (10, 20, 30))
     put_logs(node, "patroni", (0, errors), (5, printed))
-    assert quote in await ask(lab, read_repeated_error)
+    assert quote in await ask(lab, read_repeated_line)
 
 
 async def test_file_without_a_mapping_is_an_exit(lab, node):

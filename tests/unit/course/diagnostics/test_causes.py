@@ -4,7 +4,7 @@ import pytest
 
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.course.diagnostics import MISTAKES
-from pghalab.course.diagnostics.base import Detection, MistakeType, Symptom
+from pghalab.course.diagnostics.base import Detection, Failure, MistakeType, Symptom
 from pghalab.course.diagnostics.causes import find_possible_causes, find_unexplained, select_causes
 
 
@@ -12,18 +12,18 @@ async def no_symptoms(_):
     return []
 
 
-PORT = MistakeType(no_symptoms, "", "", explains=("server",))
-SERVER = MistakeType(no_symptoms, "", "", explains=("outage",))
-OUTAGE = MistakeType(no_symptoms, "", "", severity="critical")
+PORT = MistakeType(Failure.PATRONI, no_symptoms, "", "", explains=("server",))
+SERVER = MistakeType(Failure.PATRONI, no_symptoms, "", "", explains=("outage",))
+OUTAGE = MistakeType(Failure.PATRONI, no_symptoms, "", "", severity="critical")
 TYPES = {"port": PORT, "server": SERVER, "outage": OUTAGE}
 
 
 def detect(name, *nodes):
-    return Detection(name, TYPES[name], Symptom(nodes))
+    return Detection(name, TYPES[name], Symptom(nodes), TYPES[name].severity)
 
 
 def select(*detections):
-    return [(one.name, one.nodes, one.mistake.severity) for one in select_causes(detections)]
+    return [(one.name, one.nodes, one.severity) for one in select_causes(detections)]
 
 
 def test_effects_are_left_out_and_pass_on_their_severity():

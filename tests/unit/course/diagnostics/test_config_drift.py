@@ -18,7 +18,7 @@ from pghalab.course.templating import LabNames
 from pghalab.image.node_programs.paths import ETCD_YAML, PATRONI_YAML
 from tests.support.cluster import views
 from tests.support.fake_lab.files import edit_patroni_yaml, put_file, put_recorded_logs
-from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.fake_lab.sources import cluster_of_three, stop_server
 
 
 @pytest.fixture(autouse=True)
@@ -121,7 +121,7 @@ async def test_passwords_stay_hidden(lab, sources, line):
     ],
 )
 async def test_cluster_is_created_again_only_if_the_file_made_it_and_nothing_is_lost(
-    lab, sources, monkeypatch, other, is_newer, tables, starts_over
+    lab, sources, monkeypatch, unhealthy, other, is_newer, tables, starts_over
 ):
     async def read_start_context(probe):
         return StartContext((MemberData("pgha1", "primary"), MemberData("pgha2", "empty"), MemberData("pgha3", other)))
@@ -153,9 +153,30 @@ async def test_difference_is_suspected_only_if_nothing_else_explains_a_failure(
     edit_patroni_yaml(lab, "pgha2", old, new)
     sources.patronis["pgha2"] |= {"replication_state": ""}
     if has_cause:
-        lab.nodes["pgha4"].processes["etcd"] = "root"
+        lab.put("exited", "pgha4")
     (drift,) = (await examine(lab, sources)).drifts
     assert ("may be the cause" in drift.fix) is has_fix
+    assert drift.severity == ("warning" if has_fix else "notice")
+
+
+@pytest.mark.parametrize("is_loaded", [True, False])
+async def test_healthy_etcd_is_compared_only_until_it_loads_its_file(lab, sources, is_loaded):
+    crash(lab)
+    node = lab.nodes["pgha5"]
+    put_file(node, PATRONI_VARS, "")
+    put_file(node, ETCD_YAML, render_etcd_yaml(lab, node).replace("pgha-token", "other"))
+    node.answers["/proc/uptime"] = f"100 50.0 1000.0 951.0 {900 if is_loaded else 990}.0\n"
+    problems = [drift.problem for drift in (await examine(lab, sources)).drifts]
+    assert problems == ([] if is_loaded else ["etcd.yaml on pgha5 differs from the lesson's."])
+
+
+@pytest.mark.parametrize("has_failure", [True, False])
+async def test_loaded_patroni_yaml_is_compared_only_while_a_server_fails(lab, sources, has_failure):
+    edit_patroni_yaml(lab, "pgha1", "username: replicator", "username: copier")
+    lab.nodes["pgha1"].answers["/proc/uptime"] = "100 2 1000 1000 900\n"
+    if has_failure:
+        stop_server(lab.nodes["pgha2"], sources)
+    assert bool((await examine(lab, sources)).drifts) is has_failure
 
 
 @pytest.mark.parametrize(("state", "differs"), [("existing", False), ("newer", True)])

@@ -7,24 +7,25 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
+from pghalab.cluster.alert_kind import AlertKind
+from pghalab.cluster.models import ClusterAlert
 from pghalab.course.checks.patroni_start_order import MemberData, StartContext
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.config_files.setup_scripts import render_etcd_yaml
 from pghalab.course.diagnostics import MISTAKES, data_repair, diagnose, find_step_nodes, patroni
 from pghalab.course.diagnostics.base import read_logs
+from pghalab.course.diagnostics.lab_diagnosis import to_findings
 from pghalab.course.diagnostics.setting_sources import HBA_FILE
 from pghalab.course.diagnostics.typed_commands import find_in_output, get_node_role
 from pghalab.course.templating import LabNames
 from pghalab.image.node_programs.paths import ETCD_YAML, PATRONI_YAML
-from pghalab.lab.types import CommandOutput, LabError
+from pghalab.lab.types import CommandOutput
 from tests.support.course.shipped import shipped_course
-from tests.support.fake_lab.files import put_file, put_logs
-from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.fake_lab.files import edit_patroni_yaml, put_file, put_logs
+from tests.support.fake_lab.sources import cluster_of_three, stop_server
 from tests.support.live.mistakes import (
     AFTER_EARLY_FAILOVER,
     BEFORE,
-    IN_TROUBLES,
     ON_CLUSTER,
     ON_LEADER,
     WITHOUT_SERVICES,
@@ -55,21 +56,9 @@ def configured(sources, **config):
 
 
 @pytest.fixture(autouse=True)
-def cluster(lab, sources):
+def cluster(lab, sources, unhealthy):
     cluster_of_three(lab, sources)
     put_file(lab.nodes["pgha2"], "/pgdata/17/data/PG_VERSION", "17")
-
-
-async def test_missing_localhost_rule(lab, sources):
-    for rules in (RULES, ["host all postgres localhost md5"], ["hostnossl all all all scram-sha-256"]):
-        configured(sources, postgresql={"pg_hba": rules})
-        assert await problems(lab, sources, "hba-no-localhost") == [], rules
-    for rules in (RULES[::2], ["host all bubba 127.0.0.1/32 md5"], ["host all all 127.0.0.1/32 reject"], ["nonsense"]):
-        configured(sources, postgresql={"pg_hba": rules})
-        (words,) = await problems(lab, sources, "hba-no-localhost")
-        assert "127.0.0.1" in words, rules
-    configured(sources, postgresql={})
-    assert await problems(lab, sources, "hba-no-localhost") == [], "every node has its own file"
 
 
 async def test_misplaced_and_invalid_hba_rules(lab, sources):
@@ -109,36 +98,6 @@ async def test_setting_of_patroni_among_those_of_postgres(lab, sources):
     (words,) = await problems(lab, sources, "patroni-setting-misplaced")
     assert "synchronous_mode has no effect under postgresql.parameters. It belongs at the top level." in words
     assert words.endswith("edit-config -p synchronous_mode=null -s synchronous_mode=true --force")
-
-
-async def test_outdated_hba_file(lab, sources):
-    configured(sources, postgresql={"pg_hba": RULES})
-    lab.nodes["pgha2"].answers["pg_hba.conf"] = "regular file|postgres|600\n0\n# a comment\n" + "\n".join(RULES)
-    assert await problems(lab, sources, "hba-old") == []
-    lab.nodes["pgha2"].answers["pg_hba.conf"] = f"regular file|postgres|600\n0\n{RULES[0]}\n"
-    assert await problems(lab, sources, "hba-old") == [], "Patroni has not read the change yet"
-    put_file(lab.nodes["pgha2"], PATRONI_MARKER_PATH, sources.dcs["config"])
-    (words,) = await problems(lab, sources, "hba-old")
-    assert words.startswith("pg_hba.conf on pgha2 lacks 2 of 3 rules") and words.endswith("systemctl reload patroni")
-    put_file(lab.nodes["pgha2"], PATRONI_YAML, f"{GOOD_YAML}postgresql: {{pg_hba: [{RULES[0]}]}}")
-    (words,) = await problems(lab, sources, "hba-old")
-    assert "its own list postgresql.pg_hba, which wins" in words and "restart" not in words
-    sources.patronis["pgha2"] |= {"state": "starting", "replication_state": ""}
-    (words,) = await problems(lab, sources, "hba-old", "server-busy")
-    assert words.startswith("PostgreSQL on pgha2 is starting. Wait")
-
-
-async def test_etcd_data_with_other_addresses(lab, sources):
-    assert await problems(lab, sources, "etcd-elsewhere") == []
-    lab.settings = type(lab.settings)(**{**_fields(lab.settings), "subnet": "192.168.77"})
-    for number, node in enumerate(lab.nodes.values()):
-        node.address = f"192.168.77.{10 + number}"
-    (words,) = await problems(lab, sources, "etcd-elsewhere")
-    assert "192.168.50.x instead of 192.168.77.x" in words
-
-
-def _fields(value):
-    return {name: getattr(value, name) for name in value.__dataclass_fields__}
 
 
 TO_LEADER = 'connection to server at "pgha1" (192.168.50.10), port 5432 failed: FATAL:  '
@@ -236,7 +195,11 @@ async def test_etcd_member_is_not_outvoted_while_others_are_silent(lab, sources)
 
 @pytest.mark.parametrize(
     ("rows", "words"),
-    [([], "no role of that name"), ([(True,)], "has expired"), ([(None,)], "must be the role's")],
+    [
+        ([], "no role of that name"),
+        ([("replicator", True)], "has expired"),
+        ([("replicator", None)], "must be the role's"),
+    ],
 )
 async def test_rejected_password_is_explained_by_the_role(lab, sources, rows, words):
     sources.patronis["pgha2"] |= {"replication_state": ""}
@@ -308,22 +271,10 @@ def unfinished(sources):
         sources.dcs.pop(key, None)
 
 
-async def test_changed_superuser_password(lab, sources, monkeypatch):
-    async def refuses(*_):
-        raise LabError('FATAL:  password authentication failed for user "postgres"')
-
-    assert await problems(lab, sources, "superuser-password") == []
-    monkeypatch.setattr(sources, "query", refuses)
-    (words,) = await problems(lab, sources, "superuser-password")
-    assert words.startswith("PostgreSQL on pgha2 rejects the password of postgres")
-    sources.patronis["pgha2"] |= {"replication_state": "in archive recovery"}
-    lab.nodes["pgha2"].answers["tail -q"] = 'DETAIL:  User "postgres" has no password assigned.\n'
-    assert await problems(lab, sources, "superuser-password") == [], "the role has no password there"
-
-
-async def test_quorum_counts_agree_in_all_diagnoses(lab, sources):
+async def test_lost_quorum_names_the_members_to_start(lab, sources):
     sources.sick = set(lab.nodes)
-    assert await problems(lab, sources, "etcd-waits", "patroni-no-majority") == [], "members with an alarm still run"
+    stop_server(lab.nodes["pgha2"], sources)
+    assert await problems(lab, sources, "patroni-no-majority") == [], "members with an alarm still run"
     sources.etcd_leader = ""
     for name in ("pgha1", "pgha2"):
         sources.errors[name] = "etcdserver: no leader"
@@ -332,14 +283,8 @@ async def test_quorum_counts_agree_in_all_diagnoses(lab, sources):
         # With its data directory, the stopped member itself would be the diagnosis.
         lab.nodes[name].recorded = {}
         put_file(lab.nodes[name], ETCD_YAML, render_etcd_yaml(lab, lab.nodes[name]))
-    (waits,) = await problems(lab, sources, "etcd-waits", "patroni-no-majority")
-    assert waits.startswith(
-        "etcd has no quorum (running members: 2, needed: 3). It is running only on pgha1 and pgha2."
-    )
-    sources.rows = {(name, "pg_is_in_recovery"): [(True,)] for name in ("pgha1", "pgha2", "pgha3")}
-    assert await problems(lab, sources, "nobody-writes") == [waits], "it follows from the lost quorum"
-    lab.nodes["pgha1"].link = "down"
-    assert await problems(lab, sources, "nobody-writes") == [], "pgha1 may accept writes"
+    (waits,) = await problems(lab, sources, "patroni-no-majority")
+    assert waits.endswith("(running members: 2, needed: 3). Start etcd on pgha3, pgha4 and pgha5.")
 
 
 async def test_refused_application_is_reported(lab, sources):
@@ -376,13 +321,13 @@ async def test_unreachable_nodes_have_no_diagnoses(lab, sources):
 
 async def test_file_content_is_not_formatted(lab, sources):
     name = "{nodes.__class__}"
-    lab.nodes["pgha2"].answers["patroniVars"] = f'regular file|postgres|644\n0\nNODE_NAME="{name}"\n'
-    (words,) = await problems(lab, sources, "vars-other")
-    assert words.startswith(f"patroniVars on pgha2 is the file of {name}.")
+    put_file(lab.nodes["pgha2"], PATRONI_YAML, f"scope: '{name}'")
+    (words,) = await problems(lab, sources, "patroni-yaml-cluster")
+    assert words.startswith(f"patroni.yaml on pgha2 has scope {name} instead")
 
 
 def test_every_mistake_has_a_live_test():
-    assert set(MISTAKES) == ON_CLUSTER | ON_LEADER | BEFORE | WITHOUT_SERVICES | IN_TROUBLES | AFTER_EARLY_FAILOVER
+    assert set(MISTAKES) == ON_CLUSTER | ON_LEADER | BEFORE | WITHOUT_SERVICES | AFTER_EARLY_FAILOVER
 
 
 def test_step_nodes_come_from_checks(lab, sources):
@@ -396,7 +341,6 @@ def test_step_nodes_come_from_checks(lab, sources):
     assert found["replication-create"] == ["pgha1", "pgha2", "pgha3"] and found["etcd-member-list"] == ["pgha1"]
 
 
-HOSTS = "regular file|root|644\n0\n127.0.0.1 localhost\n192.168.50.11 pgha2\n"
 PROFILE = "regular file|postgres|644\n0\n"
 LINE = 'export ENDPOINTS="pgha1:2379,pgha2:2379"\n'
 
@@ -414,31 +358,6 @@ async def test_stopped_nodes(lab, sources):
     assert await problems(lab, sources, "node-stopped") == [], "nothing was deployed"
 
 
-async def test_wrong_address_in_hosts(lab, sources):
-    node = lab.nodes["pgha2"]
-    node.answers["/etc/hosts"] = f"{HOSTS}192.168.50.12 pgha3 etcd3 # right\n#192.168.1.1 pgha1\n"
-    assert await problems(lab, sources, "hosts-other") == []
-    node.answers["/etc/hosts"] = f"{HOSTS}192.168.77.10 pgha1 etcd1\n"
-    (words,) = await problems(lab, sources, "hosts-other")
-    assert words.startswith("/etc/hosts on pgha2 has wrong addresses: pgha1 is 192.168.77.10 and etcd1 is")
-
-
-async def test_hosts_aliases_on_some_nodes(lab, sources):
-    for node in lab.nodes.values():
-        node.answers["/etc/hosts"] = HOSTS
-    assert await problems(lab, sources, "hosts-some") == []
-    lab.nodes["pgha1"].answers["/etc/hosts"] = f"{HOSTS}192.168.50.12 pgha3 etcd3\n"
-    (words,) = await problems(lab, sources, "hosts-some")
-    assert words.startswith("The etcd aliases are in /etc/hosts on pgha1, but not on pgha2, pgha3, pgha4 and pgha5")
-
-
-async def test_readable_log_directories(lab, sources):
-    assert await problems(lab, sources, "folders-mode") == []
-    lab.nodes["pgha2"].answers["p=/var/log/patroni\n"] = "directory|postgres|755\n0\n"
-    (words,) = await problems(lab, sources, "folders-mode")
-    assert words.startswith("Other users can read the logs on pgha2: /var/log/patroni (mode 755)")
-
-
 @pytest.mark.parametrize(
     ("shells", "profile", "expected"),
     [
@@ -447,7 +366,6 @@ async def test_readable_log_directories(lab, sources):
         ("50 1\n", LINE, []),
         ("50 1\n", "", ["endpoints-missing"]),
         ("50 1\n", f"# {LINE}", ["endpoints-missing"]),
-        ("50 1\n", LINE.replace("2379", "2380"), ["endpoints-port"]),
         ("50 1\n40 0\n", LINE, ["nodelist-lost"]),
         ("500 0\n40 1\n", LINE, []),
         ("40 \n", LINE, []),
@@ -457,7 +375,7 @@ async def test_readable_log_directories(lab, sources):
 async def test_environment_of_postgres_shells(lab, sources, shells, profile, expected):
     node = lab.nodes["pgha2"]
     node.answers |= {"ps -u postgres": f"1000\n900\n{shells}", ".profile": f"{PROFILE}{profile}"}
-    names = ("nodelist-lost", "endpoints-missing", "endpoints-port", "endpoints-old-shell")
+    names = ("nodelist-lost", "endpoints-missing", "endpoints-old-shell")
     assert [name for name in names if await problems(lab, sources, name)] == expected
 
 
@@ -508,51 +426,29 @@ async def test_last_leader_starts_first(lab, sources, monkeypatch):
 
         monkeypatch.setattr(patroni, "read_start_context", situation)
 
+    stop_patroni(lab)
     is_so()
-    (words,) = await problems(lab, sources, "patroni-led-last")
-    assert words.startswith(
-        "pgha2 was the last leader (timeline 2), but Patroni is stopped there. Start Patroni on pgha2"
-    )
+
+    async def names_last_leader():
+        (words,) = await problems(lab, sources, "patroni-ended")
+        return "first on pgha2, which was the last leader" in words
+
+    assert await names_last_leader()
     for leads, etcd, runs in (("pgha1", True, False), ("", False, False), ("", True, True)):
         is_so(leads, etcd=etcd, patroni_of_last=runs)
-        assert await problems(lab, sources, "patroni-led-last") == []
+        assert not await names_last_leader()
     is_so()
-    for key in ("config", "status", "history"):
-        sources.dcs.pop(key, None)
-    assert await problems(lab, sources, "patroni-led-last") == [], "the cluster was never finished"
+    unfinished(sources)
+    assert not await names_last_leader(), "the cluster was never finished"
 
 
-async def test_patroni_used_existing_data(lab, sources):
-    leader = sources.dcs["leader"]
-    node = lab.nodes[leader]
-    for answer in (
-        CommandOutput(0, "3\n", "", 0.0),
-        CommandOutput(2, "", "no server", 0.0),
-        CommandOutput(0, "", "", 0.0),
-    ):
-        node.answers["runuser"] = answer
-        assert await problems(lab, sources, "patroni-took-over", nodes=(leader,)) == []
-    node.answers["runuser"] = "0\n"
-    (words,) = await problems(lab, sources, "patroni-took-over", nodes=(leader,))
-    assert "Patroni used an existing data directory" in words
-    node.answers["initialized a new cluster"] = "INFO: initialized a new cluster\n"
-    (words,) = await problems(lab, sources, "patroni-took-over", nodes=(leader,))
-    assert "existing" not in words and "run this" not in words, "the roles were dropped"
-    del sources.dcs["config"]
-    assert await problems(lab, sources, "patroni-took-over", nodes=(leader,)) == [], "Patroni is still creating it"
-
-
-async def test_writer_missing_or_on_wrong_node(lab, sources):
-    (words,) = await problems(lab, sources, "writer-missing", "writer-elsewhere")
+async def test_missing_writer(lab, sources):
+    (words,) = await problems(lab, sources, "writer-missing")
     assert words.startswith("The writer is not running on pgha4") and words.endswith("on pgha4: writer start")
     line = "/opt/patroni/bin/python3 /usr/local/bin/writer run --name writer --rate 20 --port 5432"
     lab.nodes["pgha4"].lines["writer"] = line
     lab.nodes["pgha4"].processes["writer"] = "postgres"
-    assert await problems(lab, sources, "writer-missing", "writer-elsewhere") == []
-    lab.nodes["pgha1"].lines["writer"] = line
-    lab.nodes["pgha1"].processes["writer"] = "postgres"
-    (words,) = await problems(lab, sources, "writer-missing", "writer-elsewhere")
-    assert words.startswith("The writer is running on pgha1, but belongs on pgha4")
+    assert await problems(lab, sources, "writer-missing") == []
 
 
 BAD = '[1-1] user=,db=,host= FATAL:  could not access file "pg_stat_statementz": No such file or directory\n'
@@ -594,7 +490,7 @@ async def test_setting_that_stops_postgresql(lab, sources, value, setting):
     node = lab.nodes["pgha2"]
     node.answers["patroni.out"] = BAD
     assert await problems(lab, sources, "server-not-starting") == [], "the server runs"
-    del node.processes["postgres"]
+    stop_server(node, sources)
     (advice,) = await problems(lab, sources, "server-not-starting")
     assert 'could not access file "pg_stat_statementz"' in advice
     assert advice.endswith(f"edit-config --force --pg {setting}") if setting else "edit-config" not in advice
@@ -617,7 +513,7 @@ async def test_setting_that_stops_postgresql(lab, sources, value, setting):
 )
 async def test_failed_start_names_the_repair_of_its_cause(lab, sources, reason, repair):
     node = lab.nodes["pgha2"]
-    del node.processes["postgres"]
+    stop_server(node, sources)
     line = f"2026-12-22 02:17:08.135 UTC [] [616]: [1-1] user=,db=,host= FATAL:  {reason}\n"
     node.answers["patroni.out"] = line
     (advice,) = await problems(lab, sources, "server-not-starting")
@@ -631,41 +527,30 @@ async def test_failed_start_names_the_repair_of_its_cause(lab, sources, reason, 
     assert await problems(lab, sources, "server-not-starting") == [], "it was stopped"
 
 
-async def test_server_of_another_data_directory_does_not_count(lab, sources):
+@pytest.mark.parametrize(
+    ("directory", "is_running"),
+    [
+        ("/var/lib/postgresql/17/main", False),
+        ("/pgdata/17/data", True),
+        ("/pgdata/17/data/", True),
+        ("//pgdata//17/./data", True),
+    ],
+)
+async def test_data_directories_are_compared_as_paths(lab, sources, directory, is_running):
     node = lab.nodes["pgha2"]
     node.answers["patroni.out"] = BAD
-    node.lines["postgres"] = "/usr/lib/postgresql/17/bin/postgres -D /var/lib/postgresql/17/main"
-    node.answers["ss -Hltnp"] = 'LISTEN 0 200 0.0.0.0:5432 0.0.0.0:* users:(("postgres",pid=1,fd=6))\n'
-    assert len(await problems(lab, sources, "server-not-starting")) == 1
-    node.lines["postgres"] = "/usr/pgsql-17/bin/postgres -D /pgdata/17/data --port=5432"
-    assert await problems(lab, sources, "server-not-starting") == []
+    sources.patronis["pgha2"] |= {"replication_state": ""}
+    node.lines["postgres"] = f"/usr/lib/postgresql/17/bin/postgres -D {directory} --port=5432"
+    assert bool(await problems(lab, sources, "server-not-starting")) is not is_running
 
 
-async def test_port_in_use_by_another_program(lab, sources):
-    node = lab.nodes["pgha2"]
-    node.processes["python3"] = "postgres"
-    node.lines["python3"] = "python3 -m http.server 8008"
-    listing = (await node.run("ps ")).stdout.splitlines()
-    pid = next(line.split()[0] for line in listing if "http.server" in line)
-    row = 'LISTEN 0 5 0.0.0.0:{} 0.0.0.0:* users:(("{}",pid={},fd=3))\n'
-    node.answers["ss -Hltnp"] = row.format(8008, "patroni", pid) + row.format(5000, "haproxy", pid)
-    assert await problems(lab, sources, "port-taken") == []
-    node.answers["ss -Hltnp"] = row.format(8008, "python3", pid)
-    (words,) = await problems(lab, sources, "port-taken")
-    assert words.startswith(
-        f"A service cannot start on pgha2: port 8008 of patroni is used by python3 (process {pid})."
-    )
-
-
-async def test_full_disk_and_broken_packet_filter(lab, sources):
+async def test_full_disk(lab, sources):
     node = lab.nodes["pgha2"]
     node.answers["df -k"] = "Avail Mounted on\n70539000 /pgdata\n   17408 /wal disk\n"
-    assert await problems(lab, sources, "disk-full", "filter-broken") == []
+    assert await problems(lab, sources, "disk-full") == []
     node.answers["df -k"] = "Avail Mounted on\n70539000 /pgdata\n   15360 /wal disk\n"
-    node.answers["iptables"] = CommandOutput(3, "no table filter\n", "", 0.0)
-    disk, broken = await problems(lab, sources, "disk-full", "filter-broken")
+    (disk,) = await problems(lab, sources, "disk-full")
     assert disk.startswith("The disk is full on pgha2: /wal disk.")
-    assert broken.startswith("`iptables` does not work on pgha2: no table filter Lessons and nights that cut")
 
 
 async def test_firewall_rule_of_a_test(lab, sources):
@@ -714,7 +599,6 @@ tags: {nofailover: false}
 @pytest.mark.parametrize(
     ("old", "new", "name", "words"),
     [
-        ("name: pgha2", "name: pgha3", "patroni-yaml-other", "is the file of pgha3"),
         (
             "scope: pgha",
             "scope: test",
@@ -722,19 +606,13 @@ tags: {nofailover: false}
             "has scope test_patroni_cluster instead of pgha_patroni",
         ),
         ("namespace: pgha\n", "", "patroni-yaml-cluster", "has namespace service instead of pgha"),
-        (
-            "etcd3:2379",
-            "db9:2379",
-            "patroni-yaml-cluster",
-            "has the etcd host db9:2379, which is not a member",
-        ),
         ("pgha2:5432", "127.0.0.1:5432", "patroni-yaml-address", "postgresql.connect_address is 127.0.0.1:5432"),
         ("pgha2:8008", "pgha3:8008", "patroni-yaml-address", "restapi.connect_address is pgha3:8008"),
         ("automatic", "required", "watchdog-missing", "requires a watchdog, but Patroni cannot use /dev/watchdog"),
     ],
 )
 async def test_patroni_yaml_that_does_not_fit(lab, sources, old, new, name, words):
-    names = ("patroni-yaml-other", "patroni-yaml-cluster", "patroni-yaml-address", "watchdog-missing")
+    names = ("patroni-yaml-cluster", "patroni-yaml-address", "watchdog-missing")
     node = lab.nodes["pgha2"]
     node.answers |= {
         "p=/pgha/config/patroni.yaml": f"regular file|postgres|600\n0\n{YAML}",
@@ -773,14 +651,11 @@ async def test_second_writer_of_another_scope_is_no_maintenance_mode(lab, source
 
 async def test_configuration_file_with_another_name(lab, sources):
     node = lab.nodes["pgha2"]
-    error = '{"level":"warn","msg":"failed to verify flags","error":"open /pgha/config/etcd.yml: no such file"}'
-    put_logs(node, "etcd", (0, error))
     put_logs(node, "patroni", (0, "Config is empty."))
-    assert await problems(lab, sources, "etcd-file-name", "patroni-file-name") == [], "they run"
-    del node.processes["etcd"], node.processes["patroni"]
-    etcd, patroni = await problems(lab, sources, "etcd-file-name", "patroni-file-name")
-    assert etcd.startswith("etcd stopped on pgha2, because there is no file /pgha/config/etcd.yml.")
-    assert patroni.startswith("Patroni on pgha2 found no configuration")
+    assert await problems(lab, sources, "patroni-file-name") == [], "it is running"
+    del node.processes["patroni"]
+    (words,) = await problems(lab, sources, "patroni-file-name")
+    assert words.startswith("Patroni on pgha2 found no configuration")
 
 
 @pytest.mark.parametrize(
@@ -899,15 +774,22 @@ GOOD_YAML = "scope: pgha_patroni_cluster\nnamespace: pgha\n"
         ("patroni-yaml-broken", "a: &a [*a]\n", "more than 100000 values"),
         ("patroni-yaml-broken", "[" * 2000, "recursion"),
         ("etcd-yaml-broken", "name: &name a\nname:\t*name\n---\nname: b\n", ""),
-        ("etcd-yaml-other", "name: pgha2\nname: pgha1\n", "the file of pgha1"),
         ("etcd-yaml-broken", "\tname: pgha2\n", "line 1: a tab"),
-        ("vars-other", "export NODE_NAME=pgha1 # copied\n", "the file of pgha1."),
-        ("vars-other", 'NODE_NAME="pgha2" # this node\n', ""),
     ],
     ids=lambda value: value[:24],
 )
 async def test_files_are_read_as_their_programs_read_them(lab, sources, name, text, words):
-    file = {"patroni": "patroni.yaml", "etcd": "etcd.yaml", "vars": "patroniVars"}[name.partition("-")[0]]
+    file = {"patroni": "patroni.yaml", "etcd": "etcd.yaml"}[name.partition("-")[0]]
     lab.nodes["pgha2"].answers[f"p=/pgha/config/{file}"] = f"regular file|postgres|600\n0\n{text}"
     found = await problems(lab, sources, name)
     assert [words in problem for problem in found] == ([True] if words else [])
+
+
+@pytest.mark.parametrize("is_synchronous", [True, False])
+async def test_tag_nosync_matters_in_synchronous_mode(lab, sources, doctor, is_synchronous):
+    sources.dcs["config"] = json.dumps({"synchronous_mode": is_synchronous})
+    for name in ("pgha2", "pgha3"):
+        edit_patroni_yaml(lab, name, "nosync: false", "nosync: true")
+    alert = ClusterAlert(AlertKind.NO_CANDIDATE, "warning", "no replica can take over", ("pgha2", "pgha3"))
+    first, *_ = to_findings(await doctor(), [alert])
+    assert first.fix.startswith("Set `nosync: false`") is is_synchronous

@@ -18,7 +18,7 @@ from pghalab.image.node_programs.paths import PATRONI_YAML
 from pghalab.lab.speed import Deadline, SpeedMeter
 from tests.support.fake_lab.files import edit_patroni_yaml, put_file, put_logs, put_recorded_logs
 from tests.support.fake_lab.node import format_log_line
-from tests.support.fake_lab.sources import cluster_of_three
+from tests.support.fake_lab.sources import cluster_of_three, stop_server
 
 PREFIX = "2027-01-02 12:00:00.000 UTC [] [61]: [1-1] user=,db=,host= "
 REFUSED = (
@@ -32,8 +32,6 @@ NAMES = ("max_connections", "work_mem", "shared_buffers", "wal_keep_size", "Date
 def node(lab, sources):
     cluster_of_three(lab, sources)
     sources.patronis["pgha1"]["postmaster_start_time"] = "2027-01-02 11:00:00.000000+00:00"
-    lab.nodes["pgha2"].answers["ls -d "] = f"{PATRONI_MARKER_PATH}\n"
-    lab.nodes["pgha1"].answers["ls -d "] = f"{PATRONI_MARKER_PATH}\n"
     return lab.nodes["pgha2"]
 
 
@@ -96,7 +94,7 @@ async def test_failed_connections_from_before_the_servers_start_do_not_count(exa
 
 
 @pytest.mark.parametrize(("age", "names"), [(2, []), (600, ["two-writers"])])
-async def test_patroni_that_has_just_started_is_not_told_to_restart(examine, sources, node, age, names):
+async def test_patroni_that_has_just_started_is_not_told_to_restart(examine, unhealthy, sources, node, age, names):
     node.answers["select system_identifier"] = sources.dcs["initialize"]
     node.ages["patroni"] = age
     assert [diagnosis.name for diagnosis in await examine()] == names
@@ -142,33 +140,43 @@ async def test_fault_of_one_node_changes_no_shared_setting(examine, lab, sources
     parameters = {"ssl_key_file": "/node.key", "shared_preload_libraries": "auto_explain"}
     sources.dcs["config"] = json.dumps({"postgresql": {"parameters": parameters}})
     lab.nodes["pgha1"].answers["auto_explain.so"] = "/usr/lib/postgresql/17/lib/auto_explain.so\n"
-    del node.processes["postgres"]
+    stop_server(node, sources)
     node.answers["ls -1tr /var/log/patroni/patroni.out"] = f"{PREFIX}FATAL:  {error}\n"
     (diagnosis,) = await examine()
     assert advice in diagnosis.fix and "edit-config" not in diagnosis.fix
 
 
 @pytest.mark.parametrize(
-    ("config", "severity", "options"),
+    ("config", "options"),
     [
         (
             {"postgresql": {"max_connections": 300}},
-            "warning",
             "-s postgresql.max_connections=null -p max_connections=300",
         ),
-        ({"parameters": {"work_mem": "64MB"}}, "warning", "-s parameters.work_mem=null -p work_mem=64MB"),
-        ({"bootstrap": {"dcs": {"ttl": 40}}}, "warning", "-s bootstrap.dcs.ttl=null -s ttl=40"),
-        ({"use_slots": False}, "warning", "-s use_slots=null -s postgresql.use_slots=false"),
-        ({"ttl": 40, "postgresql": {"ttl": 40}}, "warning", "-s postgresql.ttl=null"),
-        ({"postgresql": {"parameters": {"shared_bufers": "1GB"}}}, "notice", "-p shared_bufers=null"),
-        ({"syncronous_mode": True}, "notice", "-s syncronous_mode=null"),
-        ({"$(id)": 1}, "notice", "-s '$(id)=null'"),
+        ({"parameters": {"work_mem": "64MB"}}, "-s parameters.work_mem=null -p work_mem=64MB"),
+        ({"bootstrap": {"dcs": {"ttl": 40}}}, "-s bootstrap.dcs.ttl=null -s ttl=40"),
+        ({"use_slots": False}, "-s use_slots=null -s postgresql.use_slots=false"),
+        ({"ttl": 40, "postgresql": {"ttl": 40}}, "-s postgresql.ttl=null"),
+        ({"ttl": 40, "$(id)": {"ttl": 40}}, "-s '$(id).ttl=null'"),
     ],
 )
-async def test_ignored_key_is_named_at_any_depth(examine, configure, config, severity, options):
+async def test_ignored_key_is_named_at_any_depth(examine, configure, config, options):
     configure(config)
     (diagnosis,) = await examine()
-    assert diagnosis.severity == severity and diagnosis.fix.endswith(f"edit-config {options} --force")
+    assert diagnosis.severity == "notice" and diagnosis.fix.endswith(f"edit-config {options} --force")
+
+
+@pytest.mark.parametrize(
+    ("config", "meant"),
+    [
+        ({"postgresql": {"parameters": {"shared_bufers": "1GB"}}}, "shared_buffers"),
+        ({"syncronous_mode": True}, "synchronous_mode"),
+    ],
+)
+async def test_unknown_key_is_named_with_its_spelling(examine, configure, config, meant):
+    configure(config)
+    (diagnosis,) = await examine()
+    assert diagnosis.problem.endswith(f"Did you mean {meant}?")
 
 
 async def test_valid_keys_are_not_reported(examine, configure):
@@ -216,18 +224,6 @@ async def test_failed_reload_counts_until_the_next_one(examine, node):
     assert "a reason; SSL configuration was not reloaded. Its next start can fail" in diagnosis.problem
     node.answers["SIGHUP"] = failure + signal + pending
     assert await examine() == []
-
-
-async def test_section_that_the_problem_names_comes_first(examine, configure, lab, node):
-    configure({"postgresql": {"pg_hba": ["host all all all md5"]}})
-    put_file(node, "/pgdata/17/data/pg_hba.conf", "local all all peer")
-    text = edit_patroni_yaml(lab, "pgha2", "\npostgresql:", "\npostgresql:\n  pg_hba: [local all all peer]")
-    for other in lab.nodes.values():
-        text = text.replace(f"{other.name}:", f"{other.address}:")
-    put_file(node, PATRONI_YAML, text)
-    problem, drift = await examine()
-    assert "its own list" in problem.fix
-    assert "pg_hba" in drift.evidence[1] and not drift.fix
 
 
 async def test_file_in_another_encoding_is_named_with_its_line(examine, lab):

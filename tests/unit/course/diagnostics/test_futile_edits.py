@@ -150,3 +150,13 @@ async def test_different_rest_passwords_are_named(lab, notices, passwords, sides
         edit_patroni_yaml(lab, f"pgha{number}", "restapi:", f"restapi:{login}")
     printed = "".join(notice.to_text() for notice in await notices())
     assert sides in printed and bool(printed) is bool(sides) and "secret" not in printed
+
+
+async def test_shared_rule_loses_against_a_list_in_patroni_yaml(lab, configure, notices):
+    edit_patroni_yaml(lab, "pgha2", "\npostgresql:", f"\npostgresql:\n  pg_hba: [{RULE}]")
+    configure([RULE])
+    assert await notices() == []
+    configure([RULE, NEW_RULE])
+    put_file(lab.nodes["pgha2"], HBA_FILE, RULE)
+    (notice,) = await notices()
+    assert notice.name == "edit-ignored" and f"`{NEW_RULE}` in the dynamic configuration" in notice.problem

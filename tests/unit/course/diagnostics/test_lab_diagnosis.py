@@ -13,21 +13,21 @@ from pghalab.cluster.models import ClusterAlert
 from pghalab.course.checks.probe import MAX_FILE_BYTES, ClusterProbe
 from pghalab.course.config_files.reference import PATRONI_VARS
 from pghalab.course.diagnostics import lab_diagnosis as module
-from pghalab.course.diagnostics.base import TRACE_PATHS, Diagnosis, detect_mistake
+from pghalab.course.diagnostics.base import Diagnosis
+from pghalab.course.diagnostics.gate import TRACE_PATHS, detect_mistake
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab, to_findings
-from pghalab.course.diagnostics.nodes import ETCD_CONF, FOLDERS
+from pghalab.course.diagnostics.nodes import ETCD_CONF
 from pghalab.course.journal import Journal
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.runner import Runner
 from pghalab.course.templating import LabNames
-from pghalab.image.node_programs.paths import ETCD_YAML
+from pghalab.image.node_programs.paths import ETCD_YAML, PATRONI_YAML
 from pghalab.lab.types import CommandOutput, LabError
 from tests.support.course.shipped import shipped_course
-from tests.support.fake_lab.files import put_logs
+from tests.support.fake_lab.files import put_file, put_logs
 from tests.support.fake_lab.lab import lab_of
-from tests.support.fake_lab.node import FakeNode
-from tests.support.fake_lab.sources import FakeSources, cluster_of_three
-from tests.support.substitution import substitute
+from tests.support.fake_lab.node import FOLDERS, FakeNode
+from tests.support.fake_lab.sources import FakeSources, cluster_of_three, stop_server
 
 LOG = "/var/log/etcd/etcd-standalone.log"
 
@@ -55,18 +55,13 @@ def path_of(command):
 
 def only(node, *paths):
     node.processes.clear()
+    node.traces = ()
     node.recorded = {one: told for one, told in node.recorded.items() if path_of(one) in paths}
 
 
 @pytest.fixture(autouse=True)
 def cluster(lab, sources):
     cluster_of_three(lab, sources)
-    asked = next(command for command in lab.nodes["pgha1"].recorded if command.startswith(f"p={PATRONI_VARS}\n"))
-    answer = lab.nodes["pgha1"].recorded[asked]
-    for name, node in lab.nodes.items():
-        # The checks read this file on one node only, so the recording has no other answers.
-        stdout = substitute(answer.stdout, {'"pgha1"': f'"{name}"'})
-        node.recorded = {**node.recorded, asked: replace(answer, stdout=stdout)}
 
 
 async def test_healthy_lab_has_no_diagnoses(lab, sources):
@@ -94,43 +89,39 @@ async def test_later_lessons_are_not_missed(lab, sources):
     assert await named(lab, sources) == [], "the other nodes follow after the first"
     there(lab, ETCD_YAML, LOG, on="pgha1")
     lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    assert await named(lab, sources) == [], "etcd is not due on the other nodes"
+    there(lab, LOG, on="pgha2")
     (missing,) = (await seen(lab, sources)).diagnoses
-    assert (missing.name, missing.nodes) == ("etcd-yaml-missing", ("pgha2", "pgha3", "pgha4", "pgha5"))
+    assert (missing.name, missing.nodes) == ("etcd-yaml-missing", ("pgha2",))
 
     for name in lab.nodes:
         writes(name, ETCD_YAML, PATRONI_VARS)
         there(lab, ETCD_YAML, on=name)
     there(lab, ETCD_YAML, LOG, ETCD_MEMBER_DIR, on="pgha1")
     assert await named(lab, sources) == [], "one of five waits, and the others were never started"
-    for name in ("pgha2", "pgha3"):
-        there(lab, ETCD_YAML, ETCD_MEMBER_DIR, on=name)
-    assert await named(lab, sources) == ["etcd-waits", "endpoints-missing"], "three of five members have data"
     there(lab, ETCD_YAML, "/var/log/patroni/patroni.out", on="pgha2")
+    put_file(lab.nodes["pgha2"], PATRONI_VARS, "")
     assert {"patroni-yaml-missing", "patroni-no-majority"} <= set(await named(lab, sources)), "Patroni was started"
 
 
-async def test_diagnoses_are_sorted_by_severity(lab, sources):
-    there(lab, *TRACE_PATHS)
-    lab.nodes["pgha2"].processes["etcd"] = "root"
-    sources.dcs["config"] = json.dumps({"pause": True, "postgresql": {"pg_hba": ["local all all peer"]}})
-    lab.nodes["pgha1"].answers["pg_hba.conf"] = "regular file|postgres|600\n0\nlocal all all peer\n"
+async def test_diagnoses_are_sorted_by_severity(lab, sources, unhealthy):
+    lab.put("exited", "pgha4")
+    sources.dcs["config"] = json.dumps({"pause": True})
+    put_file(lab.nodes["pgha2"], PATRONI_YAML, "scope: other")
     found = await seen(lab, sources)
-    assert [one.name for one in found.diagnoses if one.name != "hba-old"] == ["hba-no-localhost", "etcd-root", "paused"]
-    assert [fact.ok for fact in to_findings(found, ())][-1:] == [True]
-    root = next(fact for fact in to_findings(found, ()) if "running as root" in fact.found)
-    assert not root.ok and root.found.startswith("etcd is running as root on pgha2") and "chown" in root.fix
+    assert [one.name for one in found.diagnoses] == ["patroni-yaml-cluster", "node-stopped", "paused"]
+    assert [fact.ok for fact in to_findings(found, ())] == [False, False, True]
 
 
 async def test_doctor_repeats_problems_of_status_by_severity(lab, sources):
-    there(lab, *TRACE_PATHS)
-    lab.nodes["pgha2"].processes["etcd"] = "root"
+    lab.put("exited", "pgha4")
     problems = [
         ClusterAlert("writers", "critical", "two servers accept writes"),
         ClusterAlert("paused", "notice", "no failover"),
         ClusterAlert("unseen", "notice", "etcd: no answer"),
     ]
     facts = [(fact.ok, fact.found) for fact in to_findings(await seen(lab, sources), problems)]
-    assert facts[0] == (False, "two servers accept writes") and facts[1][1].startswith("etcd is running as root")
+    assert facts[0] == (False, "two servers accept writes") and facts[1][1].startswith("Not running: pgha4")
     assert facts[2:4] == [(True, "no failover"), (False, "etcd: no answer")]
 
 
@@ -170,16 +161,14 @@ async def test_slow_checks_are_listed_as_unchecked(lab, sources, monkeypatch):
         await asyncio.Event().wait()
 
     there(lab, *TRACE_PATHS)
-    lab.nodes["pgha2"].processes["etcd"] = "root"
+    lab.put("exited", "pgha4")
     monkeypatch.setattr(sources, "query", never)
     # The quick one of two needs much less than the limit, also on a busy machine.
-    monkeypatch.setattr(
-        module, "MISTAKES", {name: module.MISTAKES[name] for name in ("etcd-root", "superuser-password")}
-    )
+    monkeypatch.setattr(module, "MISTAKES", {name: module.MISTAKES[name] for name in ("node-stopped", "slot-unused")})
     monkeypatch.setattr(module, "TIMEOUT_SECONDS", 2.0)
     found = await seen(lab, sources)
-    assert [one.name for one in found.diagnoses] == ["etcd-root"]
-    assert found.unchecked == ("1 of 2 checks did not finish within 2 s: superuser-password",)
+    assert [one.name for one in found.diagnoses] == ["node-stopped"]
+    assert found.unchecked == ("1 of 2 checks did not finish within 2 s: slot-unused",)
 
 
 class Bash(FakeNode):
@@ -200,10 +189,11 @@ class Whole(Bash):
 @pytest.mark.linux_only("the scripts of the nodes")
 async def test_each_node_is_inspected_with_one_command(tmp_path):
     nodes = [Whole(f"pgha{number}", f"192.168.50.{9 + number}") for number in range(1, 6)]
-    nodes[0].processes["writer"] = "postgres"
-    nodes[0].lines["writer"] = "/opt/patroni/bin/python3 /usr/local/bin/writer run"
-    found = await seen(lab_of(*nodes), FakeSources())
-    assert {one.name for one in found.diagnoses} >= {"writer-elsewhere"}
+    nodes[0].processes["etcd"] = "postgres"
+    sources = FakeSources()
+    sources.waiting = {"pgha1"}
+    found = await seen(lab_of(*nodes), sources)
+    assert {one.name for one in found.diagnoses} >= {"etcd-yaml-missing"}
     later = [command for node in nodes for command in node.ran[1:]]
     assert all(len(node.ran) > 1 and node.ran[0].startswith("ps ") for node in nodes)
     assert not [one for one in later if one.startswith(("ps ", "pgrep ", "ls -d ")) or path_of(one) in module._FILES]
@@ -257,69 +247,38 @@ async def test_advice_for_lost_etcd_data_depends_on_the_majority(lab, sources, l
     assert len(diagnosis.nodes) == lost and advice in diagnosis.fix
 
 
-async def test_effects_are_not_reported_beside_their_cause(lab, sources, monkeypatch):
-    ask = sources.query
-
-    async def refuses(lab, node, *query):
-        if node.name == "pgha2":
-            raise LabError('FATAL:  password authentication failed for user "postgres"')
-        return await ask(lab, node, *query)
-
-    there(lab, *TRACE_PATHS)
+async def test_effects_are_not_reported_beside_their_cause(lab, sources):
     node = lab.nodes["pgha2"]
-    node.processes["postgres"] = "postgres"
-    node.lines["postgres"] = "postgres -D /var/lib/postgresql/17/main"
-    pid = next(row.split()[0] for row in (await node.run("ps ")).stdout.splitlines() if "17/main" in row)
-    node.answers["ss -Hltnp"] = f'LISTEN 0 5 0.0.0.0:5432 0.0.0.0:* users:(("postgres",pid={pid},fd=3))\n'
-    node.answers["patroni.out"] = "user=,db= FATAL:  could not create any TCP/IP sockets\n"
-    monkeypatch.setattr(sources, "query", refuses)
+    stop_server(node, sources)
+    node.answers["df -k"] = "Avail Mounted on\n0 /pgdata\n"
+    node.answers["ls -1tr /var/log/patroni/patroni.out"] = "user=,db= FATAL:  No space left on device\n"
     alerts = [ClusterAlert("replica", "warning", f"{name}: start failed", (name,)) for name in ("pgha2", "pgha3")]
-    alerts.append(ClusterAlert("other-cluster", "warning", "pgha2 accepts writes in a separate cluster", ("pgha2",)))
     found = await seen(lab, sources)
-    assert {one.name for one in found.all_diagnoses} >= {"port-taken", "server-not-starting", "superuser-password"}
-    port, other = to_findings(found, alerts)
-    assert port.found.startswith("A service cannot start on pgha2: port 5432 of postgres is used by another postgres")
-    assert other.found == "pgha3: start failed", "the port of pgha2 does not explain it"
+    assert {one.name for one in found.all_diagnoses} == {"disk-full", "server-not-starting"}
+    disk, other = to_findings(found, alerts)
+    assert disk.found.startswith("The disk is full on pgha2")
+    assert other.found == "pgha3: start failed", "the disk of pgha2 does not explain it"
 
 
-async def test_settings_of_an_unfinished_lesson_are_notices(lab, sources):
-    there(lab, *TRACE_PATHS)
-    parameters = {"max_connections": 150}
-    sources.dcs["config"] = json.dumps({"synchronous_mode": True, "postgresql": {"parameters": parameters}})
-    findings = to_findings(await seen(lab, sources), ())
-    assert [(one.ok, one.found) for one in findings] == [
-        (True, "Differs from the state after lesson 12: synchronous_mode is on."),
-        (True, "Differs from the state after lesson 12: max_connections is 150."),
-    ]
-    async with aclosing(ClusterProbe(lab, sources)) as probe:
-        found = await diagnose_lab(probe, LabNames(), ["lost-rows"])
-    assert [one.name for one in found.diagnoses] == ["max-connections"], "lesson 18 turns synchronous_mode on"
-
-
-async def test_unfinished_lesson_may_change_settings(lab, sources, tmp_path):
-    there(lab, *TRACE_PATHS)
-    sources.dcs["config"] = json.dumps({"synchronous_mode": True, "failsafe_mode": True})
-    runner = Runner(shipped_course(), lab, Progress(tmp_path / "progress.json"), Journal(tmp_path / "journal"), sources)
-    names = {"synchronous-mode", "failsafe-mode"}
-    assert {one.name for one in (await runner.diagnose_lab()).diagnoses} == names
-    runner.progress.mark_done("lost-sync")
-    assert {one.name for one in (await runner.diagnose_lab()).diagnoses} == {"failsafe-mode"}
-    runner.progress.last = "loss-end"
+async def test_open_lesson_may_cause_a_mistake(lab, sources, tmp_path):
+    sources.dcs["config"] = json.dumps({"pause": True})
+    course = shipped_course()
+    runner = Runner(course, lab, Progress(tmp_path / "progress.json"), Journal(tmp_path / "journal"), sources)
+    assert [one.name for one in (await runner.diagnose_lab()).diagnoses] == ["paused"]
+    runner.progress.last = next(lesson for lesson in course.lessons if lesson.id == "maintenance").steps[0].id
     assert (await runner.diagnose_lab()).diagnoses == ()
 
 
-async def test_stopped_services_are_one_finding(lab, sources):
+async def test_stopped_services_share_one_fix(lab, sources):
     there(lab, *TRACE_PATHS)
     for node in lab.nodes.values():
         node.processes.clear()
         node.answers |= {
             f"p={path}\n": "directory|postgres|700\n3\n" for path in (ETCD_MEMBER_DIR, PATRONI_MARKER_PATH)
         }
-    (finding,) = to_findings(await seen(lab, sources), ())
-    assert finding.found == (
-        "etcd is not running on pgha1, pgha2, pgha3, pgha4 and pgha5. Patroni is not running on pgha1, pgha2 and pgha3."
-    )
-    assert "Press `B`" in finding.fix
+    etcd, patroni = to_findings(await seen(lab, sources), ())
+    assert (etcd.found, etcd.fix) == ("etcd is not running on pgha1, pgha2, pgha3, pgha4 and pgha5.", "")
+    assert patroni.found == "Patroni is not running on pgha1, pgha2 and pgha3." and "Press `B`" in patroni.fix
 
 
 async def test_alert_about_several_writers_has_a_cause_on_one_of_them():
@@ -380,7 +339,7 @@ async def test_service_without_a_result_is_not_checked(lab, sources, monkeypatch
 
 
 async def test_unread_logs_are_not_checked(lab, sources):
-    lab.nodes["pgha2"].answers["p=/etc/hosts"] = CommandOutput(137, "", "", 0.0)
+    lab.nodes["pgha2"].answers["p=/pgha/config/etcd.yaml"] = CommandOutput(137, "", "", 0.0)
     expected = "not checked: some commands on pgha2: a command that reads its state failed with status 137"
     assert await list_problems(lab, sources) == [expected]
 
@@ -417,14 +376,14 @@ def test_cause_of_the_worst_alert_comes_first():
     assert to_findings(found, alerts)[0].found == "It hangs."
 
 
-async def test_used_up_connections_name_their_client(lab, sources, monkeypatch):
+async def test_used_up_connections_name_their_client(lab, sources, monkeypatch, unhealthy):
     fail_on_pgha2(sources, monkeypatch, "query", LabError("FATAL:  sorry, too many clients already"))
     assert await list_problems(lab, sources) == [
         "All connections of PostgreSQL on pgha2 are in use: postgres from 127.0.0.1 has 2."
     ]
 
 
-async def test_hanging_restore_command_is_quoted(lab, sources):
+async def test_hanging_restore_command_is_quoted(lab, sources, unhealthy):
     node = lab.nodes["pgha2"]
     node.processes |= {"startup": "postgres", "sh": "postgres"}
     node.lines["startup"] = "postgres: pgha_patroni_cluster: startup recovering 000000010000000000000006"

@@ -4,6 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from pghalab.course.diagnostics.fixes import GIVE_TO_POSTGRES
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import CommandOutput
 from tests.support.fake_lab.files import edit_patroni_yaml
@@ -53,9 +54,12 @@ async def test_data_directory_of_root_gets_its_owner_and_mode(lab, sources, doct
     del node.processes["postgres"]
     sources.patronis["pgha3"] = {"state": "stopped", "role": "uninitialized"}
     node.answers["p=/pgdata/17\n"] = "directory|root|755\n1\n"
+    node.answers["test -w"] = CommandOutput(1, "", "", 0.0)
     node.answers[f"p={PGDATA}\n"] = "directory|postgres|700\n0\n"
     assert (await doctor()).diagnoses == ()
     node.answers[f"p={PGDATA}\n"] = "directory|root|755\n0\n"
     (diagnosis,) = (await doctor()).diagnoses
-    assert diagnosis.problem.endswith(f"/pgdata/17 (root) and {PGDATA} (root).")
-    assert diagnosis.fix.splitlines()[1:] == ["  chown -R postgres:postgres /pgdata/17", f"  chmod 700 {PGDATA}"]
+    assert diagnosis.problem.endswith(f"of another user: {PGDATA} (root).")
+    assert diagnosis.fix.splitlines()[1:] == [f"  {GIVE_TO_POSTGRES}", f"  chmod 700 {PGDATA}"]
+    node.answers["test -w"] = ""
+    assert (await doctor()).diagnoses == (), "postgres may write it"

@@ -2,9 +2,9 @@
 
 import pytest
 
-from pghalab.course.diagnostics.base import ETCD_YAML
 from pghalab.course.running import cluster_identity
 from pghalab.course.running.preparation import find_building_steps
+from pghalab.image.node_programs.paths import ETCD_YAML
 from pghalab.lab.snapshots.store import CoursePosition
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import runner_on

@@ -28,7 +28,7 @@ expect: an address
 checks:
   - process: {on: all, name: editor}
     within: 0.2
-diagnoses: [node-stopped, hosts-some]"""
+diagnoses: [node-stopped, disk-full]"""
 
 
 def writes(node, command):
@@ -177,7 +177,7 @@ async def test_internal_error_on_one_node_is_raised():
         (STEP + "\nstarts: {patroni: pgha1}", "Patroni cannot be started with `node: all`"),
         (
             "id: x\nkind: edit\nnode: all\nedit: {ttl: 20}\nexpect: x\nchecks:\n  - containers: {}\n"
-            "diagnoses: [paused, hba-old]",
+            "diagnoses: [paused, hba-error]",
             "an edit needs a single node",
         ),
     ],

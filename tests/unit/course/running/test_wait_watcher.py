@@ -11,7 +11,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.checks.program_logs import read_repeated_decision
+from pghalab.course.checks.program_logs import read_repeated_line
 from pghalab.course.diagnostics.base import NO_PATRONI, Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.diagnostics.persistence import STOPS_LEADER, select_obstacle
@@ -248,7 +248,7 @@ async def test_quiet_cluster_is_polled_less_often(runner, lab):
 async def test_only_a_current_repeated_decision_is_quoted(lab, lines, age, expected):
     log(lab.nodes["pgha1"], *lines, age=age)
     async with aclosing(ClusterProbe(lab)) as probe:
-        assert await read_repeated_decision(probe, lab.nodes["pgha1"]) == expected
+        assert await read_repeated_line(probe, lab.nodes["pgha1"], "patroni") == expected
 
 
 @on_virtual_clock
