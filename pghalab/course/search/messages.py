@@ -12,6 +12,7 @@ from pghalab.course.answers.commands import GAP
 from pghalab.course.models import SEVERITIES, Answer
 from pghalab.course.search.first_start import drop_transient_lines
 from pghalab.course.search.tracebacks import reduce_tracebacks
+from pghalab.course.tool_errors import TOOL_ERROR
 
 MAX_WRAPPED_LINES: Final = 4
 """A text with at most this many lines may be one message that a terminal has wrapped."""
@@ -45,7 +46,8 @@ class Recognition:
     normal: tuple[KnownMessage, ...]
     """The lines that a healthy cluster writes."""
     unknown: tuple[str, ...]
-    """The other lines, in this order: the exceptions of tracebacks (latest first), errors and warnings, the rest."""
+    """The other lines, in this order: a program's error before a traceback, the exceptions of tracebacks (latest
+    first), errors and warnings, the rest."""
     has_unknown_alarm: bool
     """An unknown line is an error or a warning."""
 
@@ -73,6 +75,8 @@ def recognize(answers: Sequence[Answer], text: str) -> Recognition:
             faults.setdefault(answer.id, KnownMessage(answer, " ".join(lines)))
             explained.update(lines)
     unknown = [line for line in lines if line not in explained and line not in normal]
+    # Patroni's exception only reports that a program has failed.
+    errors += [line for line in reversed(unknown) if errors and TOOL_ERROR.match(line)]
     error_numbers = {line: number for number, line in enumerate(errors, 1)}
     unknown.sort(key=lambda line: (-error_numbers.get(line, 0), not _ALARM.search(line), not _is_error(line)))
     has_alarm = any(line in error_numbers or _is_error(line) for line in unknown[:1])

@@ -217,6 +217,12 @@ def test_last_line_of_an_unknown_traceback_is_quoted(index, prefix, error, count
     assert "normal-log" not in [answer.id for answer in results.answers]
 
 
+def test_error_of_a_program_comes_before_the_traceback(index):
+    error = 'initdb: invalid locale name "UTF8"'
+    lines = [error, *read_journal("data-dir").splitlines()[:-1], "etcd.Unheard: of"]
+    assert index.search("\n".join(lines)).notes == (f"No answer explains this line: {error}",)
+
+
 def test_traceback_without_its_end_is_not_normal(index):
     assert not index.search(f"{NORMAL}\nTraceback (most recent call last):\n{NORMAL}").is_exact
 
