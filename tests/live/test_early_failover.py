@@ -6,7 +6,6 @@ from contextlib import aclosing
 
 import pytest
 
-from pghalab.course.diagnostics.server_state import PATRONI_LOG
 from pghalab.course.diagnostics.setting_sources import HBA_FILE
 from pghalab.lab.polling import sleep_after_attempt
 from pghalab.lab.settings import save_settings
@@ -66,7 +65,7 @@ async def test_tutorial_is_finished_after_unplanned_failovers(make_settings, eng
     save_settings(settings)
     lab = CourseLab(settings, engine)
     await run_command(lab, "goto", "pg-hba")
-    count_copies = f"grep -c 'replica has been created' {PATRONI_LOG}"
+    count_copies = "grep -c 'replica has been created' /var/log/patroni/patroni.log"
     copies = await read_on_servers(lab, count_copies)
     rules = await read_on_servers(lab, f"cat {HBA_FILE}")
 

@@ -10,11 +10,13 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
+from fnmatch import fnmatch
 from itertools import takewhile
 from typing import Final, Literal
 
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.server_log import SERVER_LOGS, find_fatal_error
+from pghalab.course.tool_errors import TOOL_ERROR
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import Node
 from pghalab.redact import Secrets
@@ -27,7 +29,7 @@ LOGS = {
     "patroni": ("/var/log/patroni/patroni.log", "/var/log/patroni/patroni.out", "/var/lib/postgresql/patroni.log"),
     "postgres": (),
 }
-"""The log files of each service, including nohup's output. Without a directory, that lands in postgres's home."""
+"""The log files of the lessons, including nohup's output. Without a directory, that lands in postgres's home."""
 PATRONI_STARTED = "Patroni global thread_pool_size"
 """The first line that Patroni logs after each start."""
 BOOTSTRAP_FAILED = "Failed to bootstrap cluster"
@@ -47,18 +49,14 @@ _LAST_LINES = 20
 _LOOP_BEGINS = "Lock owner:"
 _NO_ACTION = "no action."
 _MARK = "==> pghalab "
-_SERVER_LOGS = f"{SERVER_LOGS} {SERVER_LOGS.replace(PGDATA, f'{PGDATA}.failed')}"
-"""PostgreSQL's log files, also in the `.failed` directory to which Patroni moves the data after a failed bootstrap."""
+_FAILED_SERVER_LOGS = SERVER_LOGS.replace(PGDATA, f"{PGDATA}.failed")
+"""Patroni moves the data, with PostgreSQL's log files, to this directory after a failed bootstrap."""
 _FIRST_LINE = re.compile(f"Running: $|{PATRONI_STARTED}")
 _PATRONI_LINE = re.compile(r"(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}) ([A-Z]+): (.*)")
 _OUTERMOST_FRAME = re.compile(r'File "[^"]*bin/patroni", line')
 _CANNOT_RUN = re.compile(
     r"(?:nohup|sudo|bash|sh|panic|\S*etcd): |patroni: error: |Config is empty|.* does not contain a dict"
 )
-_TOOL_ERROR = re.compile(
-    r"(?:\S*/)?(?:pg_rewind: error|(?!pg_rewind)(?:initdb|pg_\w+|psql): (?!hint|warning|detail|removing))"
-)
-"""pg_rewind also prints its progress after its name."""
 _NOHUP_NOTICES = ("nohup: ignoring input", "nohup: appending output", "nohup: redirecting")
 """nohup prints these at every start from a terminal."""
 _PEER_IS_AWAY = re.compile(r"connection re|timed out|timeout|deadline|EOF|no route|no leader|canceled|not permitted")
@@ -102,6 +100,19 @@ class _Entry:
     at: float | None = None
 
 
+async def list_logs(probe: ClusterProbe, node: Node, program: str) -> list[str]:
+    """Return the files to which etcd or Patroni logs, its own log first, followed by those of the lessons."""
+    services = await probe.services(node)
+    current = {"etcd": services.etcd.logs, "patroni": services.patroni.logs}.get(program, ())
+    return list(dict.fromkeys([*current, *LOGS[program]]))
+
+
+async def find_server_logs(probe: ClusterProbe, node: Node) -> str:
+    """Return a shell pattern for PostgreSQL's log files. Those of a stopped server are expected in the usual place."""
+    logs = (await probe.services(node)).postgres.logs
+    return shlex.quote(logs[0]) if logs and not fnmatch(logs[0], SERVER_LOGS) else SERVER_LOGS
+
+
 async def fetch_logs(probe: ClusterProbe, node: Node, paths: Sequence[str], patterns: str = "") -> list[LogTail]:
     """Return the tail of each log that exists, the newest first. `patterns` are further paths, as shell globs."""
     if not paths and not patterns:
@@ -127,7 +138,7 @@ async def read_exit(probe: ClusterProbe, node: Node, program: str) -> Exit | Non
     """
     if any(process.name == program for process in await probe.processes(node)):
         return None
-    logs = await fetch_logs(probe, node, LOGS[program])
+    logs = await fetch_logs(probe, node, await list_logs(probe, node, program))
     ended = _find_exit(logs)
     if ended is None:
         return None
@@ -140,7 +151,7 @@ async def read_exit(probe: ClusterProbe, node: Node, program: str) -> Exit | Non
 
 async def read_repeated_line(probe: ClusterProbe, node: Node, program: Program) -> str:
     """Return the error that a running program keeps logging, or else Patroni's repeated decision; empty without any."""
-    logs = await fetch_logs(probe, node, LOGS[program])
+    logs = await fetch_logs(probe, node, await list_logs(probe, node, program))
     errors = [error for log in logs for error in _list_repeated_errors(log)]
     if program == "etcd":
         own_errors = [error for error in errors if not _PEER_IS_AWAY.search(error)]
@@ -198,7 +209,7 @@ def format_log_excerpt(probe: ClusterProbe, line: str) -> str:
 
 
 async def _read_server_log(probe: ClusterProbe, node: Node, max_age: int) -> str:
-    logs = await fetch_logs(probe, node, (), _SERVER_LOGS)
+    logs = await fetch_logs(probe, node, (), f"{await find_server_logs(probe, node)} {_FAILED_SERVER_LOGS}")
     return logs[0].text if logs and logs[0].age <= max_age else ""
 
 
@@ -238,7 +249,7 @@ def _find_bootstrap_error(logs: Sequence[LogTail], server_log: str) -> str:
 
 
 def _list_tool_errors(logs: Sequence[LogTail]) -> list[str]:
-    return [entry.text for log in logs for entry in _parse_last_start(log.text) if _TOOL_ERROR.match(entry.text)]
+    return [entry.text for log in logs for entry in _parse_last_start(log.text) if TOOL_ERROR.match(entry.text)]
 
 
 def _list_repeated_errors(log: LogTail) -> list[str]:

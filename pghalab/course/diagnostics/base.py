@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import json
 import posixpath
+import shlex
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, Flag, auto
@@ -26,6 +27,7 @@ from pghalab.course.config_files.values import Key
 from pghalab.course.diagnostics.fixes import REPAIR_KEY
 from pghalab.course.templating import LabNames
 from pghalab.course.yaml_lines import YamlError
+from pghalab.image.node_programs.discovery import is_same_path
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
 from pghalab.suggested_commands import complete_commands
@@ -294,7 +296,8 @@ async def list_foreign_paths(probe: ClusterProbe, node: Node, read: str, written
         file = await probe.file(node, path)
         if file is None or file.owner == "postgres":
             continue
-        status, _ = await probe.command(node, f"runuser -u postgres -- test {'-r' if path == read else '-w'} {path}")
+        access = "-r" if path == read else "-w"
+        status, _ = await probe.command(node, f"runuser -u postgres -- test {access} {shlex.quote(path)}")
         if status:
             foreign.append(f"{path} ({file.owner})")
     return join_words(foreign) if foreign else ""
@@ -326,7 +329,7 @@ def is_patroni_server(process: Process) -> bool:
 
 def is_data_directory(path: str) -> bool:
     """Return whether a path is a spelling of the lab's data directory. A relative one may be."""
-    return not posixpath.isabs(path) or posixpath.normpath(f"/{path.lstrip('/')}") == PGDATA
+    return not posixpath.isabs(path) or is_same_path(path, PGDATA)
 
 
 async def cluster_config(probe: ClusterProbe) -> Mapping[str, Any]:

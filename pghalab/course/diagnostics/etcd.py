@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+import shlex
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from posixpath import dirname
@@ -12,7 +13,7 @@ from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.models import EtcdEndpoint, find_largest_cluster
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
-from pghalab.course.checks.program_logs import LOGS
+from pghalab.course.checks.program_logs import list_logs
 from pghalab.course.diagnostics.base import (
     MISSING_ETCD_MEMBER,
     NO_ETCD,
@@ -37,7 +38,6 @@ from pghalab.image.node_programs.paths import ETCD_YAML
 from pghalab.lab.types import Node
 from pghalab.text import join_words
 
-LOG = LOGS["etcd"][0]
 _CHOWN = "chown -R postgres:postgres /pgha /var/log/etcd"
 FIX_OWNER = format_commands("To start it as postgres,", "{nodes}", _CHOWN, "systemctl start etcd", user="root")
 _RUNNING = '"msg":"Running: "'
@@ -54,8 +54,15 @@ async def has_foreign_files(probe: ClusterProbe, node: Node) -> str | None:
     """Detect that etcd has stopped, and that postgres cannot use its file, its data or its log."""
     if await find_process_user(probe, node, "etcd"):
         return None
-    written = (dirname(ETCD_MEMBER_DIR), ETCD_MEMBER_DIR, dirname(LOG), LOG)
+    log, *_ = await list_logs(probe, node, "etcd")
+    written = (dirname(ETCD_MEMBER_DIR), ETCD_MEMBER_DIR, dirname(log), log)
     return await list_foreign_paths(probe, node, ETCD_YAML, written) or None
+
+
+async def _read_last_run(probe: ClusterProbe, node: Node) -> str:
+    """Return the end of etcd's log since its last start, with enough lines for a panic and its stack trace."""
+    log, *_ = await list_logs(probe, node, "etcd")
+    return (await read_logs(probe, node, shlex.quote(log), lines=200)).rpartition(_RUNNING)[2]
 
 
 async def was_removed(probe: ClusterProbe, node: Node) -> Symptom | None:
@@ -63,7 +70,7 @@ async def was_removed(probe: ClusterProbe, node: Node) -> Symptom | None:
     if await find_process_user(probe, node, "etcd"):
         return None
     # etcd does not log this as a fatal error.
-    is_removed = "has been permanently removed" in (await read_logs(probe, node, LOG)).rpartition(_RUNNING)[2]
+    is_removed = "has been permanently removed" in await _read_last_run(probe, node)
     if not is_removed and not await _has_joined_unlisted(probe, node):
         return None
     return Symptom((), command=await describe_replacement(probe, node))
@@ -104,15 +111,13 @@ _DAMAGE = re.compile(
 )
 """Errors of etcd about the content of its WAL, its snapshots and its database."""
 _FATAL = re.compile(r'^(?:\{"level":"(?:fatal|panic)"|panic: ).*', re.MULTILINE)
-_TRACE_LINES = 200
-"""Lines of the log in which to find a panic, which is followed by a stack trace."""
 
 
 async def data_damaged(probe: ClusterProbe, node: Node) -> Symptom | None:
     """Detect that etcd has stopped because it cannot read its data; the detail is its error."""
     if await find_process_user(probe, node, "etcd") or await probe.file(node, ETCD_MEMBER_DIR) is None:
         return None
-    last_run = (await read_logs(probe, node, LOG, lines=_TRACE_LINES)).rpartition(_RUNNING)[2]
+    last_run = await _read_last_run(probe, node)
     damage = _DAMAGE.search("\n".join(_FATAL.findall(last_run)))
     return Symptom((), damage[0], await describe_replacement(probe, node)) if damage else None
 

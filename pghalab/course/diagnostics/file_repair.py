@@ -20,6 +20,7 @@ from pghalab.course.config_files.values import Key
 from pghalab.course.diagnostics.base import cluster_config, find_process_user
 from pghalab.course.diagnostics.fixes import MOVE_DATABASE, MOVE_ETCD_DATA, RELOAD_PATRONI, REPAIR_KEY, format_commands
 from pghalab.course.diagnostics.gate import is_working
+from pghalab.course.diagnostics.server_state import is_server_running
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.suggested_commands import complete_commands
 
@@ -34,9 +35,8 @@ _RELOADABLE: Sequence[Key] = (
     ("postgresql", "pg_hba"),
 )
 """The settings for which a working Patroni needs no restart."""
-_COUNT_USER_DATA = """runuser -u postgres -- psql -XAtc "select (select count(*) from pg_stat_user_tables)
-  + (select count(*) from pg_database where not datistemplate and datname <> 'postgres')" """
-"""The socket needs no password, which may be the wrong line."""
+_COUNT_USER_DATA = """select (select count(*) from pg_stat_user_tables)
+  + (select count(*) from pg_database where not datistemplate and datname <> 'postgres')"""
 
 
 async def describe_repair(probe: ClusterProbe, file: ConfigFile, differences: Sequence[ConfigDifference]) -> str:
@@ -136,9 +136,8 @@ async def _has_created_cluster(
 
 
 async def _has_user_data(probe: ClusterProbe, file: ConfigFile) -> bool:
-    """Return whether the running server has a table or a database that a new cluster would lack."""
-    _, count = await probe.command(file.node, _COUNT_USER_DATA)
-    return count.strip() not in ("", "0")
+    """Return whether the running server has a table or a database that a new cluster would lack; raises LabError."""
+    return await is_server_running(probe, file.node) and await probe.query(file.node, _COUNT_USER_DATA) != [(0,)]
 
 
 async def _repair_created_cluster(

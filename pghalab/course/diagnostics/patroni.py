@@ -15,7 +15,7 @@ from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.patroni_start_order import decide_start_order, read_start_context
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.checks.program_logs import BOOTSTRAP_FAILED, PATRONI_STARTED
-from pghalab.course.checks.server_log import SERVER_LOGS, find_fatal_error
+from pghalab.course.checks.server_log import find_fatal_error
 from pghalab.course.config_files.reference import read_config_load
 from pghalab.course.diagnostics.base import (
     NO_PATRONI,
@@ -52,12 +52,13 @@ from pghalab.course.diagnostics.hba import describe_rule_change
 from pghalab.course.diagnostics.postgres import describe_changed_rows, writes_beside_leader
 from pghalab.course.diagnostics.rewind import FORKED, LOGGED_IN, REWIND_FAILED, find_refusing_host
 from pghalab.course.diagnostics.server_state import (
-    PATRONI_LOG,
     SERVER_STARTED,
+    find_patroni_log,
     is_server_running,
     keep_since,
     read_patroni_log,
     read_server_log,
+    read_server_tail,
 )
 from pghalab.course.diagnostics.service_errors import exited_with, has_changed_since_exit
 from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
@@ -68,9 +69,7 @@ MIN_REPEATS = 3
 """How often an error must be logged to count. A replica retries every 5 s, and a normal start has brief errors."""
 MAX_REWIND_DELAY_SECONDS = 30
 """Patroni waits for a checkpoint of the new leader, so a rewind can begin some loops after the first error."""
-_IS_STREAMING = (
-    "runuser -u postgres -- psql -XAtc \"select exists (select from pg_stat_wal_receiver where status = 'streaming')\""
-)
+_READ_STREAM = "select 1 from pg_stat_wal_receiver where status = 'streaming'"
 _ACCOUNTS = ("postgresql", "authentication")
 _AT = r'connection to server at "(?!localhost|127\.)[^\n]*'
 """The start of a client's error about the server of another node.
@@ -127,14 +126,14 @@ async def _may_rewind(probe: ClusterProbe, node: Node) -> bool:
     ages = [process.age for process in await probe.processes(node) if process.name == "patroni"]
     if not ages:
         return False
-    attempts = (await read_logs(probe, node, PATRONI_LOG)).rpartition(PATRONI_STARTED)[2]
+    attempts = (await read_logs(probe, node, await find_patroni_log(probe, node))).rpartition(PATRONI_STARTED)[2]
     is_refused = re.search("no pg_hba.conf entry|authentication failed", attempts.rpartition(LOGGED_IN)[2])
     if is_refused or REWIND_FAILED in attempts:
         return False
     # After its start, Patroni first tries to start the server, and considers a rewind only in a later loop.
     if max(ages) < MAX_REWIND_DELAY_SECONDS:
         return True
-    log = (await read_logs(probe, node, SERVER_LOGS, lines=200)).rpartition(SERVER_STARTED)[2]
+    log = (await read_server_tail(probe, node)).rpartition(SERVER_STARTED)[2]
     # Patroni stops the server before it starts pg_rewind.
     if "shutdown request" in log:
         return True
@@ -316,8 +315,8 @@ async def _is_replicating(probe: ClusterProbe, node: Node) -> bool:
         await probe.patroni(node)
     except LabError as error:
         # The server keeps streaming while Patroni is stopped or paused.
-        _, output = await probe.command(node, _IS_STREAMING)
-        is_streaming = output.strip() == "t"
+        rows = await result_or_unknown(probe.query(node, _READ_STREAM))
+        is_streaming = rows is not UNKNOWN and bool(rows)
         if is_streaming or is_conclusive(error):
             return is_streaming
         raise

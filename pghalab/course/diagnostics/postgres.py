@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.server_role import ARCHIVING, find_archive_problem
@@ -32,17 +33,10 @@ from pghalab.course.diagnostics.setting_sources import describe_setting_origin
 from pghalab.lab.types import LabError, Node
 from pghalab.redact import Secrets
 
-_SQL = "runuser -u postgres -- psql -XAt"
-_SYSTEM_ID_IF_WRITABLE = (
-    f'{_SQL} -c "select system_identifier from pg_control_system() where not pg_is_in_recovery()" 2> /dev/null'
-)
-"""Prints the system identifier of a server that accepts writes; the socket needs no password."""
-_CHANGED_ROWS = f"""{_SQL} -c 'select datname from pg_database where datallowconn and not datistemplate' |
-while read -r name; do
-  {_SQL} -d "$name" -c "select format('%s (%s in %s)', relname, n_tup_ins + n_tup_upd + n_tup_del, current_database())
-    from pg_stat_user_tables where n_tup_ins + n_tup_upd + n_tup_del > 0
-    order by n_tup_ins + n_tup_upd + n_tup_del desc limit 3" < /dev/null
-done 2> /dev/null; true"""
+_SYSTEM_ID_IF_WRITABLE = "select system_identifier::text from pg_control_system() where not pg_is_in_recovery()"
+_DATABASES = "select datname from pg_database where datallowconn and not datistemplate"
+_CHANGED_ROWS = """select relname, n_tup_ins + n_tup_upd + n_tup_del from pg_stat_user_tables
+where n_tup_ins + n_tup_upd + n_tup_del > 0 order by 2 desc limit 3"""
 
 
 async def writes_beside_leader(probe: ClusterProbe, node: Node) -> str | None:
@@ -90,18 +84,21 @@ async def two_writers(context: DiagnosisContext) -> Sequence[Symptom]:
 
 async def _accepts_writes(probe: ClusterProbe, node: Node) -> bool:
     """Return whether a server belongs to this cluster and accepts writes; raises LabError if that is unknown."""
-    status, out = await probe.command(node, _SYSTEM_ID_IF_WRITABLE)
-    processes = await probe.processes(node)
     # Only a primary has this process.
-    if status and any(process.line.endswith(": walwriter") for process in processes):
-        raise LabError("a primary is running, but does not answer", node=node.name, kind="no-answer")
-    return bool(out.strip()) and out.strip() == (await probe.dcs()).get("initialize")
+    if not any(process.line.endswith(": walwriter") for process in await probe.processes(node)):
+        return False
+    return await probe.query(node, _SYSTEM_ID_IF_WRITABLE) == [((await probe.dcs()).get("initialize"),)]
 
 
 async def describe_changed_rows(probe: ClusterProbe, node: Node) -> str:
     """Return the changed tables of a server with their number of changes, from its statistics."""
-    _, out = await probe.command(node, _CHANGED_ROWS)
-    return f"; changed rows: {', '.join(out.splitlines())}" if out.strip() else ""
+    tables = []
+    # A server that does not start has no statistics.
+    with suppress(LabError):
+        for (database,) in await probe.query(node, _DATABASES):
+            rows = await probe.query(node, _CHANGED_ROWS, database)
+            tables += [f"{table} ({count} in {database})" for table, count in rows]
+    return f"; changed rows: {', '.join(tables)}" if tables else ""
 
 
 _CONTINUE = (

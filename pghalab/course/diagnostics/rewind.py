@@ -13,7 +13,6 @@ from typing import Final
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.program_logs import PATRONI_STARTED
-from pghalab.course.checks.server_log import SERVER_LOGS
 from pghalab.course.diagnostics.base import (
     NO_WAL,
     Failure,
@@ -23,12 +22,15 @@ from pghalab.course.diagnostics.base import (
     find_process_user,
     on_servers,
     read_config,
-    read_logs,
 )
 from pghalab.course.diagnostics.fixes import REPAIR_KEY
 from pghalab.course.diagnostics.gate import has_own_cluster, is_working
 from pghalab.course.diagnostics.hba import describe_rule_change
-from pghalab.course.diagnostics.server_state import PATRONI_LOG, find_data_operation
+from pghalab.course.diagnostics.server_state import (
+    find_data_operation,
+    find_patroni_log,
+    read_server_tail,
+)
 from pghalab.course.diagnostics.setting_sources import get_rules, read_applied_config
 from pghalab.image.node_programs.paths import PATRONI_YAML
 from pghalab.lab.types import Node
@@ -47,8 +49,6 @@ REWIND_FAILED: Final = "ERROR: Failed to rewind"
 _NO_RULE: Final = "no pg_hba.conf entry"
 _REFUSED: Final = f'port 5432 failed: FATAL: +{_NO_RULE} for host "[^"]*", user "postgres"'
 _EVENTS: Final = "|".join((PATRONI_STARTED, LOGGED_IN, REWIND_FAILED, f'server at "[^"]*"[^"]*{_REFUSED}'))
-# Each refusal adds a traceback, so the last lines of the log cover less than a minute.
-_READ_ATTEMPTS: Final = f"grep -aoE {shlex.quote(_EVENTS)} {PATRONI_LOG} | uniq | tail -n 20"
 _SERVER: Final = re.compile(r'server at "([^"]*)"')
 _HAS_WORKED: Final = re.compile("started streaming WAL from primary|is ready to accept connections")
 _REJOIN: Final = (
@@ -59,7 +59,9 @@ _REJOIN: Final = (
 
 async def read_rewind_attempts(probe: ClusterProbe, node: Node) -> list[str]:
     """Return the results of the logins and rewinds that Patroni has tried since its start, the oldest first."""
-    attempts = await probe.read(node, _READ_ATTEMPTS)
+    log = await find_patroni_log(probe, node)
+    # Each refusal adds a traceback, so the last lines of the log cover less than a minute.
+    attempts = await probe.read(node, f"grep -aoE {shlex.quote(_EVENTS)} {log} | uniq | tail -n 20")
     return attempts.rpartition(PATRONI_STARTED)[2].strip().splitlines()
 
 
@@ -73,7 +75,7 @@ async def find_refusing_host(probe: ClusterProbe, node: Node) -> str:
     if refusal is None or REWIND_FAILED in attempts or await find_data_operation(probe, node):
         return ""
     # After a restart, such a server exits at each start. The latest start may not have reached its error yet.
-    log = _HAS_WORKED.split(await read_logs(probe, node, SERVER_LOGS, lines=200))[-1]
+    log = _HAS_WORKED.split(await read_server_tail(probe, node))[-1]
     return refusal[1] if re.search(FORKED, log) else ""
 
 

@@ -10,6 +10,7 @@ from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.patroni_start_order import read_start_context
 from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.checks.program_logs import list_logs
 from pghalab.course.diagnostics.base import (
     NO_PATRONI,
     DiagnosisContext,
@@ -25,7 +26,7 @@ from pghalab.course.diagnostics.base import (
 from pghalab.course.diagnostics.data_repair import describe_fresh_start
 from pghalab.course.diagnostics.fixes import GIVE_TO_POSTGRES, REPAIR_KEY, format_commands
 from pghalab.course.diagnostics.gate import list_started_servers
-from pghalab.course.diagnostics.server_state import PATRONI_LOG, find_data_operation
+from pghalab.course.diagnostics.server_state import find_data_operation
 from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
 from pghalab.lab.types import Node
 
@@ -78,7 +79,8 @@ async def _describe_recovery(probe: ClusterProbe, node: Node) -> str:
 async def has_foreign_files(probe: ClusterProbe, node: Node) -> Symptom | None:
     """Detect that postgres cannot use patroni.yaml, the log, the data directory or the place for a new one."""
     data = await probe.file(node, PGDATA)
-    written = [posixpath.dirname(PATRONI_LOG), PATRONI_LOG]
+    log, *_ = await list_logs(probe, node, "patroni")
+    written = [posixpath.dirname(log), log]
     if await _uses_pgdata(probe, node):
         written.append(DATA_PARENT if data is None else PGDATA)
     foreign = await list_foreign_paths(probe, node, PATRONI_YAML, written)

@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Mapping
 
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.checks.server_log import SERVER_LOGS, find_fatal_error
+from pghalab.course.checks.server_log import find_fatal_error
 from pghalab.course.diagnostics.base import (
     NO_SERVER,
     Failure,
@@ -22,12 +22,13 @@ from pghalab.course.diagnostics.base import (
 from pghalab.course.diagnostics.fixes import EDIT_CONFIG
 from pghalab.course.diagnostics.server_state import (
     LOG_OPENED,
-    PATRONI_OUTPUT,
     SERVER_STARTED,
     find_activity,
     find_data_operation,
+    find_patroni_output,
     is_server_running,
     keep_since_patroni_start,
+    read_server_tail,
 )
 from pghalab.course.diagnostics.setting_sources import Setting, SettingSource, read_settings
 from pghalab.image.node_programs.paths import PGDATA
@@ -59,7 +60,7 @@ async def not_starting(probe: ClusterProbe, node: Node) -> Symptom | None:
         if name in map(str.lower, quoted) or not quoted.isdisjoint(_split_list(setting.value)):
             advice = await _advise_on_setting(probe, node, name, setting, error, quoted)
             return Symptom((), error, advice, sections=(("postgresql", "parameters", name), ("bootstrap", "dcs")))
-    return Symptom((), error, f"The messages before it are in {PATRONI_OUTPUT} and in {PGDATA}/log.")
+    return Symptom((), error, f"The messages before it are in `journalctl -u patroni` and in {PGDATA}/log.")
 
 
 async def _read_failed_start(probe: ClusterProbe, node: Node) -> str:
@@ -68,11 +69,11 @@ async def _read_failed_start(probe: ClusterProbe, node: Node) -> str:
         return ""
     if await is_server_running(probe, node) or await find_data_operation(probe, node):
         return ""
-    early = (await read_logs(probe, node, PATRONI_OUTPUT)).rpartition(LOG_OPENED)[2]
+    early = (await read_logs(probe, node, await find_patroni_output(probe, node))).rpartition(LOG_OPENED)[2]
     early = await keep_since_patroni_start(probe, node, early)
     if find_fatal_error(early, ends_server=True):
         return early
-    _, started, late = (await read_logs(probe, node, SERVER_LOGS, lines=200)).rpartition(SERVER_STARTED)
+    _, started, late = (await read_server_tail(probe, node)).rpartition(SERVER_STARTED)
     if not started or "shutdown request" in late:
         return ""
     # The server has survived the errors before it was ready.

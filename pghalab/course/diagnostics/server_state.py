@@ -6,20 +6,17 @@ An error counts only if it is from the program's latest start, and no success ha
 from __future__ import annotations
 
 import re
+import shlex
 from itertools import dropwhile
 from typing import Final
 
 from pghalab.cluster.config_load import parse_log_time
 from pghalab.course.checks.probe import ClusterProbe, Process
-from pghalab.course.checks.program_logs import PATRONI_STARTED
-from pghalab.course.checks.server_log import SERVER_LOGS
+from pghalab.course.checks.program_logs import PATRONI_STARTED, find_server_logs, list_logs
 from pghalab.course.diagnostics.base import UNKNOWN, find_process_user, is_patroni_server, read_logs, result_or_unknown
 from pghalab.lab.types import Node
 
 MAX_FIRST_LOOP_SECONDS: Final = 30
-PATRONI_LOG: Final = "/var/log/patroni/patroni.log"
-PATRONI_OUTPUT: Final = "/var/log/patroni/patroni.out"
-"""Patroni's stdout and stderr, with the messages of pg_basebackup, and of PostgreSQL until it opens its log."""
 SERVER_STARTED: Final = "starting PostgreSQL"
 LOG_OPENED: Final = "Future log output will appear"
 _SERVER_SUCCESS: Final = re.compile(
@@ -81,11 +78,30 @@ async def find_activity(probe: ClusterProbe, node: Node) -> str | None:
     return None if status is UNKNOWN else _ACTIVITIES_BY_STATE.get(str(status.get("state")))
 
 
+async def find_patroni_log(probe: ClusterProbe, node: Node) -> str:
+    """Return the file to which Patroni logs, quoted for the shell."""
+    return shlex.quote((await list_logs(probe, node, "patroni"))[0])
+
+
+async def find_patroni_output(probe: ClusterProbe, node: Node) -> str:
+    """Return the file with Patroni's stderr, quoted for the shell.
+
+    It has the messages of pg_basebackup, and those of PostgreSQL until that opens its own log.
+    """
+    logs = await list_logs(probe, node, "patroni")
+    return shlex.quote(next(path for path in logs if not path.endswith("/patroni.log")))
+
+
+async def read_server_tail(probe: ClusterProbe, node: Node) -> str:
+    """Return the last lines of PostgreSQL's logs."""
+    return await read_logs(probe, node, await find_server_logs(probe, node), lines=200)
+
+
 async def read_server_log(probe: ClusterProbe, node: Node) -> str:
     """Return the end of PostgreSQL's log, after its last start or success; empty during a rewind or restore."""
     if await find_data_operation(probe, node):
         return ""
-    log = _SERVER_SUCCESS.split(await read_logs(probe, node, SERVER_LOGS, lines=200))[-1]
+    log = _SERVER_SUCCESS.split(await read_server_tail(probe, node))[-1]
     return log if await is_server_running(probe, node) else await keep_since_patroni_start(probe, node, log)
 
 
@@ -93,13 +109,16 @@ async def read_patroni_log(probe: ClusterProbe, node: Node) -> str:
     """Return the end of Patroni's log and output, after the last start or success; empty during a rewind or restore."""
     if await find_data_operation(probe, node):
         return ""
-    logs = [await read_logs(probe, node, path) for path in (PATRONI_OUTPUT, PATRONI_LOG)]
+    paths = (await find_patroni_output(probe, node), await find_patroni_log(probe, node))
+    logs = [await read_logs(probe, node, path) for path in paths]
     return "\n".join(_PATRONI_SUCCESS.split(log)[-1] for log in logs)
 
 
 async def keep_since_patroni_start(probe: ClusterProbe, node: Node, log: str) -> str:
     """Return the lines of `log` that were written since Patroni last started on the node."""
-    _, line = await probe.command(node, f"grep -aF '{PATRONI_STARTED}' {PATRONI_LOG} | tail -n 1")
+    _, line = await probe.command(
+        node, f"grep -aF '{PATRONI_STARTED}' {await find_patroni_log(probe, node)} | tail -n 1"
+    )
     return keep_since(log, parse_log_time(line))
 
 

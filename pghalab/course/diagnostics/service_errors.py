@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Mapping
 from functools import partial
 
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.checks.program_logs import LOGS, Exit, Program, read_exit, read_repeated_line
+from pghalab.course.checks.program_logs import Exit, Program, list_logs, read_exit, read_repeated_line
 from pghalab.course.config_files.reference import PATHS
 from pghalab.course.diagnostics.base import (
     MISSING_ETCD_MEMBER,
@@ -38,7 +39,8 @@ async def read_current_exit(probe: ClusterProbe, node: Node, program: Program) -
 
 async def has_changed_since_exit(probe: ClusterProbe, node: Node, program: Program, path: str) -> bool:
     """Return whether a file is newer than all logs of a stopped program."""
-    _, newest = await probe.command(node, f"ls -td {path} {' '.join(LOGS[program])} | head -n 1")
+    logs = await list_logs(probe, node, program)
+    _, newest = await probe.command(node, f"ls -td {path} {shlex.join(logs)} | head -n 1")
     return newest.strip() == path
 
 

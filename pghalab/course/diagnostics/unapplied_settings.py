@@ -14,8 +14,7 @@ from typing import Any, Final
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.course.checks.nodes import format_value
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.checks.program_logs import PATRONI_STARTED, format_log_excerpt
-from pghalab.course.checks.server_log import SERVER_LOGS
+from pghalab.course.checks.program_logs import PATRONI_STARTED, find_server_logs, format_log_excerpt
 from pghalab.course.config_files.comparison import compare
 from pghalab.course.config_files.reference import read_config_files, read_config_load
 from pghalab.course.diagnostics.base import (
@@ -35,7 +34,11 @@ from pghalab.course.diagnostics.config_keys import NUMBERS, SWITCHES, TIMERS
 from pghalab.course.diagnostics.fixes import EDIT_CONFIG, RELOAD_PATRONI
 from pghalab.course.diagnostics.gate import is_working
 from pghalab.course.diagnostics.server_start import find_file_fix
-from pghalab.course.diagnostics.server_state import PATRONI_LOG, SERVER_STARTED, is_server_running
+from pghalab.course.diagnostics.server_state import (
+    SERVER_STARTED,
+    find_patroni_log,
+    is_server_running,
+)
 from pghalab.course.diagnostics.setting_sources import (
     SettingSource,
     describe_setting_origin,
@@ -52,15 +55,9 @@ from pg_settings s left join (
   select distinct on (lower(name)) lower(name) as name, setting from pg_file_settings order by lower(name), seqno desc
 ) f on f.name = lower(s.name)"""
 """The last column is the setting's value in the configuration files; of several entries, the last one wins."""
-_READ_COMPLAINTS: Final = (
-    f"grep -aE '{PATRONI_STARTED}|WARNING: .*(parameter|[Aa]djusting)' {PATRONI_LOG} | tail -n 200"
-)
-_READ_PATRONI_RELOAD: Final = (
-    f"grep -aE '{PATRONI_STARTED}|INFO: (Reloading|No) PostgreSQL conf|ERROR: Failed to reload' {PATRONI_LOG}"
-    " | tail -n 2"
-)
+_COMPLAINTS: Final = "WARNING: .*(parameter|[Aa]djusting)"
+_RELOADS: Final = "INFO: (Reloading|No) PostgreSQL conf|ERROR: Failed to reload"
 _SERVER_LOADS: Final = f"received SIGHUP|{SERVER_STARTED}"
-_READ_SERVER_RELOAD: Final = f"grep -ahE -A 40 '{_SERVER_LOADS}' $(ls -tr {SERVER_LOGS}) /dev/null | tail -n 41"
 _SERVER_MESSAGE: Final = re.compile(r"^(?!.*\buser=[^,]).*?\bLOG:  (.*)", re.MULTILINE)
 _REJECTED: Final = re.compile(
     r"invalid value for parameter|unrecognized configuration parameter|syntax error in file"
@@ -174,10 +171,16 @@ def is_same_value(value: str, actual: str, unit: str) -> bool:
     return False
 
 
+async def _grep_patroni_log(probe: ClusterProbe, node: Node, pattern: str, lines: int) -> str:
+    """Return the last matching lines since Patroni's start."""
+    log = await find_patroni_log(probe, node)
+    _, output = await probe.command(node, f"grep -aE '{PATRONI_STARTED}|{pattern}' {log} | tail -n {lines}")
+    return output.rpartition(PATRONI_STARTED)[2]
+
+
 async def _find_patroni_warning(probe: ClusterProbe, node: Node, pattern: str) -> str:
     """Return the last matching warning of the running Patroni; empty if there is none."""
-    _, output = await probe.command(node, _READ_COMPLAINTS)
-    warnings = re.findall(r"WARNING: (.*)", output.rpartition(PATRONI_STARTED)[2])
+    warnings = re.findall(r"WARNING: (.*)", await _grep_patroni_log(probe, node, _COMPLAINTS, 200))
     return format_log_excerpt(
         probe, next((line for line in reversed(warnings) if re.search(pattern, line)), "").rstrip(".")
     )
@@ -202,7 +205,8 @@ async def server_reload_failed(probe: ClusterProbe, node: Node) -> Symptom | Non
     """Detect that the last reload of a running PostgreSQL has rejected a setting or a file."""
     if not await is_server_running(probe, node):
         return None
-    _, output = await probe.command(node, _READ_SERVER_RELOAD)
+    logs = await find_server_logs(probe, node)
+    _, output = await probe.command(node, f"grep -ahE -A 40 '{_SERVER_LOADS}' $(ls -tr {logs}) /dev/null | tail -n 41")
     messages = _SERVER_MESSAGE.findall(re.split(_SERVER_LOADS, output)[-1])
     errors = [message for message in messages if _REJECTED.search(message)]
     errors += [f"{reason}; {result}" for reason, result in pairwise(messages) if result.endswith("was not reloaded")]
@@ -223,8 +227,7 @@ async def patroni_reload_failed(probe: ClusterProbe, node: Node) -> Symptom | No
     """Detect that the last reload of a running Patroni has failed."""
     if not await find_process_user(probe, node, "patroni"):
         return None
-    _, output = await probe.command(node, _READ_PATRONI_RELOAD)
-    lines = output.rpartition(PATRONI_STARTED)[2].splitlines()
+    lines = (await _grep_patroni_log(probe, node, _RELOADS, 2)).splitlines()
     # After an error of the REST API, the same reload continues with PostgreSQL.
     errors = [line for line in lines if "ERROR: " in line and (line == lines[-1] or "REST API" in line)]
     if not errors:

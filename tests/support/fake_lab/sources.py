@@ -153,3 +153,10 @@ def stop_server(node: FakeNode, sources: FakeSources) -> None:
     """End PostgreSQL on a replica whose Patroni keeps running."""
     del node.processes["postgres"]
     sources.patronis[node.name] = {"state": "start failed", "role": "replica"}
+
+
+def promote(node: FakeNode, sources: FakeSources, system_id: str) -> None:
+    """Make a server a primary of the cluster with this system identifier."""
+    node.processes["walwriter"] = "postgres"
+    node.lines["walwriter"] = "postgres: pgha_patroni_cluster: walwriter"
+    sources.rows[node.name, "from pg_control_system() where"] = [(system_id,)]

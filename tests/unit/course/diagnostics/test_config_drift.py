@@ -131,7 +131,7 @@ async def test_cluster_is_created_again_only_if_the_file_made_it_and_nothing_is_
     node = lab.nodes["pgha1"]
     put_file(node, "/pgdata/17/data/PG_VERSION", "17")
     node.answers |= {"/proc/uptime": "100 2 1000 1000 900\n", "-newer": "/pgdata/17/data/PG_VERSION" * is_newer}
-    node.answers["pg_stat_user_tables"] = f"{tables}\n"
+    sources.rows["pgha1", "pg_stat_user_tables"] = [(tables,)]
     async with aclosing(ClusterProbe(lab, sources)) as probe:
         (drift,) = await find_config_drift(probe)
     assert ("etcdctl del" in drift.repair) is starts_over and "rm " not in drift.repair

@@ -22,7 +22,7 @@ from pghalab.image.node_programs.paths import ETCD_YAML, PATRONI_YAML
 from pghalab.lab.types import CommandOutput
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.files import edit_patroni_yaml, put_file, put_logs
-from tests.support.fake_lab.sources import cluster_of_three, stop_server
+from tests.support.fake_lab.sources import cluster_of_three, promote, stop_server
 from tests.support.live.mistakes import (
     AFTER_EARLY_FAILOVER,
     BEFORE,
@@ -458,8 +458,8 @@ async def test_resume_is_not_advised_while_it_would_discard_rows(lab, sources):
     sources.dcs |= {"config": json.dumps({"pause": True}), "initialize": "77"}
     (advice,) = await problems(lab, sources, "paused")
     assert advice.endswith("resume")
-    lab.nodes["pgha2"].answers["pg_control_system"] = "77\n"
-    lab.nodes["pgha2"].answers["pg_stat_user_tables"] = "lost (10 in postgres)\n"
+    promote(lab.nodes["pgha2"], sources, "77")
+    sources.rows |= {("pgha2", "datallowconn"): [("postgres",)], ("pgha2", "pg_stat_user_tables"): [("lost", 10)]}
     assert await problems(lab, sources, "paused") == []
     (advice,) = await problems(lab, sources, "two-writers")
     assert advice.startswith("pgha2 is a primary, and so is pgha1; changed rows: lost (10 in postgres).")
@@ -467,9 +467,9 @@ async def test_resume_is_not_advised_while_it_would_discard_rows(lab, sources):
     del lab.nodes["pgha2"].processes["patroni"]
     assert await problems(lab, sources, "patroni-ended") == [], "its start would discard them too"
     sources.dcs["leader"] = ""
-    lab.nodes["pgha1"].answers["pg_control_system"] = "77\n"
+    promote(lab.nodes["pgha1"], sources, "77")
     assert await problems(lab, sources, "paused") == [], "one of the two will lose its rows"
-    lab.nodes["pgha2"].answers["pg_control_system"] = "78\n"
+    promote(lab.nodes["pgha2"], sources, "78")
     assert await problems(lab, sources, "two-writers") == [], "the other server belongs to another cluster"
 
 
@@ -640,7 +640,7 @@ async def test_no_replica_may_take_over(lab, sources):
 async def test_second_writer_of_another_scope_is_no_maintenance_mode(lab, sources):
     sources.dcs |= {"config": "{}", "initialize": "77"}
     node = lab.nodes["pgha2"]
-    node.answers["pg_control_system"] = "77\n"
+    promote(node, sources, "77")
     (advice,) = await problems(lab, sources, "two-writers")
     assert "resume" not in advice and "systemctl restart patroni" in advice
     text = YAML.replace("scope: pgha", "scope: test")

@@ -18,7 +18,7 @@ from pghalab.image.node_programs.paths import PATRONI_YAML
 from pghalab.lab.speed import Deadline, SpeedMeter
 from tests.support.fake_lab.files import edit_patroni_yaml, put_file, put_logs, put_recorded_logs
 from tests.support.fake_lab.node import format_log_line
-from tests.support.fake_lab.sources import cluster_of_three, stop_server
+from tests.support.fake_lab.sources import cluster_of_three, promote, stop_server
 
 PREFIX = "2027-01-02 12:00:00.000 UTC [] [61]: [1-1] user=,db=,host= "
 REFUSED = (
@@ -95,7 +95,7 @@ async def test_failed_connections_from_before_the_servers_start_do_not_count(exa
 
 @pytest.mark.parametrize(("age", "names"), [(2, []), (600, ["two-writers"])])
 async def test_patroni_that_has_just_started_is_not_told_to_restart(examine, unhealthy, sources, node, age, names):
-    node.answers["select system_identifier"] = sources.dcs["initialize"]
+    promote(node, sources, sources.dcs["initialize"])
     node.ages["patroni"] = age
     assert [diagnosis.name for diagnosis in await examine()] == names
 

@@ -55,6 +55,12 @@ def write(folder, old, new):
         ("node: pgha1", 'node: "{{primary}}"', ":14: warning: unknown placeholder `{{primary}}`"),
         ("Prose.", "Ask {{primary}} or {{winner}}.", ":12: warning: unknown placeholder `{{primary}}`"),
         ("Intro.", "Ask {{primary}}.", ":1: warning: unknown placeholder `{{primary}}`"),
+        (
+            "id: list",
+            "id: list\ndiagnoses: [etcd-waits]",
+            ":13: warning: the unknown diagnosis `etcd-waits` is ignored",
+        ),
+        ("id: one", "id: one\ncauses: [pause]", ":1: warning: the unknown diagnosis `pause` is ignored"),
         ("expect: pgha1 leads", "expect: x", ":16: warning: the output of `list` is not recorded yet"),
     ],
 )

@@ -34,6 +34,7 @@ def remove_servers(lab, sources, names):
         node = lab.nodes[name]
         node.processes = {"etcd": "postgres"}
         node.recorded = lab.nodes["pgha4"].recorded
+        node.traces = lab.nodes["pgha4"].traces
         del sources.patronis[name]
 
 
