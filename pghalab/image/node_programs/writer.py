@@ -39,7 +39,7 @@ from .ledger import (
     read_rows,
     save_figures,
 )
-from .servers import Connection, conninfo, fetch_row, read_nodes
+from .servers import Connection, conninfo, read_nodes
 
 STRIP_SECONDS = 60
 """The seconds of history in `Status.strip`."""
@@ -140,14 +140,12 @@ class Writer:
                     if connection is None:
                         connection = psycopg.connect(self.target, autocommit=True)
                         with limit_time(self.deadline):
-                            (address,) = fetch_row(connection, "select host(inet_server_addr())")
                             self.count_lost(connection)
-                        server = self.servers.get(address, address)
                     elif self.is_shop and self.status.lost and time.time() > self.counted + RECOUNT_SECONDS:
                         self.count_lost(connection)
                     number += 1
                     with limit_time(self.deadline):
-                        fingerprint = self.insert(connection, number)
+                        server, fingerprint = self.insert(connection, number)
                     row = Row(number, round(time.time(), 3), server, fingerprint)
                     notes.write(f"{number} {row.at:.3f} {server} {fingerprint}".rstrip() + "\n")
                     self.confirm(row)
@@ -164,16 +162,18 @@ class Writer:
                 due = max(due + 1 / self.status.rate, time.time())
                 time.sleep(max(0.0, due - time.time()))
 
-    def insert(self, connection: Connection, number: int) -> str:
-        """Insert a row. For an order of the shop, return a hash of its timestamp, which exposes a forged copy."""
-        query = "insert into writes (writer, id) values (%s, %s)"
-        if not self.is_shop:
-            connection.execute(query, (self.name, number))
-            return ""
-        row = connection.execute(f"{query} returning {FINGERPRINT}", (self.name, number)).fetchone()
-        if not row or not row[0]:
+    def insert(self, connection: Connection, number: int) -> tuple[str, str]:
+        """Insert a row, and return its server and, for an order of the shop, a hash that exposes a forged copy.
+
+        Behind a pooler, the server can change during a connection.
+        """
+        fingerprint = FINGERPRINT if self.is_shop else "''"
+        query = f"insert into writes (writer, id) values (%s, %s) returning host(inet_server_addr()), {fingerprint}"
+        row = connection.execute(query, (self.name, number)).fetchone()
+        if not row or (self.is_shop and not row[1]):
             raise psycopg.DataError("the server did not store the order with its time")
-        return str(row[0])
+        address = str(row[0])
+        return self.servers.get(address, address), str(row[1])
 
     def count_lost(self, connection: Connection) -> None:
         """Count the confirmed rows that this server does not have."""

@@ -31,6 +31,26 @@ def test_writer_ends_if_it_is_stopped_as_its_pause_begins(tmp_path):
     assert subprocess.run([sys.executable, "-c", STOP_IN_PAUSE, tmp_path], timeout=60).returncode == 0
 
 
+def test_each_row_has_its_own_server_behind_a_pooler(tmp_path, monkeypatch):
+    monkeypatch.setattr(ledger, "FOLDER", tmp_path)
+    nodes = {"pgha1": "10.0.0.1", "pgha2": "10.0.0.2"}
+    for name, value in {"read_nodes": lambda: nodes, "Thread": MagicMock(), "signal": MagicMock()}.items():
+        monkeypatch.setattr(program, name, value)
+    writer = program.Writer("writer", "", 1000)
+    addresses = list(nodes.values())
+
+    def fetch_row():
+        writer.ended = len(addresses) == 1
+        return addresses.pop(0), ""
+
+    connection = MagicMock()
+    connection.execute().fetchone = fetch_row
+    monkeypatch.setattr(program.psycopg, "connect", lambda *_, **__: connection)
+    writer.run()
+    assert [row.server for row in program.read_rows("writer", 0.0)] == ["pgha1", "pgha2"]
+    assert writer.status.server == "pgha2"
+
+
 def test_resumed_writer_keeps_its_confirmed_rows(tmp_path, monkeypatch):
     monkeypatch.setattr(ledger, "FOLDER", tmp_path)
     for name, value in {"RESUMES": True, "read_nodes": dict, "Thread": MagicMock(), "signal": MagicMock()}.items():
@@ -41,7 +61,7 @@ def test_resumed_writer_keeps_its_confirmed_rows(tmp_path, monkeypatch):
     def execute(query, values=()):
         writer.ended = query.startswith("insert")
         # The server has only one of the two rows.
-        return MagicMock(fetchall=lambda: [("pgha2",)] if "inet_server_addr" in query else [(1, "")])
+        return MagicMock(fetchall=lambda: [(1, "")], fetchone=lambda: ("pgha2", ""))
 
     monkeypatch.setattr(program.psycopg, "connect", lambda *_, **__: MagicMock(execute=execute))
     writer.run()
