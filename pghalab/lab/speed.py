@@ -85,11 +85,18 @@ class SpeedMeter:
         is_due = now - self._sampled_at >= MIN_SAMPLE_INTERVAL_SECONDS
         # A slow result is renewed before it expires, so that the machine does not count as fast in between.
         is_ageing = now - self._slow_at >= SLOW_RESULT_TTL_SECONDS / 2
-        if self._sample is not None and is_due and is_ageing:
-            if self._measuring is None or self._measuring.done():
-                self._measuring = asyncio.create_task(self._measure(self._sample), name="measuring the speed")
-            await asyncio.shield(self._measuring)
+        if is_due and is_ageing:
+            await self.is_slow_now()
         return self.was_slow
+
+    async def is_slow_now(self) -> bool:
+        """Measure whether the machine is slow at this moment, whatever an earlier measurement has found."""
+        if self._sample is None:
+            return False
+        if self._measuring is None or self._measuring.done():
+            self._measuring = asyncio.create_task(self._measure(self._sample), name="measuring the speed")
+        await asyncio.shield(self._measuring)
+        return self._slow_at == self._sampled_at
 
     async def close(self) -> None:
         """Wait for a running measurement. Close the SSH connections first, which makes it end."""

@@ -24,15 +24,22 @@ def describe_timeout(deadline: Deadline) -> str:
 
 @asynccontextmanager
 async def watch_speed(speed: SpeedMeter, report: ReportText) -> AsyncIterator[None]:
-    """During the block, measure at intervals whether the nodes are short of CPU time, and report that once."""
+    """During the block, keep measuring whether the nodes are short of CPU time, and report once if that lasts."""
 
     async def watch() -> None:
-        is_reported = False
+        was_slow = False
         while True:
             await asyncio.sleep(MEASURE_EVERY_SECONDS)
-            if await speed.is_slow() and not is_reported:
-                report(f"{SLOW_PROBLEM} pghalab waits longer for each step.")
-                is_reported = True
+            is_slow = await speed.is_slow_now()
+            # For a few seconds, services that start together use all processors of any small machine.
+            if is_slow and was_slow:
+                break
+            was_slow = is_slow
+        report(f"{SLOW_PROBLEM} pghalab waits longer for each step.")
+        # Timeouts are extended only while a recent measurement has found the machine slow.
+        while True:
+            await asyncio.sleep(MEASURE_EVERY_SECONDS)
+            await speed.is_slow()
 
     async with run_in_background(watch()):
         yield
