@@ -7,8 +7,9 @@ import pytest
 
 from pghalab.cluster.health import judge_health
 from pghalab.cluster.monitor import Monitor
-from pghalab.cluster.story.log_watch import LOG_PATH
 from tests.support.live.monitor_log import MonitorLog
+
+LOG_PATH = "/var/log/patroni/patroni.log"
 
 
 @pytest.mark.nodes(5)

@@ -25,6 +25,7 @@ from pghalab.course.checks.base import (
 )
 from pghalab.course.checks.probe import is_conclusive
 from pghalab.course.events import CheckResult
+from pghalab.image.node_programs.discovery import LOCAL_HOST_FUNCTION, USE_LOCAL_ETCD
 from pghalab.lab.types import LabError, Node
 from pghalab.text import format_count, format_size, remove_sequences, truncate
 
@@ -285,7 +286,7 @@ async def etcd_key(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
 
 
 _SIZES = (
-    "curl -sf -m 2 http://localhost:2379/metrics | "
+    f"{LOCAL_HOST_FUNCTION}\ncurl -sf -m 2 http://$(local_host 2379):2379/metrics | "
     "awk '/^(etcd_mvcc_db_total_size_in_bytes|etcd_server_quota_backend_bytes) / { printf \"%s %.0f\\n\", $1, $2 }'"
 )
 
@@ -324,7 +325,7 @@ async def etcd_space(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[C
     ]
 
 
-_READ_VALUES = "etcdctl get '' --prefix --print-value-only --consistency=s --command-timeout=3s"
+_READ_VALUES = f"{USE_LOCAL_ETCD}\netcdctl get '' --prefix --print-value-only --consistency=s --command-timeout=3s"
 
 
 async def etcd_read(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:

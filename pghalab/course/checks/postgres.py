@@ -289,9 +289,8 @@ async def writes(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Check
                 raise
             if "FATAL" not in error.what or "the database system is" in error.what:
                 return True, error.what
-            # A server that refuses this login may accept the writes of others.
-            answer = await ctx.probe.read(node, f'runuser -u postgres -- psql -XAtc "{_READ_ONLY_QUERY}"')
-            accepts = answer.strip() != "t"
+            # A server that refuses each login of pghalab may accept the writes of others.
+            raise LabError(error.what, node=node.name, kind="no-answer") from error
         return accepts == is_writer, f"{node.name} {'accepts writes' if accepts else 'is read-only'}"
 
     # The leader may be another node by the time the check passes, so the text does not name it.

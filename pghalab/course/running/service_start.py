@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+import shlex
 import time
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import aclosing
@@ -16,6 +17,7 @@ from typing import Any, Final
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.patroni import SCOPE
+from pghalab.cluster.services import find_services, get_last_services
 from pghalab.course.checks.base import or_error
 from pghalab.course.checks.patroni_start_order import read_start_context
 from pghalab.course.checks.stuck_programs import quote_stuck_programs
@@ -31,6 +33,7 @@ from pghalab.course.running.start_order_guard import (
 )
 from pghalab.course.running.wait_notice import report_wait
 from pghalab.course.running.wait_watcher import ShowWait, StalledError, WaitWatcher
+from pghalab.image.node_programs.discovery import USE_LOCAL_ETCD
 from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
 from pghalab.lab.polling import poll
 from pghalab.lab.speed import Deadline
@@ -60,16 +63,20 @@ for name in etcd patroni postgres; do
 done"""
 
 _REMOVED: Final = "removed an incomplete database"
-# While Patroni creates a cluster, its key `initialize` in etcd is empty. Later, it has the id of the data.
-_REMOVE_INCOMPLETE: Final = f"""key=/pgha/{SCOPE}/initialize
+# While Patroni creates a cluster, its key `initialize` in etcd is empty. Later, it has the id of the data. The
+# arguments are Patroni's logs.
+_REMOVE_INCOMPLETE: Final = f"""{USE_LOCAL_ETCD}
+key=/pgha/{SCOPE}/initialize
 if [ ! -e {PATRONI_MARKER_PATH} ] && ! pgrep -x 'patroni|postgres|initdb' > /dev/null &&
-  grep -qs 'trying to bootstrap a new cluster' /var/log/patroni/patroni.log &&
+  grep -qs 'trying to bootstrap a new cluster' "$@" < /dev/null &&
   [ "$(etcdctl --command-timeout=5s get "$key" 2> /dev/null)" = "$key" ]; then
   rm -rf {PGDATA} && etcdctl --command-timeout=5s del "$key" > /dev/null && echo "{_REMOVED}"
 fi"""
 # Patroni refuses to start while the address in its member key answers, which may be that of another server.
-_STOP_REPLICA: Final = f"""leader=$(etcdctl --command-timeout=5s get --print-value-only /pgha/{SCOPE}/leader)
-if [ -n "$leader" ] && [ "$leader" != "$HOSTNAME" ] && ! curl -sf -m 2 localhost:8008/primary > /dev/null; then
+_STOP_REPLICA: Final = f"""{USE_LOCAL_ETCD}
+leader=$(etcdctl --command-timeout=5s get --print-value-only /pgha/{SCOPE}/leader)
+if [ -n "$leader" ] && [ "$leader" != "$HOSTNAME" ] &&
+  ! curl -sf -m 2 $(local_host 8008):8008/primary > /dev/null; then
   killall -qw patroni && echo "stopped Patroni, which may have read an unfinished patroni.yaml"
   etcdctl --command-timeout=5s del /pgha/{SCOPE}/members/$HOSTNAME > /dev/null
 fi"""
@@ -322,10 +329,16 @@ async def remove_incomplete_cluster(evaluator: StepEvaluator, report: ReportText
 
     While that key exists in etcd, all Patroni members wait for the bootstrap to finish, which it never does.
     """
+
+    async def remove(node: Node) -> bool:
+        services = await find_services(node, 0.0, _COMMAND_SECONDS) or get_last_services(node)
+        command = f"set -- {shlex.join(services.patroni.logs)}\n{_REMOVE_INCOMPLETE}"
+        return _REMOVED in await _run_on_all([node], command, report)
+
     async with aclosing(evaluator.new_probe()) as probe:
         nodes = [node for node in probe.data_nodes() if node.link in _REACHABLE]
     with report_wait(report, "Checking the servers for an incomplete database"):
-        return _REMOVED in await _run_on_all(nodes, _REMOVE_INCOMPLETE, report)
+        return any(await asyncio.gather(*map(remove, nodes)))
 
 
 async def undo_start(evaluator: StepEvaluator, step: Step, report: ReportText) -> None:

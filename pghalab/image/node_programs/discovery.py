@@ -34,15 +34,20 @@ _OUTPUT_FILES: Final = {
 """The files to which the lessons and `systemctl` send a program's output."""
 
 LOCAL_HOST_FUNCTION: Final = """local_host() {
-    local port
+    local port sockets
     printf -v port %04X "$1"
-    if grep -qsE ": (0+|0100007F|0+1000000):$port [0:]+ 0A " /proc/net/tcp /proc/net/tcp6; then
+    sockets=$(grep -hsE ":$port [0:]+ 0A " /proc/net/tcp /proc/net/tcp6) || true
+    if [[ -z $sockets || $sockets =~ :\\ (0+|0100007F|0+1000000):$port ]]; then
         echo localhost
     else
         echo "$HOSTNAME"
     fi
 }"""
 """Defines the shell function `local_host PORT`, which prints the host at which the node reaches its own service."""
+
+USE_LOCAL_ETCD: Final = f"""{LOCAL_HOST_FUNCTION}
+export ETCDCTL_ENDPOINTS=${{ETCDCTL_ENDPOINTS:-$(local_host {ETCD_PORT}):{ETCD_PORT}}}"""
+"""Defines `local_host`, and points `etcdctl` to the node's own member unless the user's profile names other ones."""
 
 # On a node, root lacks the ptrace permission that is needed to see the files of another user's process.
 _OPEN_FILES_FUNCTION: Final = """open_files() {

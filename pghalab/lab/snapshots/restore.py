@@ -231,7 +231,7 @@ async def _start_services(
             f"Patroni did not become the leader within {deadline.seconds:.0f} s, as it was in the snapshot. "
             "Patroni was not started on the other nodes.",
             node=snapshot.leader,
-            fix="Check its log on the node: /var/log/patroni/patroni.log",
+            fix="To find the cause: pghalab doctor --lab",
             kind="no-answer",
         )
     if leader:

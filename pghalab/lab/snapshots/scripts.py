@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncGenerator, Iterable
 from contextlib import asynccontextmanager
 
+from pghalab.image.node_programs.discovery import LOCAL_HOST_FUNCTION
 from pghalab.lab.deploy.node_files import CHANGED, EXTRACT
 from pghalab.lab.docker.client import Engine, finish_uncancelled
 from pghalab.lab.docker.resources import READ_ONLY, READ_WRITE, FoundContainer
@@ -37,8 +38,9 @@ _SERVICES = " ".join(("etcd", "patroni", *PROXIES, "writer"))
 def _build_leader_check(seconds: float) -> str:
     """Return a command that succeeds if the local Patroni holds the leader key; it tries HTTP, then HTTPS."""
     ask = f"curl -fsk -m {seconds:g} -o /dev/null"
+    url = "$(local_host 8008):8008/primary"
     # Status 28 is a timeout: a frozen Patroni would not answer the second request either.
-    return f"{{ {ask} http://localhost:8008/primary || {{ [ $? != 28 ] && {ask} https://localhost:8008/primary; }}; }}"
+    return f"{{ {ask} http://{url} || {{ [ $? != 28 ] && {ask} https://{url}; }}; }}"
 
 
 # Prints the name of each running service, and `leader` if Patroni holds the leader key. On a node root has no ptrace
@@ -46,6 +48,7 @@ def _build_leader_check(seconds: float) -> str:
 # created.
 SAVE = f"""
 set -eu
+{LOCAL_HOST_FUNCTION}
 umask 077
 rm -rf {FOLDER}
 mkdir {FOLDER}
@@ -122,16 +125,19 @@ done
 # `wait_for_health PORT PATTERN...` succeeds as soon as a service's answer to `GET /health` has all patterns. It fails
 # after a second or two, because a command in a container cannot be cancelled. bash sends the request itself: starting
 # curl five times a second would take the processor from the service. A port with TLS does not answer that request.
-_WAIT_FOR_HEALTH = r"""
+_WAIT_FOR_HEALTH = (
+    LOCAL_HOST_FUNCTION
+    + r"""
 trap '' PIPE
 health_has() {
-    local port=$1 answer='' pattern
+    local port=$1 answer='' host pattern
     shift
+    host=$(local_host $port)
     {
         printf 'GET /health HTTP/1.0\r\n\r\n' >&3
         read -r -d '' -t 2 answer <&3 || true
-    } 3<>/dev/tcp/localhost/$port || return
-    [[ $answer == HTTP/* ]] || answer=$(curl -sk -m 2 https://localhost:$port/health)
+    } 3<>/dev/tcp/$host/$port || return
+    [[ $answer == HTTP/* ]] || answer=$(curl -sk -m 2 https://$host:$port/health)
     for pattern; do
         [[ $answer =~ $pattern ]] || return
     done
@@ -143,6 +149,7 @@ wait_for_health() {
     done
 }
 """
+)
 
 ETCD_ANSWERS = f"""{_WAIT_FOR_HEALTH}
 wait_for_health 2379 '"health":"true"'

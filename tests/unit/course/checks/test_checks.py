@@ -701,8 +701,8 @@ async def test_server_that_refuses_the_login_may_accept_writes(lab, sources, mon
 
     cluster_of_three(lab, sources)
     monkeypatch.setattr(sources, "query", query)
-    lab.nodes["pgha2"].answers["pg_is_in_recovery"] = "f\n"
-    assert failed(await run_check(lab, sources, "writes", on="leader")) == "pgha2 accepts writes"
+    (result,) = [result for result in await run_check(lab, sources, "writes", on="leader") if not result.ok]
+    assert not result.known
 
 
 async def test_etcd_key_is_unknown_while_a_member_is_silent(lab, sources):
