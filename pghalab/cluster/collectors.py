@@ -77,7 +77,7 @@ class Collectors:
 
         That is the case if the expected port refuses connections, but the node's Patroni still reaches the server.
         """
-        return self.services.state("postgres", name) == "stopped" and self.patroni.reaches_server(name)
+        return self.services.state("postgres", name) in ("stopped", "unknown") and self.patroni.reaches_server(name)
 
     def find_cut_off_nodes(self) -> frozenset[str]:
         """Return the nodes that receive no WAL, or that other nodes cannot reach."""

@@ -423,7 +423,8 @@ class EtcdMemberReader:
         node = self._nodes[name]
         try:
             row, listed = await self._fetch_status(node)
-        except LabError as error:
+        except LabError as failure:
+            error = await self._services.verify_refusal("etcd", name, failure)
             if self._services.mark_failed("etcd", name, error):
                 refused = isinstance(error, ServiceNotRunning)
                 row = EtcdEndpoint(name, f"{name}:{PORT}", errors=error.what, refused=refused)

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from pghalab.cluster.health.etcd import describe_members
 from pghalab.cluster.models import ClusterEvent, EtcdEndpoint, EtcdView, EventKind, NodeHealth, PatroniView, Service
-from pghalab.cluster.primaries import describe_split_brain, find_writable_servers
+from pghalab.cluster.primaries import describe_split_brain, find_committing_servers
 
 Facts = Mapping[tuple[str, str], str]
 """(subject, node or empty) -> value: `("etcd", "pgha1") -> "up"`."""
@@ -98,7 +98,7 @@ def write_acceptance_facts(nodes: Iterable[NodeHealth]) -> dict[tuple[str, str],
         if row.container == "running" and row.postgres == "running":
             facts["connections", row.name] = "full" if row.full else "free"
     if any(row.writes is not None for row in rows):
-        writing = find_writable_servers(rows)
+        writing = find_committing_servers(rows)
         facts["writers", ""] = " and ".join(writing) if len(writing) > 1 else ""
     return facts
 

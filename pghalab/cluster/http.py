@@ -38,6 +38,10 @@ class TimedOut(NoAnswer):
     """The request timed out, so the service may only be slow."""
 
 
+class PortClosed(NoAnswer):
+    """The service has a process, but refuses connections: it is starting, uses another port, or is firewalled."""
+
+
 class NodeUnreachable(LabError):
     """The node itself cannot be reached; `kind` has the reason if it is known."""
 
@@ -138,7 +142,7 @@ async def _get(node: Node, port: int, host: str, path: str, *, tls: bool) -> Htt
 
 
 def explain_failure(node: Node, service: str, error: Exception, *, server: str | None = None) -> LabError:
-    """Return the error for a failed connection; only a refused connection proves that the service is not running.
+    """Return the error for a failed connection; only a refused connection suggests that the service is not running.
 
     `server` is the node with the service, if the connection leads from `node` to another one.
     """

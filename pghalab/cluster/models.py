@@ -18,7 +18,7 @@ Service = Literal["running", "starting", "waiting", "stopped", "no answer", "unk
 """The state of a service on a node.
 
 `starting`: its process exists but does not answer yet; `waiting`: an etcd member that waits for a majority;
-`stopped`: the connection was refused; `no answer`: the connection was accepted, but the request timed out;
+`stopped`: the connection was refused; `no answer`: the request timed out, or was refused although the process exists;
 `unknown`: it could not be asked; `none`: the service never ran on this node.
 """
 EventKind = Literal["leader", "member", "etcd", "quorum", "timeline", "node", "config", "writes", "decision", "action"]

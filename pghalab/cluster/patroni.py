@@ -495,7 +495,8 @@ class PatroniDcsReader:
         asked = time.monotonic()
         try:
             status = await fetch_status(self._nodes[name])
-        except LabError as error:
+        except LabError as failure:
+            error = await self._services.verify_refusal("patroni", name, failure)
             if self._services.mark_failed("patroni", name, error) or not isinstance(error, NoAnswer):
                 self._statuses.pop(name, None)
             return False

@@ -10,8 +10,10 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from collections.abc import Container as ContainerOf
 from typing import Final, Literal, get_args
 
-from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
+from pghalab.cluster.http import NoAnswer, NodeUnreachable, PortClosed, ServiceNotRunning
 from pghalab.cluster.models import Service
+from pghalab.cluster.services import find_services, get_last_services
+from pghalab.image.node_programs import discovery
 from pghalab.lab.settings import DATA_NODES
 from pghalab.lab.types import LabError, Node
 
@@ -146,11 +148,20 @@ SERVICES: Final[tuple[ServiceName, ...]] = get_args(ServiceName)
 
 STARTUP_SECONDS: Final = 10.0
 """Seconds for which a new process that refuses connections counts as starting."""
+SHUTDOWN_SECONDS: Final = 10.0
+"""Seconds after its last answer for which a service that refuses connections counts as stopped, despite its process."""
+FIND_ABSENT_EVERY: Final = 15.0
+FIND_PRESENT_EVERY: Final = 1.0
+"""Seconds between two searches for the process of a service that refuses connections, if the last had none or one."""
 FORGET_SECONDS: Final = 60.0
 """How long a service on a spare node (one not meant for a database) is shown as stopped, before it is forgotten.
 
 Lessons delete such servers at their end.
 """
+
+
+def _select_service(services: discovery.NodeServices, name: ServiceName) -> discovery.Service:
+    return {"etcd": services.etcd, "patroni": services.patroni, "postgres": services.postgres}[name]
 
 
 class ServiceTracker:
@@ -177,6 +188,24 @@ class ServiceTracker:
         self._has_run.add((service, node))
         self._absent.discard((service, node))
 
+    async def verify_refusal(self, service: ServiceName, node: str, error: LabError) -> LabError:
+        """Return PortClosed instead of ServiceNotRunning if the service has a process; otherwise `error` itself."""
+        key = (service, node)
+        is_expected = service == "etcd" or node in self._data_nodes
+        is_stopping = time.monotonic() - self._answered_at.get(key, -math.inf) < SHUTDOWN_SECONDS
+        if not isinstance(error, ServiceNotRunning) or not is_expected or is_stopping:
+            return error
+        was_present = _select_service(get_last_services(self._nodes[node]), service).is_running
+        services = await find_services(self._nodes[node], FIND_PRESENT_EVERY if was_present else FIND_ABSENT_EVERY)
+        if services is None:
+            return error
+        program = _select_service(services, service)
+        # initdb and a crash recovery run the program postgres, too, but no server.
+        if not program.is_running or (service == "postgres" and not program.addresses and not services.socket_dir):
+            return error
+        self._process_seen_at[key] = time.monotonic() - program.age
+        return PortClosed(f"its process is running, but port {program.port} refuses connections", node=node)
+
     def mark_failed(self, service: ServiceName, node: str, error: LabError) -> bool:
         """Record a failure; return False if the state is kept because this is the first timeout."""
         key = (service, node)
@@ -185,8 +214,14 @@ class ServiceTracker:
             self._states[key] = "unknown"
             return True
         self._failures[key] = self._failures.get(key, 0) + 1
-        if isinstance(error, ServiceNotRunning):
-            starts = time.monotonic() - self._process_seen_at.get(key, float("-inf")) < STARTUP_SECONDS
+        starts = time.monotonic() - self._process_seen_at.get(key, float("-inf")) < STARTUP_SECONDS
+        if isinstance(error, PortClosed):
+            # For PostgreSQL, `no answer` means that it hangs.
+            silent: Service = "unknown" if service == "postgres" else "no answer"
+            self._states[key] = "starting" if starts else silent
+            self._has_run.add(key)
+            self._absent.discard(key)
+        elif isinstance(error, ServiceNotRunning):
             self._states[key] = "starting" if starts else "stopped"
             if not starts:
                 self._absent.add(key)

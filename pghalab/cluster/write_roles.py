@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from pghalab.cluster import postgres
-from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
+from pghalab.cluster.http import NoAnswer, NodeUnreachable, PortClosed, ServiceNotRunning
 from pghalab.cluster.polling import ServiceTracker
 from pghalab.cluster.replication import ReplicationTracker
 from pghalab.cluster.server_role import ServerRole
@@ -125,7 +125,7 @@ class WriteRoleTracker:
                 self._services.mark_answered("postgres", name)
                 self.forget(name)
                 return True
-            self._record_failure(name, error, asked)
+            self._record_failure(name, await self._services.verify_refusal("postgres", name, error), asked)
             return self._services.is_data_node(name) and not isinstance(error, (NoAnswer, NodeUnreachable))
         self._pauses.pop(name, None)
         self._services.mark_answered("postgres", name)
@@ -285,5 +285,5 @@ class WriteRoleTracker:
         since, _ = self._timeout_spans.pop(name, (asked, asked))
         if self._services.mark_failed("postgres", name, error):
             self.forget(name)
-        if isinstance(error, NoAnswer):
+        if isinstance(error, NoAnswer) and not isinstance(error, PortClosed):
             self._timeout_spans[name] = since, time.monotonic()

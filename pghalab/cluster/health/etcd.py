@@ -18,6 +18,8 @@ def assess_etcd(cluster: ClusterState) -> Verdict:
     if are_all_services_stopped(rows, view):
         services = "etcd and Patroni are" if _knows_patroni(cluster) else "etcd is"
         return Verdict([ClusterAlert(AlertKind.NO_QUORUM, "critical", f"{services} not running")])
+    if view is None and _is_etcd_stopped(rows, view):
+        return Verdict([ClusterAlert(AlertKind.NO_QUORUM, "critical", "etcd is not running")])
     if view is None or cluster.etcd.error is not None:
         return Verdict(unknown=["whether etcd has its quorum"])
     addresses = assess_connections(
@@ -85,8 +87,13 @@ def _missing_member_alerts(view: EtcdView, rows: Sequence[NodeHealth]) -> list[C
 
 def are_all_services_stopped(rows: Sequence[NodeHealth], view: EtcdView | None) -> bool:
     """Whether etcd and Patroni have run before but do not run on any node, as after a restart of the machine."""
+    lacks_patroni = all(row.patroni in ("stopped", "none") for row in rows if row.container == "running")
+    return lacks_patroni and _is_etcd_stopped(rows, view)
+
+
+def _is_etcd_stopped(rows: Sequence[NodeHealth], view: EtcdView | None) -> bool:
     running = [row for row in rows if row.container == "running"]
-    stopped = all(row.etcd == "stopped" and row.patroni in ("stopped", "none") for row in running)
+    stopped = all(row.etcd == "stopped" for row in running)
     has_run = (view is not None and view.members > 0) or any(row.member for row in rows)
     return bool(running) and stopped and has_run
 

@@ -73,6 +73,9 @@ def _assess_logins(rows: Sequence[NodeHealth]) -> Verdict:
 def _assess_candidates(cluster: ClusterState, replicas: Sequence[PatroniMember], leader: str) -> Verdict:
     answers = {member: assess_replica(cluster, member, leader).answer for member in replicas}
     following = [member for member in replicas if answers[member] != "no"]
+    if not replicas and _has_only_one_database(cluster, leader):
+        text = "the cluster has no replicas yet, so no failover is possible"
+        return Verdict([ClusterAlert(AlertKind.NO_REPLICA, "notice", text)], is_unbuilt=True)
     if not following:
         return warn(AlertKind.NO_REPLICA, "the cluster has no replica that could take over")
     candidates = [member for member in following if not _find_obstacle(member)]
@@ -88,6 +91,12 @@ def _assess_candidates(cluster: ClusterState, replicas: Sequence[PatroniMember],
     if all(row.has_pre_promote for row in cluster.nodes.value or () if row.name in names):
         return Verdict(unknown=["whether a replica could take over: its pre_promote script decides that"])
     return Verdict()
+
+
+def _has_only_one_database(cluster: ClusterState, leader: str) -> bool:
+    """Return whether no other server is known to have, or to have had, a copy of the leader's data."""
+    others = [row for row in (cluster.nodes.value or ())[: cluster.data_nodes] if row.name != leader]
+    return all(row.managed is False and not row.system_id for row in others)
 
 
 def _find_obstacle(member: PatroniMember) -> str:

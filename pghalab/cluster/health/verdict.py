@@ -20,11 +20,13 @@ class Verdict:
     alerts: Sequence[ClusterAlert] = ()
     unknown: Sequence[str] = ()
     """Each has the form `whether pgha2 is receiving WAL`."""
+    is_unbuilt: bool = False
+    """The question is about a part of the cluster that was never built. That is no fault, so it needs only a notice."""
 
     @property
     def answer(self) -> Answer:
-        """`no` if an alert is more severe than a notice; otherwise `unknown` if an aspect is unknown, or else `yes`."""
-        if any(alert.severity != "notice" for alert in self.alerts):
+        """`no` for an unbuilt part or an alert above a notice; otherwise `unknown` if an aspect is, or else `yes`."""
+        if self.is_unbuilt or any(alert.severity != "notice" for alert in self.alerts):
             return "no"
         return "unknown" if self.unknown else "yes"
 
@@ -33,10 +35,12 @@ def combine(verdicts: Iterable[Verdict]) -> Verdict:
     """Merge verdicts into one, whose answer is yes only if all of their answers are."""
     alerts: list[ClusterAlert] = []
     unknown: list[str] = []
+    is_unbuilt = False
     for verdict in verdicts:
         alerts += verdict.alerts
         unknown += verdict.unknown
-    return Verdict(alerts, unknown)
+        is_unbuilt |= verdict.is_unbuilt
+    return Verdict(alerts, unknown, is_unbuilt)
 
 
 def warn(kind: AlertKind, text: str, *nodes: str) -> Verdict:

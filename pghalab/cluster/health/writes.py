@@ -8,10 +8,10 @@ from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.health.verdict import Verdict, combine, get_current_patroni_view, warn
 from pghalab.cluster.models import ClusterAlert, ClusterState, NodeHealth, PatroniView, Severity
 from pghalab.cluster.primaries import (
-    describe_read_only_defaults,
+    describe_fenced_primaries,
     describe_split_brain,
+    find_committing_servers,
     find_primaries,
-    find_writable_servers,
 )
 from pghalab.cluster.write_status import judge_writes
 from pghalab.text import join_words
@@ -72,7 +72,8 @@ def _leader_alerts(view: PatroniView, rows: Sequence[NodeHealth], severity: Seve
         return [ClusterAlert(AlertKind.NO_LEADER, "critical", "the cluster has no leader")]
     holder = view.holder
     if holder is None or not holder.answers:
-        runs_alone = any(row.name == view.leader and row.patroni == "stopped" and row.accepts_writes for row in rows)
+        is_writable = view.leader in find_committing_servers(rows)
+        runs_alone = is_writable and any(row.name == view.leader and row.patroni == "stopped" for row in rows)
         text = _describe_leader_without_patroni(view) if runs_alone else describe_silent_leader(view)
         return [ClusterAlert(AlertKind.LEADER_SILENT, severity, text, (view.leader,))]
     if holder.writes is False and not view.is_standby:
@@ -100,12 +101,12 @@ def _writer_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
     A primary with `default_transaction_read_only` counts too, because a client can override that setting.
     """
     primaries = find_primaries(rows)
-    writing = find_writable_servers(rows)
+    writing = find_committing_servers(rows)
     if len(primaries) < 2:
         return []
     text = describe_split_brain(writing) if len(writing) > 1 else f"{join_words(primaries)} are primaries"
-    if read_only := describe_read_only_defaults(rows):
-        text += f"; {read_only}"
+    if fenced := describe_fenced_primaries(rows):
+        text += f"; {fenced}"
     unmanaged = [row.name for row in rows if row.name in primaries and row.patroni == "stopped"]
     if unmanaged:
         text += f"; Patroni is not running on {join_words(unmanaged)}"

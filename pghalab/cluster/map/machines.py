@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Final, Literal
 
 from pghalab.cluster.models import ClusterState, NodeHealth, PatroniMember
-from pghalab.cluster.primaries import find_writable_servers
+from pghalab.cluster.primaries import find_committing_servers
 from pghalab.cluster.tables import Cell, Tone
 from pghalab.text import format_size
 
@@ -233,7 +233,7 @@ def _describe_database(row: NodeHealth, member: PatroniMember | None, cluster: C
     if row.full:
         return Cell("full", "bad", "bad", bold=True)
     if row.writes:
-        return _describe_primary(row, find_writable_servers(cluster.nodes.value or ()))
+        return _describe_primary(row, find_committing_servers(cluster.nodes.value or ()))
     if row.writes is False:
         return _describe_standby(row, member, cluster)
     if state.endswith("failed") or state == "crashed":

@@ -20,7 +20,7 @@ from pghalab.cluster.models import (
     OtherCluster,
     PatroniView,
 )
-from pghalab.cluster.primaries import find_writable_servers
+from pghalab.cluster.primaries import find_committing_servers
 from pghalab.cluster.render.nodes import describe_primaries
 from pghalab.cluster.render.patroni import list_other_clusters
 from pghalab.cluster.tables import (
@@ -80,7 +80,7 @@ def build_headline(
     primaries = describe_primaries(rows)
     writes = describe_writes(cluster)
     # In a split brain, do not present the accepted writes as good news.
-    is_split = len(find_writable_servers(rows)) > 1
+    is_split = len(find_committing_servers(rows)) > 1
     if writes is not None and not (is_split and writes.tone == "ok"):
         parts.append(writes)
     parts += primaries

@@ -12,7 +12,7 @@ from pghalab.cluster.models import (
     Patroni,
     Service,
 )
-from pghalab.cluster.primaries import describe_read_only_defaults, find_primaries, find_writable_servers
+from pghalab.cluster.primaries import describe_fenced_primaries, find_committing_servers, find_primaries
 from pghalab.cluster.render.etcd import waiting_cell
 from pghalab.cluster.render.notes import DOWN_STATES, add_reading_error
 from pghalab.cluster.render.patroni import LEADER_ROLES, role_cell
@@ -49,7 +49,7 @@ def build_node_table(cluster: ClusterState, width: int = 0) -> TableView:
     rows = cluster.nodes.value or ()
     if all(node.container == "absent" for node in rows):
         return TableView(add_reading_error(reading, (Cell(NO_NODES, "quiet"),)), NODE_COLUMNS, ())
-    writing = find_writable_servers(rows)
+    writing = find_committing_servers(rows)
     above = add_reading_error(reading, *((cell,) for cell in describe_primaries(rows)))
     if 0 < width < MIN_DETAIL_COLUMNS:
         services = tuple(_narrow_node_row(row, cluster, len(writing)) for row in rows)
@@ -138,7 +138,7 @@ def _postgres_cell(node: NodeHealth, writing: int) -> Cell:
         return _service_cell(node.postgres, node)
     if node.read_only_default:
         return Cell("read-only", "warn", "warn")
-    if node.writes and writing > 1:
+    if node.writes and writing > 1 and not node.sync_wait:
         return Cell("read-write", "bad", "bad", bold=True)
     if node.sync_wait:
         return state_cell("writes wait")
@@ -148,12 +148,12 @@ def _postgres_cell(node: NodeHealth, writing: int) -> Cell:
 
 
 def describe_primaries(rows: tuple[NodeHealth, ...]) -> Line:
-    """Return the warning of a split brain, or of a primary that is read-only by default."""
-    writing = find_writable_servers(rows)
+    """Return the warning of a split brain, or of a primary that confirms no writes."""
+    writing = find_committing_servers(rows)
     primaries = find_primaries(rows)
     if len(writing) > 1:
         return (Cell(f"{len(writing)} SERVERS ACCEPT WRITES: {', '.join(writing)}", "bad", "bad", bold=True),)
-    if read_only := describe_read_only_defaults(rows):
+    if fenced := describe_fenced_primaries(rows):
         count = f"{len(primaries)} primaries, " if len(primaries) > 1 else ""
-        return (Cell(f"{count}{read_only}", "warn", "warn", bold=True),)
+        return (Cell(f"{count}{fenced}", "warn", "warn", bold=True),)
     return ()

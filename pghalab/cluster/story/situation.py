@@ -17,7 +17,12 @@ from pghalab.cluster.models import (
     PatroniMember,
     PatroniView,
 )
-from pghalab.cluster.primaries import find_writable_servers
+from pghalab.cluster.primaries import (
+    describe_fenced_primaries,
+    find_committing_servers,
+    find_primaries,
+    find_writable_servers,
+)
 from pghalab.cluster.story.reasons import is_patroni_down, list_decisions
 from pghalab.cluster.write_status import judge_writes
 from pghalab.text import join_words
@@ -56,8 +61,10 @@ def explain_situation(cluster: ClusterState) -> Situation | None:
     if cluster.nodes.error or not is_running or last_view is None or not last_view.system_id:
         return None
     writers = find_writable_servers(rows)
+    if len(find_committing_servers(rows)) > 1:
+        return _explain_writers(cluster, find_committing_servers(rows))
     if len(writers) > 1:
-        return _explain_writers(cluster, writers)
+        return Situation(f"{join_words(find_primaries(rows))} are primaries, but {describe_fenced_primaries(rows)}.")
     etcd = cluster.etcd.value
     if etcd is not None and etcd.members and not etcd.has_quorum and not etcd.unsure:
         return _explain_lost_quorum(cluster, writers)
@@ -95,6 +102,8 @@ def _explain_lost_quorum(cluster: ClusterState, writers: Sequence[str]) -> Situa
         return Situation("etcd has no quorum, so no server can take or renew the leader key.")
     if _is_in_failsafe(cluster, writers[0]):
         return Situation(f"etcd has no quorum, but failsafe mode keeps {writers[0]} the leader.")
+    if writers[0] not in find_committing_servers(cluster.nodes.value or ()):
+        return Situation(f"etcd has no quorum, so {writers[0]} cannot renew its key.")
     return Situation(f"etcd has no quorum. {writers[0]} still accepts writes, but cannot renew its key.")
 
 
@@ -166,7 +175,7 @@ def _explain_held_key(cluster: ClusterState, view: PatroniView, leader: str) -> 
 
 def _explain_expiring_key(view: PatroniView, leader: NodeHealth) -> Situation:
     replicas = [member.name for member in view.members if member.name != leader.name and member.answers]
-    if leader.patroni == "stopped" and leader.accepts_writes:
+    if leader.patroni == "stopped" and leader.accepts_writes and not leader.sync_wait:
         return Situation(f"{leader.name} still accepts writes, but no Patroni is renewing its key.", inferred=True)
     if view.paused or not replicas:
         return Situation(f"{leader.name} is not renewing its key.", inferred=True)

@@ -4,10 +4,13 @@ from dataclasses import fields, replace
 
 import pytest
 
+from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.health import assess_cluster, judge_health
 from pghalab.cluster.map.legend import draw_etcd
 from pghalab.cluster.map.machines import list_machine_rows
 from pghalab.cluster.models import Connectivity, FailoverObstacle, OtherCluster, Reading, Receiver, build_etcd_view
+from pghalab.cluster.render.headline import build_headline
+from pghalab.cluster.story.situation import explain_situation
 from pghalab.cluster.tables import format_cell
 from tests.support.cluster import views
 from tests.support.cluster.recorded_states import Moment, listed
@@ -178,3 +181,28 @@ def test_scope_of_another_cluster_is_quoted_as_it_is(scope):
     *members, stray = HEALTHY.patroni.value.members
     cluster = with_view(members=tuple(members), others=(OtherCluster(scope, "7", (stray,)),))
     assert cluster.troubles()[0].text == f"Patroni on pgha3 belongs to another cluster, {scope}"
+
+
+@pytest.mark.parametrize(("managed", "severity"), [(False, "notice"), (None, "warning")])
+def test_replicas_that_were_never_built_raise_no_alarm(managed, severity):
+    cluster = with_nodes(REPLICAS, ALONE, managed=managed, system_id="")
+    failover = assess_cluster(cluster).failover
+    assert (failover.answer, [alert.severity for alert in failover.alerts]) == ("no", [severity])
+    assert judge_health(cluster) == "degraded"
+
+
+def test_primary_whose_commits_hang_is_not_a_second_writer():
+    cluster = with_nodes("pgha1", with_nodes("pgha2", writes=True), sync_wait="pgha3", patroni="stopped")
+    texts = [
+        find_alerts(cluster)[0].text,
+        explain_situation(cluster).text,
+        "".join(map(format_cell, build_headline("", cluster))),
+    ]
+    assert all("commits on pgha1 hang" in text and "accept writes" not in text.lower() for text in texts)
+    assert judge_health(cluster) == "broken"
+
+
+def test_stopped_etcd_is_named_while_patroni_waits_for_it():
+    cluster = with_nodes("pgha1", with_nodes(views.NAMES, etcd="stopped", member=True), patroni="no answer")
+    cluster = replace(cluster, etcd=Reading(None, None, 0.0))
+    assert [alert.text for alert in assess_cluster(cluster).etcd.alerts] == ["etcd is not running"]

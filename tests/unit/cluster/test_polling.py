@@ -12,6 +12,7 @@ from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
 from pghalab.cluster.polling import NodePoller, ServiceTracker
 from pghalab.lab.types import LabError
 from tests.support.fake_lab.node import FakeNode
+from tests.support.fake_lab.services import MARK, format_services
 
 
 class Polls:
@@ -273,3 +274,22 @@ def test_silence_of_a_stopped_service_is_unknown_until_it_has_started(nodes, ser
     services.report_process(service, "pgha1", runs=True)
     services.mark_failed(service, "pgha1", SILENT)
     assert services.state(service, "pgha1") == "no answer"
+
+
+@pytest.mark.parametrize(
+    ("service", "process", "state"),
+    [
+        ("etcd", "", "stopped"),
+        ("etcd", "7 2", "starting"),
+        ("etcd", "7 60", "no answer"),
+        ("patroni", "7 60", "no answer"),
+        ("postgres", "7 60", "unknown"),
+    ],
+)
+async def test_refusal_of_a_running_process_does_not_mean_stopped(nodes, service, process, state):
+    nodes["pgha1"].answers[MARK] = format_services({service: process}, listening=[("127.0.0.2", 5432)])
+    services = ServiceTracker(nodes)
+    for _ in range(3):
+        services.mark_failed(service, "pgha1", await services.verify_refusal(service, "pgha1", ServiceNotRunning("")))
+        assert services.state(service, "pgha1") == state
+    assert len(nodes["pgha1"].ran) == 1
