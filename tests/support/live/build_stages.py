@@ -10,6 +10,7 @@ from tests.support.live.spellings import HOME, OWN_FOLDER
 
 MAX_STAGE_SECONDS = 120
 MILESTONES = ("alone-quorum", "alone-leader", "alone-replicas", "alone-shop")
+CREATE_SHOP = "create role shop login password 'PASSWORD'; create database shop owner shop;"
 # After SIGKILL, PostgreSQL would leave its shared memory behind.
 CLEAR = f"""\
 pkill -KILL -x 'patroni|etcd|pg_basebackup'
@@ -67,10 +68,10 @@ class StageBuilder(Builder):
         elif len(stage.servers) == 1:
             await self._start_patroni(stage.servers[0])
         else:
+            # With dirty buffers, the spread checkpoint of pg_basebackup would take minutes.
+            script = f"{CREATE_SHOP} checkpoint;" if self._build.has_shop else "checkpoint;"
+            await self._run(stage.servers[0], f"{self._psql} -v ON_ERROR_STOP=1", script)
             await asyncio.gather(*map(self._start_patroni, stage.servers[1:]))
-            if self._build.has_shop:
-                create = "create role shop login password 'PASSWORD'; create database shop owner shop;"
-                await self._run(stage.servers[0], f"{self._psql} -v ON_ERROR_STOP=1", create)
 
     async def find_failure(self, stage, seconds=MAX_STAGE_SECONDS):
         """Wait until a stage works, and return an empty string. After the timeout, return the test that fails."""
