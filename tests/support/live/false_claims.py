@@ -1,6 +1,7 @@
 """Find the false claims that `status`, the doctor, the map and the goals make about a stage that works."""
 
 import re
+import time
 from dataclasses import dataclass
 
 from pghalab.cluster.alerts import find_alerts
@@ -12,10 +13,12 @@ from pghalab.cluster.render.status import build_tables
 from pghalab.commands import status
 from pghalab.course.diagnostics.lab_diagnosis import to_findings
 from pghalab.course.events import explain
+from pghalab.lab.polling import sleep_after_attempt
 from pghalab.text import one_line
 from tests.support.live.own_builds import SERVERS
 
 MAX_OBSERVATIONS = 3
+GOAL_POLL_SECONDS = 1.0
 MAP_COLUMNS = 120
 MAP_ROWS = 40
 ALARM_TONES = ("warn", "bad")
@@ -37,20 +40,25 @@ class Observation:
 
 async def observe(runner, stage):
     """Return what pghalab reports while the learner is at the last step of a stage."""
+    goal_claims, all_claims = await _check_goals(runner, stage)
+    members = [runner.names.adapt_text(name) for name in stage.members]
+    servers = [runner.names.adapt_text(name) for name in stage.servers]
     for _ in range(MAX_OBSERVATIONS):
-        claims = await _check_goals(runner, stage)
         # `status` and the doctor both print the result of this call, which takes most of their time.
         cluster, diagnosis = await status.examine_lab(runner.lab)
         findings = to_findings(diagnosis, find_alerts(cluster))
-        members = [runner.names.adapt_text(name) for name in stage.members]
-        servers = [runner.names.adapt_text(name) for name in stage.servers]
-        claims += _check_services(cluster, members, servers)
-        claims += _check_status(cluster, diagnosis, stage)
-        claims += _check_doctor(findings)
-        claims += _check_map(cluster, servers)
+        claims = [
+            *_check_services(cluster, members, servers),
+            *_check_status(cluster, diagnosis, stage),
+            *_check_doctor(findings),
+            *_check_map(cluster, servers),
+        ]
+        all_claims += claims
         if not any(map(TIMEOUT.search, claims)):
             break
+    claims = [*goal_claims, *claims]
     notices = [f"doctor: {finding.found}" for finding in findings if finding.ok]
+    notices += [f"only at first: {claim}" for claim in all_claims if claim not in claims]
     return Observation(_normalize(runner, claims), _normalize(runner, notices))
 
 
@@ -62,13 +70,21 @@ def _normalize(runner, texts):
 
 
 async def _check_goals(runner, stage):
-    claims = []
-    for step_id in stage.goals:
-        runner.set_last_step(step_id)
-        results = (await runner.evaluate(step_id)).results
-        claims += [f"goal {step_id}: {explain(result)}" for result in results if not result.ok]
+    """Return why goals are open after the last poll, and after any poll. The console polls a goal, too."""
+    all_claims = []
+    for _ in range(MAX_OBSERVATIONS):
+        began = time.monotonic()
+        claims = []
+        for step_id in stage.goals:
+            runner.set_last_step(step_id)
+            results = (await runner.evaluate(step_id)).results
+            claims += [f"goal {step_id}: {explain(result)}" for result in results if not result.ok]
+        if not claims:
+            break
+        all_claims += claims
+        await sleep_after_attempt(began, GOAL_POLL_SECONDS)
     runner.progress.save()
-    return claims
+    return claims, all_claims
 
 
 def _check_services(cluster, members, servers):
