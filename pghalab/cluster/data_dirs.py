@@ -65,6 +65,10 @@ class DataDirProbe:
         if _DONE not in lines:
             self._paths[name] = None
             return False
+        earlier = self._paths.get(name)
+        # New data beside a stopped service would look like an outage.
+        if earlier is not None and not earlier.issuperset(lines):
+            await self._services.find_started(name)
         self._paths[name] = frozenset(lines) if has_run else None
         self._other_scopes[name] = _parse_scope(lines)
         # A lesson deletes the other cluster's database right after it has stopped the server.

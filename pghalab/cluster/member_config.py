@@ -43,7 +43,7 @@ class MemberConfig:
     etcd_hosts: tuple[str, ...] = ()
     """The hosts at which Patroni contacts etcd, without their ports."""
     server_host: str = ""
-    """The address or socket directory at which Patroni reaches its own PostgreSQL; empty if the node was not asked."""
+    """The address or socket directory at which Patroni reaches its own PostgreSQL; empty until that is running."""
     server_port: int = discovery.POSTGRES_PORT
     replication_user: str = ""
     has_pre_promote: bool = False
@@ -84,7 +84,8 @@ async def fetch_config(node: Node, earlier: MemberConfig = _UNREAD) -> MemberCon
     else:
         config = replace(_build_config(services), superuser=None, replication=None, rewind=None, api_identity=None)
     own_login = services.list_logins("")[0]
-    config = replace(config, load=load, server_host=own_login.host, server_port=own_login.port)
+    server_host = own_login.host if services.has_server else ""
+    config = replace(config, load=load, server_host=server_host, server_port=own_login.port)
     if account := _parse_replication_login(source):
         config = replace(config, replication=account, replication_user=account.user)
     return config

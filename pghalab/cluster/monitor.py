@@ -371,7 +371,8 @@ class Monitor:
         has_answered = await collectors.configs.poll(name)
         # A server that rejects pghalab, too, does not show the reload that repairs Patroni's login.
         logins = collectors.peer_connectivity.get_login_connectivity(name)
-        return has_answered and (logins is None or logins.state != "closed")
+        knows_server = bool(collectors.configs.get(name).server_host)
+        return has_answered and knows_server and (logins is None or logins.state != "closed")
 
     async def _poll_connectivity(self, name: str) -> bool:
         """Run the connection tests of a node that are due.
@@ -495,6 +496,9 @@ class Monitor:
         earlier_members = set(self._collectors.list_members())
         old, new = self._collectors.patroni.update_keys(keys)
         if old is not None:
+            # Only a running Patroni creates its key, which can arrive before the first answer of its REST API.
+            for name in {member.name for member in new.members} - {member.name for member in old.members}:
+                self.report_process(name, "patroni")
             for event in events.detect_config_changes(old.config, new.config, time.time()):
                 self._publisher.publish_event(event)
         self._changes.update("leader", events.leader_facts(new.leader))

@@ -31,6 +31,8 @@ log = logging.getLogger(__name__)
 PORT: Final = discovery.PATRONI_PORT
 LEASE_EVERY: Final = 3.0
 """Seconds between two requests for the remaining TTL of the leader key, while its holder does not answer."""
+MAX_BOOTSTRAP_END_SECONDS: Final = 10.0
+"""Seconds after a new cluster got its identifier, within which its first leader must accept writes."""
 DEFAULT_MAX_LAG_BYTES: Final = 1048576
 """Patroni's default for `maximum_lag_on_failover`."""
 NAMESPACE: Final = "pgha"
@@ -489,6 +491,7 @@ class PatroniDcsReader:
         """The nodes whose Patroni has logged that it cannot use etcd."""
         self._lease_ends: float | None = None
         self._lease_asked = float("-inf")
+        self._bootstrap_until = -math.inf
 
     async def poll(self, name: str) -> bool:
         """Ask one node's Patroni; return whether it answered."""
@@ -512,6 +515,8 @@ class PatroniDcsReader:
         before = self.dcs
         self.dcs = parse_dcs(keys)
         self.error = None
+        if before is not None and before.initialize == "" and self.dcs.initialize:
+            self._bootstrap_until = time.monotonic() + MAX_BOOTSTRAP_END_SECONDS
         if before is None or before.leader != self.dcs.leader:
             self._forget_lease()
         return before, self.dcs
@@ -591,6 +596,11 @@ class PatroniDcsReader:
             writes = {name: self._roles.answers.writes(name) for name in self._nodes}
             left = None if self._lease_ends is None else max(0, math.ceil(self._lease_ends - time.monotonic()))
             value = build_view(self.dcs, self._statuses, writes, left if self.is_leader_silent() else None)
+            if value.leader is not None and writes.get(value.leader):
+                self._bootstrap_until = -math.inf
+            # Patroni publishes the identifier before it takes the leader key, which is not an outage.
+            if time.monotonic() < self._bootstrap_until:
+                value = replace(value, system_id="")
         if self.error is None or self.dcs is None:
             # Without keys, the value is made of the nodes' own answers, which are current.
             self._current_at = (time.monotonic(), time.time())

@@ -139,7 +139,7 @@ class PeerConnectivityProbe:
             return []
         config = self._configs.get(name)
         routes = []
-        if config.superuser is not None:
+        if config.superuser is not None and config.server_host:
             # With `localhost`, the first error of psql would be about IPv6.
             host = config.server_host.replace("localhost", "127.0.0.1")
             routes.append(_LoginPath(name, name, replace(config.superuser, host=host, port=config.server_port)))

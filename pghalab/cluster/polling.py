@@ -200,8 +200,7 @@ class ServiceTracker:
         if services is None:
             return error
         program = _select_service(services, service)
-        # initdb and a crash recovery run the program postgres, too, but no server.
-        if not program.is_running or (service == "postgres" and not program.addresses and not services.socket_dir):
+        if not program.is_running or (service == "postgres" and not services.has_server):
             return error
         self._process_seen_at[key] = time.monotonic() - program.age
         return PortClosed(f"its process is running, but port {program.port} refuses connections", node=node)
@@ -259,6 +258,13 @@ class ServiceTracker:
             if self._states.get(key) in ("running", "starting", "waiting", "no answer"):
                 self._states[key] = "stopped"
         return self.state(service, node) != before
+
+    async def find_started(self, node: str) -> None:
+        """Record the services that were started on a node since their last poll."""
+        services = await find_services(self._nodes[node], 0.0)
+        for name in ("etcd", "patroni"):
+            if services is not None and (program := _select_service(services, name)).is_running:
+                self.report_process(name, node, runs=True, age=program.age)
 
     def is_data_node(self, node: str) -> bool:
         """Whether the node is a database server: the course defines it as one, or PostgreSQL or Patroni ran there."""

@@ -198,6 +198,11 @@ class NodeServices:
     patroni_config: Mapping[str, Any] = field(default_factory=dict, repr=False)
     """The content of patroni.yaml; empty if it is missing or invalid. Do not change it, because it is cached."""
 
+    @property
+    def has_server(self) -> bool:
+        """Whether PostgreSQL is listening. initdb and a crash recovery run the same program, but open no socket."""
+        return self.postgres.is_running and bool(self.postgres.addresses or self.socket_dir)
+
     def list_logins(self, lab_password: str) -> list[Login]:
         """Return the logins as the superuser, in the order to try them.
 

@@ -335,6 +335,15 @@ def test_lost_keys_keep_their_age(asked):
     assert asked.keys.error is None and asked.keys.reading(None).taken_at == 130.0
 
 
+def test_cluster_is_initializing_until_its_first_leader_is_due(monkeypatch):
+    asked = Asked(monkeypatch)
+    for system_id in ("", "7"):
+        asked.keys.update_keys({PREFIX + "initialize": system_id})
+    assert asked.keys.reading(None).value.system_id == ""
+    asked.now += patroni.MAX_BOOTSTRAP_END_SECONDS
+    assert asked.keys.reading(None).value.system_id == "7"
+
+
 def test_members_of_another_scope_form_a_cluster_of_their_own():
     def status(scope, name, role, **more):
         return {"state": "running", "role": role, "patroni": {"scope": scope, "name": name}, "xlog": {}, **more}

@@ -33,6 +33,7 @@ class Cluster:
         self.passwords = {"postgres": "se:cret", "replicator": "se:cret"}
         self.config = {"postgresql": {"use_pg_rewind": True}, "failsafe_mode": False}
         self.attempts = []
+        self.listening = [("0.0.0.0", 5432)]
         monkeypatch.setattr(login, "attempt", self._log_in)
         monkeypatch.setattr(postgres, "probe", AsyncMock())
         monkeypatch.setattr(postgres, "fetch_role", self._fetch_role)
@@ -52,7 +53,10 @@ class Cluster:
         accounts = {key: {"username": user, "password": passwords.get(key, "se:cret")} for key, user in users.items()}
         text = json.dumps({"etcd3": {"host": "pgha1"}, "postgresql": {"authentication": accounts}})
         source = "" if name == "pgha1" else SOURCE
-        output = format_services({"patroni.yaml": text}) + f"--- loaded\n{loaded}\n--- source\n{source}"
+        output = (
+            format_services({"patroni.yaml": text, "postgres": "7 9"}, listening=self.listening)
+            + f"--- loaded\n{loaded}\n--- source\n{source}"
+        )
         self.lab.nodes[name].answers[MARK] = output
 
     async def poll(self):
@@ -114,6 +118,16 @@ async def test_replica_uses_its_password_file_until_the_reload(cluster):
     cluster.write_file("pgha1", RELOADED, replication="rotated")
     cluster.write_file("pgha2", EDITED_LATER, replication="rotated")
     assert await cluster.poll() == "open closed closed"
+
+
+async def test_own_server_is_not_tried_before_its_address_is_known(cluster):
+    cluster.listening = []
+    cluster.write_file("pgha2", STARTED_WITH_FILE)
+    assert await cluster.poll() == "open unknown open"
+    cluster.listening = [("192.168.50.11", 5432)]
+    cluster.write_file("pgha2", STARTED_WITH_FILE)
+    assert await cluster.poll() == "open open open"
+    assert cluster.attempts[-1].host == "192.168.50.11"
 
 
 async def test_rewind_is_tried_only_if_it_is_enabled(cluster):
