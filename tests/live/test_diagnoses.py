@@ -351,7 +351,7 @@ async def check_unstarted_member(tester):
     """A member is added and never started."""
     await tester.run("$ until etcdctl member add new --peer-urls=http://192.0.2.91:2380; do sleep 0.3; done")
     diagnosis = await tester.wait_for("etcd-unstarted", "(http://192.0.2.91:2380)")
-    await tester.run(f"$ {diagnosis.fix.partition('remove it: ')[2]}")
+    await tester.follow(diagnosis)
     await tester.wait_until_gone("etcd-unstarted")
 
 

@@ -40,6 +40,6 @@ async def describe_fresh_start(probe: ClusterProbe, node: Node, *, may_recreate:
     if any(member.data != "empty" for member in others) or (has_cluster and not may_recreate):
         return _COMPARE
     if has_cluster:
-        commands = list_new_cluster_commands(others, moves)
+        commands = await list_new_cluster_commands(probe, node, others, moves)
     opening = "To move that data aside and create a new cluster," if moves else "To create the cluster,"
     return format_commands(opening, node.name, *commands)

@@ -31,7 +31,7 @@ from pghalab.course.diagnostics.base import (
     read_config,
     read_logs,
 )
-from pghalab.course.diagnostics.etcd_repair import describe_replacement, find_member
+from pghalab.course.diagnostics.etcd_repair import describe_replacement, find_etcdctl, find_member, find_peer
 from pghalab.course.diagnostics.fixes import format_commands
 from pghalab.course.diagnostics.service_errors import exited_with
 from pghalab.image.node_programs.paths import ETCD_YAML
@@ -170,24 +170,28 @@ async def not_joined(context: DiagnosisContext) -> Sequence[Symptom]:
     return [Symptom(waiting)] if waiting and view.has_quorum else []
 
 
-FREE_SPACE = (
-    "etcdctl compact $(etcdctl endpoint status -w json | grep -o '\"revision\":[0-9]*' | cut -d: -f2) && "
-    "etcdctl defrag --cluster && etcdctl alarm disarm"
-)
-
-
 async def no_space(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect that etcd's database has reached its size limit."""
-    return [Symptom(())] if "NOSPACE" in (await context.probe.etcd_view()).alarms else []
+    view = await context.probe.etcd_view()
+    if "NOSPACE" not in view.alarms:
+        return []
+    peer = find_peer(context.probe, view)
+    etcdctl = await find_etcdctl(context.probe, peer)
+    revision = f"$({etcdctl} endpoint status -w json | jq '.[0].Status.header.revision')"
+    commands = (f"{etcdctl} compact {revision}", f"{etcdctl} defrag --cluster", f"{etcdctl} alarm disarm")
+    return [Symptom((), command=format_commands("To free space and clear the alarm,", peer.name, *commands))]
 
 
 async def member_unstarted(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect members that were added but never started."""
     view = await context.probe.etcd_view()
-    return [
-        Symptom((), f"{member.member_id} ({', '.join(member.peer_urls)})", f"etcdctl member remove {member.member_id}")
-        for member in view.unstarted
-    ]
+    symptoms = []
+    for member in view.unstarted:
+        peer = find_peer(context.probe, view)
+        remove = f"{await find_etcdctl(context.probe, peer)} member remove {member.member_id}"
+        fix = format_commands("To remove it instead,", peer.name, remove)
+        symptoms.append(Symptom((), f"{member.member_id} ({', '.join(member.peer_urls)})", fix))
+    return symptoms
 
 
 _MEMBERSHIP = (
@@ -285,7 +289,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         Failure.ETCD_CLUSTER,
         no_space,
         "The etcd database is full (alarm NOSPACE). All members are running, but refuse writes.",
-        f"Free space and clear the alarm. Run this as postgres on any node: {FREE_SPACE}",
+        "{command}",
         severity="critical",
         explains=(AlertKind.ETCD_ALARM, "etcd-error", "patroni-error"),
     ),
@@ -293,6 +297,6 @@ MISTAKES: Mapping[str, MistakeType] = {
         Failure.ETCD_CLUSTER,
         member_unstarted,
         "The etcd member {detail} was added but never started. It counts toward the majority.",
-        "Start it, or remove it: {command}",
+        "Start it. {command}",
     ),
 }

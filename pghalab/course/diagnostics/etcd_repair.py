@@ -1,4 +1,4 @@
-"""Build the advice on how to replace an etcd member whose data is lost, damaged or from another cluster."""
+"""Build the etcdctl commands of a fix, such as those that replace a member whose data is lost or damaged."""
 
 from __future__ import annotations
 
@@ -10,8 +10,9 @@ from pghalab.cluster.models import EtcdMember, EtcdView
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import UNKNOWN, find_process_user, list_hosts, read_config, result_or_unknown
 from pghalab.course.diagnostics.fixes import MOVE_ETCD_DATA, format_commands
+from pghalab.image.node_programs.discovery import ETCD_PORT, LOOPBACK
 from pghalab.image.node_programs.paths import ETCD_YAML
-from pghalab.lab.types import Node
+from pghalab.lab.types import LabError, Node
 
 _OTHERS_FIRST = (
     "etcd adds a member only while all others are running. Start those that have their data, and remove the others "
@@ -31,6 +32,21 @@ def find_member(probe: ClusterProbe, view: EtcdView, node: Node) -> EtcdMember |
     )
 
 
+def find_peer(probe: ClusterProbe, view: EtcdView) -> Node:
+    """Return a node with a running member of the cluster; raises LabError without any."""
+    for row in view.endpoints:
+        if row.runs and not view.is_foreign(row):
+            return probe.lab.nodes[row.node]
+    raise LabError("no etcd member answers", kind="no-answer")
+
+
+async def find_etcdctl(probe: ClusterProbe, node: Node) -> str:
+    """Return `etcdctl` for a command on a node, with an endpoint if the node has no member on its loopback address."""
+    if await find_process_user(probe, node, "etcd") and (await probe.services(node)).etcd.local_host == LOOPBACK:
+        return "etcdctl"
+    return f"etcdctl --endpoints={find_peer(probe, await probe.etcd_view()).name}:{ETCD_PORT}"
+
+
 async def describe_replacement(probe: ClusterProbe, node: Node) -> str:
     """Return the advice for re-adding a node to etcd with an empty data directory.
 
@@ -39,7 +55,8 @@ async def describe_replacement(probe: ClusterProbe, node: Node) -> str:
     view = await result_or_unknown(probe.etcd_view())
     if view is UNKNOWN or not view.has_quorum:
         return _NO_QUORUM
-    peer = next(row.node for row in view.endpoints if row.runs and not view.is_foreign(row))
+    peer = find_peer(probe, view)
+    etcdctl = f"ssh {peer.name} {await find_etcdctl(probe, peer)}"
     member = find_member(probe, view, node)
     running = {row.member_id for row in view.endpoints if row.runs}
     if any(other is not member and other.member_id not in running for other in view.listed):
@@ -49,12 +66,12 @@ async def describe_replacement(probe: ClusterProbe, node: Node) -> str:
     if await find_process_user(probe, node, "etcd"):
         commands.append("sudo systemctl stop etcd")
     if member is not None and member.client_urls:
-        commands.append(f"ssh {peer} etcdctl member remove {member.member_id}")
+        commands.append(f"{etcdctl} member remove {member.member_id}")
     if member is None or member.client_urls:
         url = config.get("initial-advertise-peer-urls", f"http://{node.address}:2380")
         # ssh passes its arguments through a second shell.
         option = shlex.quote(shlex.quote(f"--peer-urls={url}"))
-        commands.append(f"ssh {peer} etcdctl member add {node.name} {option}")
+        commands.append(f"{etcdctl} member add {node.name} {option}")
     if await probe.file(node, ETCD_MEMBER_DIR) is not None:
         commands.append(MOVE_ETCD_DATA)
     if config.get("initial-cluster-state") != "existing":

@@ -18,10 +18,12 @@ from pghalab.course.config_files.comparison import ConfigDifference
 from pghalab.course.config_files.reference import ConfigFile, is_running_with
 from pghalab.course.config_files.values import Key
 from pghalab.course.diagnostics.base import cluster_config, find_process_user
+from pghalab.course.diagnostics.etcd_repair import find_etcdctl
 from pghalab.course.diagnostics.fixes import MOVE_DATABASE, MOVE_ETCD_DATA, RELOAD_PATRONI, REPAIR_KEY, format_commands
 from pghalab.course.diagnostics.gate import is_working
 from pghalab.course.diagnostics.server_state import is_server_running
 from pghalab.image.node_programs.paths import PGDATA
+from pghalab.lab.types import Node
 from pghalab.suggested_commands import complete_commands
 
 _IN_ETCD_DATA: Sequence[Key] = (("initial-cluster",), ("initial-cluster-token",), ("initial-advertise-peer-urls",))
@@ -85,7 +87,8 @@ async def _repair_patroni(probe: ClusterProbe, file: ConfigFile, differences: Se
     if await _has_created_cluster(probe, file, differences, situation, has_data=has_data):
         if not await _has_user_data(probe, file):
             reason = "The cluster was created with this file. To create an empty one and keep the old data,"
-            return _describe(file, reason, *list_new_cluster_commands(others, [move] if has_data else []))
+            commands = await list_new_cluster_commands(probe, file.node, others, [move] if has_data else [])
+            return _describe(file, reason, *commands)
         if _affects_sections(differences, [("postgresql", "authentication")]):
             reason = "The roles were created with this file, so correct them too, with `alter role` in psql. Then"
             return _describe(file, reason, RELOAD_PATRONI if runs else start)
@@ -105,7 +108,9 @@ async def _repair_patroni(probe: ClusterProbe, file: ConfigFile, differences: Se
         return _describe(file, "Then", RELOAD_PATRONI)
     if runs and _affects_sections(differences, [("restapi", "connect_address")]):
         reason = "Patroni refuses to start while its old address in etcd answers. To remove that address,"
-        return _describe_while_stopped(file, reason, f"etcdctl del {PREFIX}members/{name}")
+        return _describe_while_stopped(
+            file, reason, f"{await find_etcdctl(probe, file.node)} del {PREFIX}members/{name}"
+        )
     if not runs and decide_start_order(situation, name).verdict in ("first", "refuse"):
         return complete_commands(
             f"Then press {REPAIR_KEY}, or run `pghalab goto` with the number of your lesson. "
@@ -155,7 +160,9 @@ async def _repair_created_cluster(
     return _describe(file, f"{reason}. If this one lacks the rule,", *commands)
 
 
-def list_new_cluster_commands(others: Sequence[MemberData], moves: Sequence[str]) -> list[str]:
+async def list_new_cluster_commands(
+    probe: ClusterProbe, node: Node, others: Sequence[MemberData], moves: Sequence[str]
+) -> list[str]:
     """Return the commands that create the cluster again on one server. The `others` must have no data.
 
     `others` are the remaining servers, and `moves` are the commands that move this server's old data aside.
@@ -166,7 +173,7 @@ def list_new_cluster_commands(others: Sequence[MemberData], moves: Sequence[str]
     commands += [
         "sudo systemctl stop patroni",
         *moves,
-        f"etcdctl del --prefix {PREFIX}",
+        f"{await find_etcdctl(probe, node)} del --prefix {PREFIX}",
         "sudo systemctl start patroni",
     ]
     if waiting:

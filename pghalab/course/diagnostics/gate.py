@@ -45,9 +45,9 @@ async def detect_mistake(
     """
     try:
         nodes = await find_failing_nodes(probe, mistake.needs, goal_nodes)
-        symptoms = await mistake.detect(DiagnosisContext(probe, nodes, tuple(goal_nodes))) if nodes else []
-        if symptoms and mistake.assumes_tutorial and await has_own_cluster(probe):
+        if not nodes or (mistake.assumes_tutorial and await has_own_cluster(probe)):
             return []
+        symptoms = await mistake.detect(DiagnosisContext(probe, nodes, tuple(goal_nodes)))
     except LabError:
         return []
     except Exception:

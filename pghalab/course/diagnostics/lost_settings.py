@@ -19,13 +19,16 @@ from pghalab.course.config_files.setup_scripts import render_patroni_yaml
 from pghalab.course.config_files.values import Key
 from pghalab.course.diagnostics.base import DiagnosisContext, Symptom, cluster_config
 from pghalab.course.diagnostics.config_keys import list_entries
-from pghalab.course.diagnostics.fixes import AS_POSTGRES, PATRONICTL
+from pghalab.course.diagnostics.etcd_repair import find_etcdctl, find_peer
+from pghalab.course.diagnostics.fixes import PATRONICTL
+from pghalab.image.node_programs.discovery import USE_LOCAL_ETCD
 from pghalab.text import format_count
 
 MAX_VERSIONS: Final = 20
 """The most versions that are read, because each needs a request."""
 _KEY: Final = f"{PREFIX}config"
-_READ_VERSIONS: Final = f"""revision=0
+_READ_VERSIONS: Final = f"""{USE_LOCAL_ETCD}
+revision=0
 for _ in $(seq {MAX_VERSIONS}); do
   entry=$(etcdctl get {_KEY} --rev=$revision -w json |
     jq -er '.kvs[0] // empty | "\\(.mod_revision) \\(.value | @base64d | fromjson | tojson)"') || break
@@ -47,14 +50,17 @@ async def settings_lost(context: DiagnosisContext) -> Sequence[Symptom]:
     emptied = [keys for keys in _list_created_sections(probe) if keys.isdisjoint(present)]
     if not config or not emptied:
         return []
-    _, output = await probe.command(await probe.leader(), _READ_VERSIONS, user="postgres")
+    peer = find_peer(probe, await probe.etcd_view())
+    _, output = await probe.command(peer, _READ_VERSIONS, user="postgres")
     for revision, text in _VERSION.findall(output):
         earlier = dict(list_entries(json.loads(text)))
         if all(keys <= earlier.keys() for keys in emptied):
             lost = sorted((key for key in earlier if key not in present), key=len)
             detail = f"{format_count(len(lost), 'setting')}, such as {'.'.join(lost[0])}"
-            restore = f"etcdctl get {_KEY} --rev={revision} --print-value-only | {PATRONICTL} edit-config"
-            return [Symptom((), detail, f"{AS_POSTGRES}: {restore} --replace - --force")]
+            leader = await probe.leader()
+            read = f"{await find_etcdctl(probe, leader)} get {_KEY} --rev={revision} --print-value-only"
+            restore = f"{read} | {PATRONICTL} edit-config --replace - --force"
+            return [Symptom((), detail, f"Run this as postgres on {leader.name}: {restore}")]
     return []
 
 
