@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 from typing import Final
@@ -12,6 +13,7 @@ from pghalab.lab.types import Node
 ANY_HOST: Final = "0.0.0.0"
 LOOPBACK: Final = "127.0.0.1"
 _SYNONYMS: Final = {"*": ANY_HOST, "localhost": LOOPBACK}
+_URL: Final = re.compile(r"\w+://[^/*]+")
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +46,11 @@ def parse_addresses(value: object) -> list[Address]:
     return [parse_address(str(entry).strip()) for entry in entries]
 
 
+def _is_url_list(value: object) -> bool:
+    """Return whether etcd accepts the form of a value: one text with commas, in which no URL has a path or `*`."""
+    return isinstance(value, str) and all(_URL.fullmatch(url.strip()) for url in value.split(","))
+
+
 @dataclass(frozen=True, slots=True)
 class ExpectedAddresses:
     """The expected value of a setting with addresses. They may have any order, and a node's name is its IP address."""
@@ -61,11 +68,15 @@ class ExpectedAddresses:
         """Return whether a YAML value has the same effect."""
         expected = {address.resolve(self.nodes) for address in parse_addresses(self.text)}
         written = parse_addresses(value)
+        schemes = {address.scheme for address in expected}
+        if any(schemes) and not _is_url_list(value):
+            return False
         if not self.is_listener:
             return {address.resolve(self.nodes) for address in written} == expected
         # etcd, whose addresses are URLs, refuses to listen on a node's name.
         actual = {address.resolve(() if address.scheme else self.nodes) for address in written}
-        # A program cannot open a port on `0.0.0.0`, and again on one address.
-        if actual == {replace(address, host=ANY_HOST) for address in expected}:
+        # A program cannot open a port on `0.0.0.0`, and again on one address. With several schemes, `0.0.0.0` would
+        # open the one without TLS to the network.
+        if len(schemes) == 1 and actual == {replace(address, host=ANY_HOST) for address in expected}:
             return True
         return expected <= actual <= expected | {replace(address, host=LOOPBACK) for address in expected}
