@@ -12,7 +12,17 @@ from __future__ import annotations
 
 import logging
 
-from pghalab.course.checks import commands, etcd, nodes, output, patroni, patroni_yaml, postgres, services
+from pghalab.course.checks import (
+    commands,
+    etcd,
+    nodes,
+    output,
+    patroni,
+    patroni_identity,
+    patroni_yaml,
+    postgres,
+    services,
+)
 from pghalab.course.checks.base import CheckContext, CheckType
 from pghalab.course.checks.probe import is_conclusive
 from pghalab.course.events import NO_EXPECTATION, CheckResult
@@ -24,6 +34,7 @@ CHECKS: dict[str, CheckType] = {
     **services.CHECKS,
     **etcd.CHECKS,
     **patroni.CHECKS,
+    **patroni_identity.CHECKS,
     **patroni_yaml.CHECKS,
     **postgres.CHECKS,
     **output.CHECKS,
