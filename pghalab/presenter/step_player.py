@@ -17,6 +17,7 @@ from pghalab.course.running.needed_commands import keep_needed_commands
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.slow_machine import MEASURE_EVERY_SECONDS
+from pghalab.course.running.solution_setup import clear_attempt
 from pghalab.course.steps import ActionStep, CommandTarget
 from pghalab.lab.speed import SLOW_TIMEOUT_FACTOR, SpeedMeter
 from pghalab.lab.types import ContainerState, LabError
@@ -300,6 +301,8 @@ class StepPlayer:
         if is_typed(step) and self._text:
             if problem := self._shell.problem:
                 raise LabError(problem)
+            if not session.state.recorded:
+                await clear_attempt(step, target, runner.evaluator)
             runner.repeat(step.id)
             session.command_tracker.expect(step.id, target)
             self._entered = EnteredCommand(step, session, self._shell, self._clock, self._following)

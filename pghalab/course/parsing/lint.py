@@ -34,7 +34,7 @@ from pghalab.course.parsing.script_detection import find_script_parts
 from pghalab.course.parsing.titles import read_titles
 from pghalab.course.patterns import PatternError, check_pattern
 from pghalab.course.step_lookup import find_lesson_or_step, find_measuring_steps
-from pghalab.course.steps import EVERY_NODE, CommandStep, EstimateStep, QuestionStep, is_page
+from pghalab.course.steps import EVERY_NODE, CommandStep, EstimateStep, LabStep, QuestionStep, is_page
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, PLACEHOLDERS, LabNames, find_placeholders, list_lesson_nodes
 from pghalab.lab.host.junk_files import is_junk_file
 from pghalab.lab.types import LabError
@@ -454,6 +454,8 @@ def _check_step(step: Step, nodes: Sequence[str], values: Sequence[str]) -> Iter
     if target.node and target.node not in (*nodes, EVERY_NODE) and find_placeholders(target.node) <= {"auth_method"}:
         names = (*nodes, EVERY_NODE, *(f"{{{{{name}}}}}" for name in (*MEMBER_PLACEHOLDERS, *values)))
         yield step.line_of("node"), f"unknown node `{target.node}`{suggest_node(target.node, names)}"
+    if isinstance(step.kind, LabStep) and step.kind.shell not in ("", *nodes):
+        yield step.line_of("shell"), f"unknown node `{step.kind.shell}`{suggest_node(step.kind.shell, nodes)}"
     if bool(step.correction) != bool(step.errata):
         yield step.line, "`correction` and `errata` must be used together"
     if bool(step.guard) != bool(step.guard_reason):

@@ -52,6 +52,7 @@ from pghalab.course.running.program_exit import CHECK_EXIT_EVERY, describe_await
 from pghalab.course.running.reference_update import update_references
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.slow_machine import describe_timeout
+from pghalab.course.running.solution_setup import clear_attempt
 from pghalab.course.running.start_order_guard import StartOrderGuard
 from pghalab.course.running.wait_watcher import DIAGNOSE_AFTER_SECONDS, Stall, StalledError, WaitWatcher, can_stall
 from pghalab.course.step_lookup import is_measuring_step
@@ -341,11 +342,13 @@ class StepExecution:
                 source = stream_lab_command(self._get_lab_command(action))
             case CommandStep(node=node, timeout=timeout):
                 target = await self._fetch_target()
+                exports = ""
                 if self._options.command is None:
                     target = await keep_needed_commands(self.step, target, self._evaluator)
+                    exports = await clear_attempt(self.step, target, self._evaluator)
                 if not target.command:
                     return
-                script = stop_at_refusal(self.step, target.command)
+                script = exports + stop_at_refusal(self.step, target.command)
                 if node == EVERY_NODE:
                     source = run_on_all([*self.lab.nodes.values()], script, user=target.user, timeout=timeout)
                 else:

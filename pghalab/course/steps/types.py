@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, ClassVar, Literal, cast, get_args
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, Self, cast, get_args
 
 import yaml
 
@@ -295,7 +295,7 @@ class CommandStep(StepType):
     required_keys: ClassVar[tuple[str, ...]] = ("command", "node")
 
     @classmethod
-    def read(cls, block: LocatedMapping) -> CommandStep:
+    def read(cls, block: LocatedMapping) -> Self:
         """Read the settings from a step's block."""
         data = block.data
         return cls(
@@ -343,12 +343,21 @@ class RepairStep(CommandStep):
     Its command is the solution, which pghalab runs when it goes through the lesson without the user.
     """
 
+    setup: str = ""
+    """A script that clears the user's attempt. It is not shown, and runs only directly before the solution."""
+
     name: ClassVar[str] = "repair"
     keys: ClassVar[dict[str, Types]] = {
-        key: types for key, types in CommandStep.keys.items() if key not in ("fails", "no_check")
+        **{key: types for key, types in CommandStep.keys.items() if key not in ("fails", "no_check")},
+        "setup": TEXT,
     }
     required_keys: ClassVar[tuple[str, ...]] = ("command", "node", "checks")
     exercise: ClassVar[bool] = True
+
+    @classmethod
+    def read(cls, block: LocatedMapping) -> RepairStep:
+        """Read the settings from a step's block."""
+        return replace(super(RepairStep, cls).read(block), setup=block.data.get("setup", "").rstrip("\n"))
 
     def find_problems(self, step: Step) -> Iterator[str]:
         """Yield a command step's problems, and require hints: without them, the user could only run the solution."""
@@ -366,8 +375,17 @@ class RepairStep(CommandStep):
 class LabStep(CommandStep):
     """A setup step: a script that pghalab runs for the user, to prepare a situation, measure a result or clean up."""
 
+    shell: str = ""
+    """The node on which the user gets a shell during this step; by default, that of the script."""
+
     name: ClassVar[str] = "lab"
+    keys: ClassVar[dict[str, Types]] = {**CommandStep.keys, "shell": TEXT}
     is_setup: ClassVar[bool] = True
+
+    @classmethod
+    def read(cls, block: LocatedMapping) -> LabStep:
+        """Read the settings from a step's block."""
+        return replace(super(LabStep, cls).read(block), shell=block.data.get("shell", ""))
 
     @property
     def card(self) -> StepCardSpec:

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from pghalab.course.models import Step
+from pghalab.course.steps import LabStep
 from pghalab.course.templating import PLACEHOLDERS, fill_placeholders, find_placeholders
 from pghalab.lab.types import User
 from pghalab.session.live_run import LiveRun, describe_typed_command
@@ -75,6 +76,9 @@ def find_shell_location(
     has_run = running is not None or state.is_done(step.id) or (run is not None and run.outcome is None)
     who = find_command(state, step, run, running).who if has_run else state.get_target(step).who
     user, _, node = who.partition("@")
+    if isinstance(step.kind, LabStep) and step.kind.shell:
+        user = "postgres"
+        node = state.text(step.kind.shell)
     if state.backend is None or node not in state.backend.lab.nodes:
         return None
     return node, "root" if user == "root" else "postgres"
