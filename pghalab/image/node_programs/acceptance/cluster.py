@@ -7,22 +7,24 @@ import json
 import shlex
 import subprocess
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any, Final, TypeVar
 
+from .. import discovery
+from ..discovery import Login, NodeServices
 from ..power_off import LEADER_KEY
-from ..servers import fetch_json, list_servers, read_nodes, read_password, read_patroni, wait_until
+from ..servers import POLL_SECONDS, fetch_json, list_servers, read_nodes, read_password, read_patroni
 from .result import Unknown
+from .speed import METER, SLOW_TIMEOUT_FACTOR
 
 T = TypeVar("T")
 
 MAX_MEASURING_SECONDS: Final = 255
 """The rest of the test's five minutes is for one last command, and for reviving the nodes."""
 COMMAND_SECONDS: Final = 15
-PSQL: Final = "PGPASSWORD=$(cat) psql -XAtqw -v ON_ERROR_STOP=1 -h localhost -U postgres -d postgres"
-"""The login with which pghalab watches a server. It reads the password from stdin."""
+PSQL_OPTIONS: Final = "-Atq -v ON_ERROR_STOP=1 -d postgres"
 
 
 @dataclass(frozen=True)
@@ -40,24 +42,59 @@ def in_parallel(function: Callable[[str], T], nodes: Iterable[str]) -> dict[str,
         return dict(zip(names, pool.map(function, names), strict=True))
 
 
+def run(command: Sequence[str], stdin: str = "") -> subprocess.CompletedProcess[str] | None:
+    """Run a program of the test; None if it has timed out."""
+    pipe = subprocess.PIPE
+    with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True, errors="replace") as process:
+        unsent: str | None = stdin
+        for _ in range(SLOW_TIMEOUT_FACTOR):
+            try:
+                output, errors = process.communicate(unsent, timeout=COMMAND_SECONDS)
+                return subprocess.CompletedProcess(command, process.returncode, output, errors)
+            except subprocess.TimeoutExpired:
+                unsent = None
+            if not METER.is_slow:
+                break
+        process.kill()
+    return None
+
+
 def run_on(node: str, command: str, stdin: str = "") -> str:
     """Run a command as postgres on a node, and return its output; raises Unknown if it fails."""
-    ssh = ["ssh", "-o", "BatchMode=yes", node, command]
-    try:
-        result = subprocess.run(
-            ssh, input=stdin, capture_output=True, text=True, errors="replace", timeout=COMMAND_SECONDS
-        )
-    except subprocess.TimeoutExpired:
-        raise Unknown(f"{node} did not answer within {COMMAND_SECONDS} s") from None
+    result = run(["ssh", "-o", "BatchMode=yes", node, command], stdin)
+    if result is None:
+        raise Unknown(f"{node} did not answer in time")
     if result.returncode:
         error = result.stderr.strip().partition("\n")[0] or f"a command exited with status {result.returncode}"
         raise Unknown(f"{node}: “{error}”")
     return result.stdout
 
 
+def find_services(node: str) -> NodeServices:
+    """Return the addresses, logs and logins of a node's services; raises Unknown."""
+    try:
+        return discovery.parse_services(run_on(node, discovery.COMMAND))
+    except ValueError as error:
+        raise Unknown(f"{node}: {error}") from None
+
+
+def find_login(server: str) -> Login:
+    """Return a login as the superuser that a server accepts on its own node; raises Unknown with the first error."""
+    errors = []
+    for login in find_services(server).list_logins(read_password()):
+        try:
+            run_on(server, f"{login.psql_command} {PSQL_OPTIONS} -c ''", login.password)
+        except Unknown as error:
+            errors.append(error)
+        else:
+            return login
+    raise errors[0]
+
+
 def query(server: str, sql: str) -> str:
     """Return the result of a query as the superuser; raises Unknown."""
-    return run_on(server, f"{PSQL} -c {shlex.quote(sql)}", read_password()).strip()
+    login = find_login(server)
+    return run_on(server, f"{login.psql_command} {PSQL_OPTIONS} -c {shlex.quote(sql)}", login.password).strip()
 
 
 def list_etcd_members() -> list[EtcdMember]:
@@ -102,16 +139,31 @@ def list_missing_replicas(leader: str) -> list[str]:
     """Return the servers that are not streaming on the leader's timeline."""
     statuses = read_statuses()
     timeline = statuses.pop(leader).get("timeline")
-    return [
-        server
-        for server, status in statuses.items()
-        if (status.get("replication_state"), status.get("timeline")) != ("streaming", timeline)
-    ]
+    return [server for server, status in statuses.items() if not _is_streaming(server, status, timeline)]
+
+
+def _is_streaming(server: str, status: Mapping[str, Any], timeline: int | None) -> bool:
+    if status.get("replication_state") != "streaming":
+        return False
+    if status.get("timeline") is not None:
+        return bool(status["timeline"] == timeline)
+    # Patroni reads a replica's timeline with a replication login to it, which pg_hba.conf need not allow.
+    try:
+        return query(server, "select received_tli from pg_stat_wal_receiver where status = 'streaming'") == str(
+            timeline
+        )
+    except Unknown:
+        return False
+
+
+def read_config(leader: str) -> dict[str, Any]:
+    """Return Patroni's dynamic configuration; empty if it does not answer."""
+    return fetch_json(f"http://{leader}:8008/config")
 
 
 def read_timer(leader: str, name: str, default: int) -> int:
     """Return a timer of Patroni's dynamic configuration in seconds; raises Unknown."""
-    config = fetch_json(f"http://{leader}:8008/config")
+    config = read_config(leader)
     try:
         return int(config.get(name, default))
     except (TypeError, ValueError):
@@ -137,16 +189,28 @@ class Clock:
     def announce(self, event: str) -> None:
         print(f"{self.seconds:3.0f} s  {event}", flush=True)
 
+    @property
+    def seconds_left(self) -> float:
+        return MAX_MEASURING_SECONDS * (SLOW_TIMEOUT_FACTOR if METER.was_ever_slow else 1) - self.seconds
+
     def require_time(self, seconds: float) -> None:
         """Raise Unknown unless so many seconds are left."""
-        if self.seconds + seconds > MAX_MEASURING_SECONDS:
-            raise Unknown("not measured, because the test's five minutes are too short")
+        if seconds > self.seconds_left:
+            raise Unknown("not measured, because the test's time is too short")
 
     def wait_until(self, condition: Callable[[], object], seconds: float) -> bool:
         """Return whether a condition is met within some seconds; raises Unknown if the test's time ends first."""
-        left = MAX_MEASURING_SECONDS - self.seconds
-        if wait_until(condition, min(seconds, left)):
+        deadline = self.seconds + seconds
+        while not condition():
+            if self.seconds >= deadline:
+                return False
+            if self.seconds_left <= 0:
+                raise Unknown("not measured to its end, because the test's time was over")
+            time.sleep(POLL_SECONDS)
+        return True
+
+    def wait_patiently(self, condition: Callable[[], object], seconds: float) -> bool:
+        """Wait like `wait_until`, but longer on a slow machine."""
+        if self.wait_until(condition, seconds):
             return True
-        if left < seconds:
-            raise Unknown("not measured to its end, because the test's five minutes were over")
-        return False
+        return METER.is_slow and self.wait_until(condition, METER.stretch(seconds) - seconds)

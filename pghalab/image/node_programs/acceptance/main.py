@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import fcntl
 import os
+import shlex
 import socket
 import subprocess
 import sys
@@ -14,18 +15,18 @@ from pathlib import Path
 from typing import IO, Final
 
 from ..background import build_detached_environment
+from ..discovery import Login
 from ..paths import SWAP_STATE
 from ..servers import list_servers, read_nodes, wait_until
 from . import cluster, failures, logins, shop
 from .cluster import Clock
 from .files import format_files
 from .result import Finding, Outcome, Requirement, Unknown, Unmet, format_result, is_accepted
+from .speed import METER
 
 RESULT: Final = Path("/var/lib/postgresql/acceptance.txt")
 """The result of the last test that has run to its end."""
 LOCK: Final = Path("/var/lib/postgresql/.acceptance.lock")
-MAX_TEST_SECONDS: Final = 290
-"""When the test stops waiting for the nodes that it has revived."""
 MAX_REVIVAL_SECONDS: Final = 30
 FIRST_WAIT_SECONDS: Final = 12
 """How long the test waits for a replica that has only just been started."""
@@ -167,6 +168,7 @@ def try_lock(lock: IO[str]) -> bool:
 
 def run_test() -> int:
     clock = Clock()
+    METER.start()
     with LOCK.open("w") as lock:
         if not wait_until(lambda: try_lock(lock), cluster.COMMAND_SECONDS):
             raise SystemExit("acceptance: another test is still running. Wait for its end, or stop it.")
@@ -176,7 +178,7 @@ def run_test() -> int:
         with guard(units, lock):
             test.run()
             errors = revive_all(units)
-    seconds = min(MAX_REVIVAL_SECONDS, MAX_TEST_SECONDS - clock.seconds)
+    seconds = METER.stretch(MAX_REVIVAL_SECONDS + min(0.0, clock.seconds_left))
     if not wait_until(lambda: list_running_units() == units, seconds):
         errors.append("a service has not returned yet. The map shows which one.")
     for error in errors:
@@ -187,25 +189,39 @@ def run_test() -> int:
     return 0 if is_accepted(test.findings) else 1
 
 
+def format_login(login: Login) -> str:
+    """Return the shell command after which psql uses a login. The lesson's solution needs it on any cluster."""
+    variables = {"PGHOST": login.host, "PGUSER": login.user, "PGPASSWORD": login.password, "PGDATABASE": "postgres"}
+    return shlex.join(["export", *(f"{name}={value}" for name, value in variables.items())])
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(prog="acceptance", description="Test the cluster that you have built alone.")
     commands = parser.add_subparsers(dest="command", required=True, metavar="test|files")
     commands.add_parser("test", help="cause failures, and print a line for each requirement")
     commands.add_parser("files", help="print etcd.yaml and patroni.yaml without their passwords")
     commands.add_parser("guard").add_argument("services", nargs="*")
+    commands.add_parser("login")
     arguments = parser.parse_args()
+    try:
+        return run_command(arguments)
+    except Unknown as error:
+        raise SystemExit(f"acceptance: {error}") from None
+
+
+def run_command(arguments: argparse.Namespace) -> int:
+    if not Path(SWAP_STATE).exists():
+        raise SystemExit("acceptance: this is the tutorial's cluster. Run the first step of lesson 42.")
+    if arguments.command == "login":
+        print(format_login(cluster.find_login(socket.gethostname())))
+        return 0
     home = list(read_nodes())[3]
     if socket.gethostname() != home or not os.geteuid():
         raise SystemExit(f"acceptance: run this as postgres on {home}, which keeps its power")
-    if not Path(SWAP_STATE).exists():
-        raise SystemExit("acceptance: this is the tutorial's cluster. Run the first step of lesson 42.")
     if arguments.command == "test":
         return run_test()
     if arguments.command == "guard":
         run_guardian(arguments.services)
-        return 0
-    try:
+    else:
         print(format_files())
-    except Unknown as error:
-        raise SystemExit(f"acceptance: {error}") from None
     return 0

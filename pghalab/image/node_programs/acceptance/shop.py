@@ -2,27 +2,29 @@
 
 from __future__ import annotations
 
-import os
-import subprocess
+import time
 from typing import Final
 
 import psycopg
 
 from .. import writer
-from ..ledger import Row, find_lost, read_rows
+from ..ledger import Row, find_file, find_lost, read_rows
 from ..servers import Connection, conninfo, read_password
-from .cluster import COMMAND_SECONDS
+from .cluster import COMMAND_SECONDS, run
 from .result import Unknown, Unmet
 
 ROLE: Final = "shop"
 """The name of the role, and of its database."""
 WRITER: Final = "writer"
 """The map shows the writer of this name as the shop."""
+_NO_TABLE: Final = "writer: no server accepts writes: "
 
 
 def connect(server: str) -> Connection:
     target = conninfo(server, role=ROLE)
-    return psycopg.connect(target, autocommit=True, target_session_attrs="any", password=read_password())
+    return psycopg.connect(
+        target, autocommit=True, target_session_attrs="any", password=read_password(), connect_timeout=COMMAND_SECONDS
+    )
 
 
 def describe_error(error: psycopg.Error) -> str:
@@ -42,16 +44,17 @@ def require_login(server: str) -> None:
 
 
 def open_shop() -> None:
-    """Start selling, and wait for the first order; raises Unmet."""
-    command = ["writer", "start", "--role", ROLE]
-    environment = os.environ | {"PGPASSWORD": read_password()}
-    try:
-        result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=COMMAND_SECONDS)
-    except subprocess.TimeoutExpired:
-        raise Unmet(f"no server has confirmed an order within {COMMAND_SECONDS} s") from None
-    if result.returncode:
-        error = result.stderr.partition("\n")[0].removeprefix("writer: no server accepts writes: ")
-        raise Unmet(f"the shop cannot create its table: “{error}”")
+    """Start selling, and wait for the first order; raises Unmet or Unknown."""
+    began = time.time()
+    result = run(["bash", "-c", f"PGPASSWORD=$(cat) exec writer start --role {ROLE}"], read_password())
+    if find_file(WRITER, "rows").exists() and read_rows(WRITER, began):
+        return
+    if result is None:
+        raise Unknown("the shop's program has not reported an order in time")
+    error = result.stderr.partition("\n")[0]
+    if not error.startswith(_NO_TABLE) or "timeout expired" in error:
+        raise Unknown(f"the shop's program has not started: “{error}”")
+    raise Unmet(f"the shop cannot create its table: “{error.removeprefix(_NO_TABLE)}”")
 
 
 def close_shop() -> None:
