@@ -303,6 +303,9 @@ class StepView(KeyScroll, can_focus=True):
         if status.done:
             self._error = ""
             self.show_diagnoses((), asked=False)
+            # They would take the rows of the result. The key for hints shows them again.
+            for hints in self.query_children(".hints"):
+                hints.display = False
         # Whether there is more text below is known only after the layout.
         self.call_after_refresh(self._post_change)
 
@@ -498,12 +501,15 @@ class StepView(KeyScroll, can_focus=True):
             view.set_text(format_predictions(given, self._text))
 
     def show_hint(self) -> bool:
-        """Show the next hint. Return False if there is none."""
-        if self.step is None or not self.ready or self.hints_shown >= len(self.step.hints):
+        """Show the next hint, with the earlier ones. Return False if all are on the page already."""
+        if self.step is None or not self.ready or not self.step.hints:
             return False
-        self.hints_shown += 1
-        lines = map(self._format_hint, range(1, self.hints_shown + 1))
         target = self.query_one(".hints", Static)
+        if self.hints_shown < len(self.step.hints):
+            self.hints_shown += 1
+        elif target.display:
+            return False
+        lines = map(self._format_hint, range(1, self.hints_shown + 1))
         target.update(Content("\n").join(lines))
         target.display = True
         self._show_checks()
@@ -569,7 +575,7 @@ class StepView(KeyScroll, can_focus=True):
         for view in self.query_children(".diagnoses").results(Static):
             view.update(Content("\n").join(lines))
             view.display = bool(lines)
-            if lines and scroll:
+            if lines and scroll and (asked or not self._shows_report):
                 # Scroll to the hint that the user asked for, which is below the diagnosis.
                 targets = self.query_children(".hints").results(Static) if asked else (view,)
                 for target in targets:
@@ -639,12 +645,19 @@ class StepView(KeyScroll, can_focus=True):
         # had scrolled.
         return [part for part in self.query(RESULTS) if part.display and part.size] if self.ready else []
 
+    @property
+    def _shows_report(self) -> bool:
+        """Whether a setup step has printed lines that it highlights. They explain its failure better than a check."""
+        if self.step is None or self._run is None or not self.step.kind.is_setup:
+            return False
+        return any(self._text(mark) in line for mark in self.step.mark for line in self._run.buffer.lines)
+
     def _keep_output_in_view(self) -> None:
         """Scroll back if the explanation has pushed out the beginning of a finished command's result.
 
-        After a failure, the reason below the output matters more.
+        After a failure, the reason below the output matters more, unless the output is a report.
         """
-        if self._run is None or self._run.active or self._run.outcome == "failed":
+        if self._run is None or self._run.active or (self._run.outcome == "failed" and not self._shows_report):
             return
         for output in self.query("StepCard OutputView.-some").results(OutputView):
             if output.display and output.size:
