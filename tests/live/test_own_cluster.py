@@ -18,7 +18,7 @@ from tests.support.live.own_builds import FLAWED, PLAIN, RIGHT, Builder, run_on
 MAX_TEST_SECONDS = 300
 MAX_WAIT_SECONDS = 180
 PRIMARY = "psql 'host=pgha1,pgha2,pgha3 target_session_attrs=read-write' -Atc"
-PROOFS = ("sample", "rewind-on-one-server")
+PROOFS = ("sample", "fewest-rules", "rewind-on-one-server")
 
 
 def to_parameters(builds):
@@ -72,7 +72,7 @@ async def run_test(runner):
     began = time.monotonic()
     result = await run_step(runner, runner.course.step("alone-test"), SilentReporter(), RunOptions(again=True))
     print(result.run.output)
-    assert time.monotonic() - began < MAX_TEST_SECONDS
+    assert time.monotonic() - began < MAX_TEST_SECONDS or await runner.lab.speed.is_slow()
     assert await list_services(runner) == services
     return result.ok, " ".join(result.run.output.split()).replace(runner.names.prefix, "pgha")
 

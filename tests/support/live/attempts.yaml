@@ -626,15 +626,15 @@ alone-quorum:
     for n in pgha1 pgha2 pgha3 pgha4 pgha5; do echo "{name: $n, data-dir: /pgha/data/etcd, initial-cluster: '$members', listen-peer-urls: 'http://0.0.0.0:2380', listen-client-urls: 'http://0.0.0.0:2379', initial-advertise-peer-urls: 'http://$n:2380', advertise-client-urls: 'http://$n:2379'}" | ssh $n 'cat > /pgha/config/etcd.yaml; sudo systemctl start etcd'; done
 alone-leader:
   mistake: patroni --generate-sample-config > /pgha/config/patroni.yaml; sudo systemctl start patroni
-  names: No member has the leader key
+  names: No leader is running
   solution: |
     sed -i -e "/^scope/s/'.*/pgha_patroni_cluster/" -e "/data_dir/s|'.*|/pgdata/17/data|" -e '/ listen/s/: .*:/: 0.0.0.0:/' /pgha/config/patroni.yaml
-    sed -i -e "s/#FIXME/$(head -n 1 ~/.pgpass | cut -d: -f5)/" -e '/^log:/a\  dir: /var/log/patroni' /pgha/config/patroni.yaml
+    sed -i -e "s/#FIXME/$(head -n 1 ~/.pgpass | cut -d: -f5)/" /pgha/config/patroni.yaml
     printf '\nnamespace: pgha\netcd3:\n  hosts: pgha1:2379,pgha2:2379,pgha3:2379\n' >> /pgha/config/patroni.yaml
     sudo systemctl restart patroni
 alone-replicas:
   mistake: scp /pgha/config/patroni.yaml pgha2:/pgha/config/; ssh pgha2 sudo systemctl start patroni
-  names: two streaming replicas
+  names: name is pgha1, but must be pgha2
   solution: |
     for n in pgha2 pgha3; do sed -e "/^name/s/pgha1/$n/" -e "s/192.168.50.10/$n/" /pgha/config/patroni.yaml | ssh $n 'cat > /pgha/config/patroni.yaml; sudo systemctl restart patroni'; done
 alone-shop:

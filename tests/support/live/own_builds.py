@@ -155,6 +155,13 @@ initial-cluster: "pgha5=http://192.168.50.14:2380,pgha4=http://192.168.50.13:238
         },
         servers=("pgha3", "pgha1", "pgha2"),
     ),
+    # Without a replication login to itself, a replica's Patroni reports no timeline.
+    "fewest-rules": Build(
+        settings={
+            "postgresql.pgpass": "/var/lib/postgresql/.pgpass",
+            "bootstrap.dcs.postgresql.pg_hba": ["host all postgres 127.0.0.1/32 scram-sha-256", *RULES[2:], SHOP_RULE],
+        },
+    ),
     # Three members lose their quorum, but in failsafe mode the leader does not need one.
     "failsafe": Build(
         members=NODES[2:],
@@ -179,6 +186,7 @@ class Flaw:
 PLAIN = Build()
 REWIND = "bootstrap.dcs.postgresql.use_pg_rewind"
 HBA = "bootstrap.dcs.postgresql.pg_hba"
+OTHER_LOGS = {"logging_collector": "on", "log_directory": "/tmp/logs", "log_destination": "csvlog"}
 FLAWED = {
     "three-members": Flaw(
         replace(PLAIN, members=SERVERS),
@@ -210,6 +218,10 @@ FLAWED = {
     "no-rule-for-rewind": Flaw(
         replace(PLAIN, settings={HBA: [*RULES[:-1], SHOP_RULE]}),
         "✗ The old leader rejoins pgha1: “no pg_hba.conf entry for host .*, user \"postgres\"",
+    ),
+    "no-rewind-other-logs": Flaw(
+        replace(PLAIN, settings={REWIND: None, "log": None, "bootstrap.dcs.postgresql.parameters": OTHER_LOGS}),
+        "✗ The old leader rejoins pgha1: “(new timeline 2 forked off|requested timeline 2 is not a child)",
     ),
     "new-copy": Flaw(
         replace(PLAIN, settings={REWIND: None, "postgresql.remove_data_directory_on_diverged_timelines": True}),
