@@ -71,6 +71,8 @@ class StageBuilder(Builder):
             # With dirty buffers, the spread checkpoint of pg_basebackup would take minutes.
             script = f"{CREATE_SHOP} checkpoint;" if self._build.has_shop else "checkpoint;"
             await self._run(stage.servers[0], f"{self._psql} -v ON_ERROR_STOP=1", script)
+            # A replica would copy this file, and could not start if one of its own processes has the ID in it.
+            await self._run(stage.servers[0], "rm -f /pgdata/17/data/.s.PGSQL.5432.lock")
             await asyncio.gather(*map(self._start_patroni, stage.servers[1:]))
 
     async def find_failure(self, stage, seconds=MAX_STAGE_SECONDS):
