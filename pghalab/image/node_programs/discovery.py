@@ -7,6 +7,7 @@ running processes. Only the logins, and the logs of a stopped program, come from
 from __future__ import annotations
 
 import posixpath
+import re
 import shlex
 import sys
 from collections.abc import Mapping, Sequence
@@ -61,7 +62,7 @@ patroni_log() {{
     local pid descriptor path log=
     pid=$(pgrep -o -x patroni) || return
     while read -r descriptor path; do
-        case $descriptor:$path in 2:* | [3-9]*/patroni.log | [12][0-9]*/patroni.log) log=$path ;; esac
+        case $descriptor:$path in 2:* | [3-9]*/patroni.log* | [12][0-9]*/patroni.log*) log=$path ;; esac
     done < <(open_files $pid)
     [ -n "$log" ] && echo "$log"
 }}"""
@@ -233,11 +234,10 @@ class _Process:
     def outputs(self) -> list[str]:
         return [self.files[descriptor] for descriptor in ("2", "1") if descriptor in self.files]
 
-    def find_open(self, suffix: str) -> list[str]:
-        """Return the files with this suffix that the program has opened itself."""
-        return [
-            path for name, path in self.files.items() if name not in ("cwd", "0", "1", "2") and path.endswith(suffix)
-        ]
+    def find_directories(self, ending: str) -> list[str]:
+        """Return the path before the pattern `ending` of each file that the program has opened itself."""
+        paths = (path for name, path in self.files.items() if name not in ("cwd", "0", "1", "2"))
+        return [match[1] for path in paths if (match := re.fullmatch(f"(.*){ending}", path))]
 
 
 def parse_services(output: str) -> NodeServices:
@@ -278,8 +278,7 @@ def parse_account(section: Mapping[str, Any], default_user: str = "") -> Account
 def _find_etcd(sections: Mapping[str, str], sockets: Mapping[int, tuple[str, ...]]) -> Service:
     process = _parse_process(sections.get("etcd", ""))
     config = _load_mapping(sections.get("etcd.yaml", ""))
-    database = "/member/snap/db"
-    data_dirs = [path.removesuffix(database) for path in process.find_open(database)]
+    data_dirs = process.find_directories("/member/snap/db")
     data_dir = data_dirs[0] if data_dirs else _resolve(config.get("data-dir"), process)
     outputs = config.get("log-outputs")
     targets = outputs if isinstance(outputs, list) else []
@@ -296,7 +295,9 @@ def _find_patroni(
 ) -> Service:
     process = _parse_process(sections.get("patroni", ""))
     if process.files:
-        logs = [*process.find_open("/patroni.log"), *process.outputs]
+        # During a rotation, the open file has a number after its name.
+        directories = process.find_directories(r"/patroni\.log(\.\d+)?")
+        logs = [*(f"{directory}/patroni.log" for directory in directories), *process.outputs]
     else:
         directory = _resolve(_get_section(config, "log").get("dir"), process) or "/var/log/patroni"
         logs = [f"{directory}/patroni.log", *_OUTPUT_FILES["patroni"]]

@@ -51,6 +51,7 @@ def test_running_server_has_its_own_port_socket_and_logs():
     [
         ("7 9\ncwd /\n1 /a/out\n2 /a/out\n5 /b/patroni.log", ("/b/patroni.log", "/a/out")),
         ("7 9\ncwd /\n2 /var/log/journal/patroni.service.log", ("/var/log/journal/patroni.service.log",)),
+        ("7 9\ncwd /\n5 /b/patroni.log.1", ("/b/patroni.log",)),
         ("7 9\ncwd /", ()),
         ("", ("/edited/patroni.log", "/var/log/patroni/patroni.out")),
     ],
