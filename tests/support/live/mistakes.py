@@ -176,6 +176,7 @@ OPEN_KEY = (
     f"$ openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=test -keyout {KEY} -out /pgdata/17/data/server.crt; "
     f"chmod 644 {KEY}; psql -c 'alter system set ssl = on'"
 )
+OTHER_DATABASE = f"{END_PATRONI}; rm -r /pgdata/17/data; $ /usr/pgsql-17/bin/initdb -D /pgdata/17/data"
 SLOW_COPY = r"s/checkpoint: fast/&\n    max-rate: 32k/"
 PATRONI = (
     Mistake("patroni-root", "was started as root", f"{END_PATRONI}; {START_PATRONI}", FIX + STREAMS),
@@ -191,10 +192,8 @@ PATRONI = (
             f"{END_PATRONI}; mkdir /dev/shm/full; mv {WAL} {WAL}.away; ln -s /dev/shm/full {WAL};"
             " dd if=/dev/zero of=/dev/shm/full/file bs=1M; true",
             f"rm -r /dev/shm/full {WAL}; mv {WAL}.away {WAL}; $ {START_PATRONI}"),
-    Mistake("data-unprepared", "a database that Patroni did not create",
-            f"{END_PATRONI}; rm -r /pgdata/17/data; $ /usr/pgsql-17/bin/initdb -D /pgdata/17/data",
-            LATER),
-    Mistake("patroni-other-system", "belongs to another cluster", f"$ {START_PATRONI}", FIX + STREAMS,
+    Mistake("data-unprepared", "a database that Patroni did not create", OTHER_DATABASE, FIX + STREAMS),
+    Mistake("patroni-other-system", "belongs to another cluster", f"{OTHER_DATABASE}; {START_PATRONI}", FIX + STREAMS,
             cause="data-unprepared"),
     Mistake("data-owner", "/pgdata/17/data (root)",
             f"{END_PATRONI}; rm -r /pgdata/17/data; mkdir /pgdata/17/data; $ {START_PATRONI}", FIX + STREAMS),
@@ -216,7 +215,7 @@ PATRONI = (
             f"$ {BUBBA} -c 'alter system reset wal_keep_size' -c 'select pg_reload_conf()';"
             + FIX + STREAMS),
     Mistake("server-hangs", "a signal has paused it",
-            "$ until psql -c ''; do sleep 0.3; done; pkill -STOP -x postgres", "pkill -CONT -x postgres"),
+            "$ until psql -c ''; do sleep 0.3; done; pkill -STOP -x postgres", FIX),
     Mistake("service-frozen", "frozen Patroni", "pkill -STOP -x patroni", "pkill -CONT -x patroni"),
     Mistake("paused", "in maintenance mode", f"$ {CTL} pause --wait", FIX),
     Mistake("two-writers", "is a primary, and so is {first}; changed rows: lost (1 in postgres)",
