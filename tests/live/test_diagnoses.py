@@ -37,11 +37,13 @@ from tests.support.live.mistakes import (
     FIRST,
     FIX,
     HARMFUL,
+    HBA,
     IS_MEMBER,
     LATER,
     ON_CLUSTER,
     PATRONI,
     PROFILE,
+    RELOAD,
     SET,
     STREAMS,
     WITHOUT_SERVICES,
@@ -256,6 +258,8 @@ async def test_mistakes_before_the_first_leader_are_diagnosed(make_settings):
         for mistake in FIRST:
             await tester.check(mistake)
         await wait_on_node(tester.third, "curl -sf localhost:8008/primary")
+        # As after lesson 12.
+        await tester.run(f"$ echo 'host all postgres samenet md5' >> {HBA}; {RELOAD}")
         await tester.follow(await tester.wait_for("writer-missing", of=lab.nodes[tester.names[3]]))
         await tester.wait_until_gone(*BEFORE - {"patroni-started-elsewhere"})
         assert tester.reported == BEFORE
