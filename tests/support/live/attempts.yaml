@@ -634,7 +634,7 @@ alone-leader:
     sudo systemctl restart patroni
 alone-replicas:
   mistake: scp /pgha/config/patroni.yaml pgha2:/pgha/config/; ssh pgha2 sudo systemctl start patroni
-  names: name is pgha1, but must be pgha2
+  names: connect_address is
   solution: |
     for n in pgha2 pgha3; do sed -e "/^name/s/pgha1/$n/" -e "s/192.168.50.10/$n/" /pgha/config/patroni.yaml | ssh $n 'cat > /pgha/config/patroni.yaml; sudo systemctl restart patroni'; done
 alone-shop:

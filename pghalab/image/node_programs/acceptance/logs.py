@@ -44,7 +44,7 @@ _DIVERGED: Final = re.compile(r"new timeline \d+ forked off .*|requested timelin
 _STREAM_ERROR: Final = re.compile(r"could not (?:start WAL streaming|receive data from WAL stream): ERROR: +(.*)")
 _EXCEPTION: Final = re.compile(r"[\w.]+(?:Error|Exception): .*")
 _DECISION: Final = re.compile(
-    r"(?:following|PAUSE:|My wal position|My timeline|Watchdog device|I am not healthy enough) .*"
+    r"(?:following a different leader|PAUSE:|My wal position|My timeline|Watchdog device|I am not healthy enough) .*"
 )
 """Matches Patroni's reasons for not taking a free leader key."""
 
