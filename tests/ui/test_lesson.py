@@ -490,7 +490,7 @@ async def test_error_and_wrong_line_are_shown_while_the_step_waits(folder, tmp_p
     async with console.app.run_test(size=(120, 50)) as pilot:
         await at_step(console, pilot, "join")
         await pilot.press("r")
-        await until(pilot, lambda: "keeps logging an error" in shown(console) and "- etcd: # [b]`x`" in shown(console))
+        await until(pilot, lambda: "keeps logging: " in shown(console) and "- etcd: # [b]`x`" in shown(console))
         assert console.app.session.task_runner.runs["join"].active
 
 

@@ -32,6 +32,7 @@ def edit_patroni_yaml(lab: FakeLab, name: str, old: str, new: str) -> str:
 
 def put_logs(node: FakeNode, program: str, *logs: tuple[int, str]) -> None:
     """Give a program its logs, each with its age in seconds."""
+    node.traces += (LOGS[program][0],)
     node.answers[f"for f in {LOGS[program][0]}"] = "".join(f"==> pghalab {age} /log\n{text}\n" for age, text in logs)
 
 
