@@ -179,7 +179,9 @@ async def _connect_as_superuser(
 ) -> psycopg.AsyncConnection[tuple[Any, ...]]:
     """Log in as the node's Patroni does, or else in another way; raises the error of the first attempt."""
     node = lab.nodes[name]
-    services = await find_services(node, MAX_LOGINS_AGE_SECONDS, timeout) or get_last_services(node)
+    # Before the server's start, the node may have had no patroni.yaml, and so no logins.
+    max_age = MAX_LOGINS_AGE_SECONDS if get_last_services(node).postgres.is_running else 0.0
+    services = await find_services(node, max_age, timeout) or get_last_services(node)
     logins = sorted(services.list_logins(lab.password), key=lambda login: login != _accepted_logins.get(node))
     errors: list[LabError] = []
     for login in logins:
