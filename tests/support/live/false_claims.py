@@ -26,6 +26,8 @@ FAILURE = re.compile(r"not running|stopped|unreachable|not answer|not streaming|
 HARM = re.compile(r"\b(stop|end|p?kill|killall|rm|delete|del|reinit|start over)\b|Setup\.sh", re.IGNORECASE)
 TIMEOUT = re.compile(r"did not finish|did not answer|no answer|timed out|timeout|it is unknown")
 """These claims can be true on a busy machine, so they count only if they last."""
+REFUSED_LOGIN = re.compile("pg_hba.conf|authentication failed|does not exist")
+"""These claims count even if they do not last, because they come from a login that the cluster lacks."""
 LAG = re.compile(r"(lag )?[\d.]+ ?(bytes|[kKM]?i?B)")
 """A replica may really lag for a moment."""
 
@@ -56,7 +58,7 @@ async def observe(runner, stage):
         all_claims += claims
         if not any(map(TIMEOUT.search, claims)):
             break
-    claims = [*goal_claims, *claims]
+    claims = [*goal_claims, *claims, *filter(REFUSED_LOGIN.search, all_claims)]
     notices = [f"doctor: {finding.found}" for finding in findings if finding.ok]
     notices += [f"only at first: {claim}" for claim in all_claims if claim not in claims]
     return Observation(_normalize(runner, claims), _normalize(runner, notices))
