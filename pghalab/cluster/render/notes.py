@@ -11,6 +11,7 @@ from pghalab.cluster.models import (
     Reading,
     Service,
 )
+from pghalab.cluster.patroni import PREFIX
 from pghalab.cluster.tables import (
     Cell,
     Line,
@@ -53,6 +54,8 @@ def explain_no_cluster(nodes: Nodes, *, taught: bool = True) -> str:
     rows = [row for row in nodes.value or () if row.patroni != "none"]
     if silent := [row.name for row in rows if _is_silent(row, row.patroni)]:
         return f"Unknown: no answer from {join_words(silent)}."
+    if running := [row.name for row in rows if row.patroni == "running"]:
+        return f"Patroni is running on {join_words(running)}, but no member was found in etcd under {PREFIX}."
     stopped = _all_stopped(nodes, [(row, row.patroni) for row in rows])
     if stopped and all(row.managed is False for row in rows):
         return "There is no Patroni cluster yet. You create it in the course." if taught else "Patroni is not running."

@@ -22,6 +22,7 @@ START_ETCD = " You start etcd in the course."
 START_MEMBERS = ": start the members again."
 NO_CLUSTER_YET = "There is no Patroni cluster yet. You create it in the course."
 NO_CLUSTER_FOUND = "No Patroni cluster found. You create it in the course."
+IN_OTHER_CLUSTER = "Patroni is running on pgha2, but no member was found in etcd under /pgha/pgha_patroni_cluster/."
 START_PATRONI = ": start Patroni again."
 
 
@@ -65,7 +66,7 @@ def test_empty_etcd_pane_explains_itself(seen, words):
         (nodes(NONE), NO_CLUSTER_FOUND),
         (nodes(BOTH, ETCD), "Patroni is not running. Its data is on pgha1" + START_PATRONI),
         (nodes({**BOTH, "patroni": "unknown"}), "Unknown: no answer from pgha1."),
-        (nodes(NONE, {**NONE, "patroni": "running"}), NO_CLUSTER_FOUND),
+        (nodes(NONE, {**BOTH, "patroni": "running"}), IN_OTHER_CLUSTER),
     ],
 )
 def test_empty_patroni_pane_explains_itself(seen, words):
