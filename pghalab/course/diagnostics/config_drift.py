@@ -127,6 +127,7 @@ def add_evidence(
     errors = [detection for detection in detections if detection.name in service_errors.MISTAKES]
     diagnoses = []
     shown: list[ConfigDrift] = []
+    unquoted = list(errors)
     for cause in causes:
         related = [drift for drift in drifts if drift.may_cause(cause)]
         for drift in related:
@@ -137,8 +138,9 @@ def add_evidence(
         nodes = tuple(node for node in cause.nodes if all(node != drift.file.node.name for drift in related))
         if nodes or not related:
             rest = _move_to(cause, nodes)
-            quotes = tuple(describe(effect).problem for effect in find_effects(rest, detections) if effect in errors)
-            diagnoses.append(replace(describe(rest), evidence=quotes))
+            effects = [effect for effect in find_effects(rest, detections) if effect in unquoted]
+            unquoted = [error for error in unquoted if error not in effects]
+            diagnoses.append(replace(describe(rest), evidence=tuple(describe(effect).problem for effect in effects)))
     return tuple(diagnoses)
 
 

@@ -171,7 +171,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_servers(has_wrong_address),
         "patroni.yaml on {nodes} has an address that is not its own: {detail}.",
         format_commands("Write its own name there. Then", "{nodes}", RELOAD_PATRONI),
-        explains=(AlertKind.REST_API_UNREACHABLE, AlertKind.FAILOVER_LOGIN, *NO_WAL),
+        explains=(AlertKind.REST_API_UNREACHABLE, AlertKind.FAILOVER_LOGIN),
         program="patroni",
         sections=_ADDRESSES,
     ),
