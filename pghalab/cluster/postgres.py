@@ -174,14 +174,25 @@ class SharedConnections:
             lock.release()
 
 
+async def _find_logins(node: Node, timeout: float) -> discovery.NodeServices:
+    """Return the node's services with their logins. Raises TimedOut if they are unknown, because a guess is refused."""
+    last = get_last_services(node)
+    if last.postgres.is_running:
+        return await find_services(node, MAX_LOGINS_AGE_SECONDS, timeout) or last
+    # Before the server's start, the node may have had no patroni.yaml.
+    services = await find_services(node, 0.0, max(timeout, TIMEOUT_SECONDS))
+    if services is None:
+        http.require_ssh_connection(node)
+        raise http.TimedOut(f"the login for {_SERVICE} could not be read", node=node.name)
+    return services
+
+
 async def _connect_as_superuser(
     lab: Lab, name: str, database: str, timeout: float, options: str = ""
 ) -> psycopg.AsyncConnection[tuple[Any, ...]]:
     """Log in as the node's Patroni does, or else in another way; raises the error of the first attempt."""
     node = lab.nodes[name]
-    # Before the server's start, the node may have had no patroni.yaml, and so no logins.
-    max_age = MAX_LOGINS_AGE_SECONDS if get_last_services(node).postgres.is_running else 0.0
-    services = await find_services(node, max_age, timeout) or get_last_services(node)
+    services = await _find_logins(node, timeout)
     logins = sorted(services.list_logins(lab.password), key=lambda login: login != _accepted_logins.get(node))
     errors: list[LabError] = []
     for login in logins:

@@ -35,6 +35,17 @@ async def test_role_queries_share_a_connection():
         await postgres.close_connection(lab.nodes["pgha1"])
 
 
+async def test_no_login_is_guessed_on_a_node_that_is_too_slow():
+    async with pg_server() as server:
+        lab = _lab(server.port)
+        lab.nodes["pgha1"].slow = 1
+        with pytest.raises(NoAnswer, match="login for PostgreSQL could not be read"):
+            await postgres.fetch_role(lab, "pgha1")
+        assert not server.startups
+        assert (await postgres.fetch_role(lab, "pgha1")).writes
+        await postgres.close_connection(lab.nodes["pgha1"])
+
+
 async def test_role_names_the_setting_that_commits_wait_for():
     async with pg_server() as server:
         lab = _lab(server.port)
