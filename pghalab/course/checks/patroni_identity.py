@@ -68,7 +68,7 @@ async def _list_differences(probe: ClusterProbe, node: Node) -> list[str]:
         status = await or_error(probe.patroni(node))
         # A Patroni that has only just started has no key either.
         if isinstance(status, Mapping) and status.get("state") == "running" and status.get("dcs_last_seen"):
-            return [f"the running Patroni has no key below {PREFIX}; it reads its names only when it starts"]
+            return [f"the running Patroni has no key below {PREFIX}; if you have changed its names, restart it"]
     return announced
 
 
@@ -79,6 +79,9 @@ def _compare_file(probe: ClusterProbe, node: Node, config: object) -> Iterator[s
             yield _contrast(key, value, expected)
     if get_value(config, "name") != node.name:
         yield _contrast("name", get_value(config, "name"), node.name)
+    # The keys of etcd's API v2 are invisible to v3, which pghalab uses.
+    if get_value(config, "etcd") and not get_value(config, "etcd3"):
+        yield _contrast("the section for etcd", "etcd", "etcd3")
     for section, _, port in _ADDRESSES:
         value = get_value(config, section, "connect_address")
         if not _is_own_address(probe, node, value or get_value(config, section, "listen"), port):

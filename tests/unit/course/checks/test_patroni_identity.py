@@ -38,6 +38,7 @@ async def check(lab, sources, text, *, is_running=False, **params):
         ("namespace: /pgha/\n", "", "namespace is not set, but must be pgha"),
         ("pgha_patroni_cluster", "shop", "scope is shop, but must be pgha_patroni_cluster"),
         ("name: pgha2", "name: pgha1", "name is pgha1, but must be pgha2"),
+        ("name: pgha2", "name: pgha2\netcd: {host: pgha1}", "the section for etcd is etcd, but must be etcd3"),
         ("pgha2:8008", "pgha1:8008", "restapi.connect_address is pgha1:8008, but must be pgha2:8008"),
         ("192.168.50.11", "127.0.0.1", "postgresql.connect_address is 127.0.0.1:5432, but must be pgha2:5432"),
         ("/pgdata/17//data/", "/data", "postgresql.data_dir is /data, but must be /pgdata/17/data"),
