@@ -91,7 +91,7 @@ FILES = (
     Mistake("patroni-yaml-address", "restapi.connect_address is 127.0.0.1:8008",
             edit(YAML, "s/connect_address: .*:8008/connect_address: 127.0.0.1:8008/")[0] + "; systemctl reload patroni",
             edit(YAML, "")[1] + FIX),
-    Mistake("packets-blocked", "OUTPUT -d 192.0.2.1/32 -j DROP", "iptables -A OUTPUT -d 192.0.2.1 -j DROP", FIX),
+    Mistake("packets-blocked", "-j DROP", "iptables -I OUTPUT -d {first} -j DROP", f"{FIX}{IS_MEMBER}{STREAMS}"),
 )  # fmt: skip
 ETCD = (
     Mistake("etcd-ended", "etcd is not running on", END_ETCD, "$ sudo systemctl start etcd"),
