@@ -125,6 +125,11 @@ async def endpoints_missing(probe: ClusterProbe, node: Node) -> str | None:
     return None if await _find_endpoints(probe, node) else ""
 
 
+async def endpoints_use_peer_port(probe: ClusterProbe, node: Node) -> str | None:
+    """Detect that ENDPOINTS uses the port for traffic between members."""
+    return "" if any(":2380" in line for line in await _find_endpoints(probe, node)) else None
+
+
 async def _find_endpoints(probe: ClusterProbe, node: Node) -> list[str]:
     file = await probe.file(node, PROFILE)
     lines = file.text.splitlines() if file is not None else []
@@ -214,6 +219,12 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(endpoints_missing),
         "~/.profile of postgres on {nodes} does not set ENDPOINTS.",
         "Add the line from lesson 7 (step etcd-endpoints). It is lost whenever the containers are recreated.",
+    ),
+    "endpoints-port": MistakeType(
+        Failure.GOAL,
+        on_nodes(endpoints_use_peer_port),
+        "ENDPOINTS in ~/.profile of postgres on {nodes} uses port 2380, which is only for traffic between members.",
+        "Change it to 2379 in ~/.profile, then open a new shell.",
     ),
     "endpoints-old-shell": MistakeType(
         Failure.GOAL,

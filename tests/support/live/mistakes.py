@@ -77,6 +77,7 @@ ROLES = "/pgha/config/createRoles.sh"
 VOLUMES = (ETCD_YAML, "/pgha/data/etcd/member", "/pgdata/17/data")
 FILES = (
     Mistake("endpoints-missing", "does not set ENDPOINTS", *move(PROFILE)),
+    Mistake("endpoints-port", "uses port 2380", *edit(PROFILE, "s/2379/2380/g")),
     Mistake("login-shell-ends", "ends before it runs a command", *edit(PROFILE, "1i exit")),
     Mistake("pgpass-missing", "has no ~/.pgpass", "$ rm ~/.pgpass", FIX),
     Mistake("etcd-plain-only", "ran without -y", f"{END_ETCD}; touch /pgha/config/etcd.conf; rm {ETCD_YAML}",

@@ -366,6 +366,7 @@ async def test_stopped_nodes(lab, sources):
         ("50 1\n", LINE, []),
         ("50 1\n", "", ["endpoints-missing"]),
         ("50 1\n", f"# {LINE}", ["endpoints-missing"]),
+        ("50 1\n", LINE.replace("2379", "2380"), ["endpoints-port"]),
         ("50 1\n40 0\n", LINE, ["nodelist-lost"]),
         ("500 0\n40 1\n", LINE, []),
         ("40 \n", LINE, []),
@@ -375,7 +376,7 @@ async def test_stopped_nodes(lab, sources):
 async def test_environment_of_postgres_shells(lab, sources, shells, profile, expected):
     node = lab.nodes["pgha2"]
     node.answers |= {"ps -u postgres": f"1000\n900\n{shells}", ".profile": f"{PROFILE}{profile}"}
-    names = ("nodelist-lost", "endpoints-missing", "endpoints-old-shell")
+    names = ("nodelist-lost", "endpoints-missing", "endpoints-port", "endpoints-old-shell")
     assert [name for name in names if await problems(lab, sources, name)] == expected
 
 
