@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 import struct
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -57,7 +58,10 @@ class LoginRefused(LabError):
 
 
 _connections: WeakKeyDictionary[Node, psycopg.AsyncConnection[tuple[Any, ...]]] = WeakKeyDictionary()
-"""The open connection to the server of each node, for `fetch_role`."""
+"""The idle connection to the server of each node, for `fetch_role`.
+
+One that is in use is not in here, because the console's monitor and that of a diagnosis run at the same time.
+"""
 _accepted_logins: WeakKeyDictionary[Node, discovery.Login] = WeakKeyDictionary()
 """The last login that each server has accepted. It is tried first, because the server logs each refusal."""
 
@@ -79,36 +83,38 @@ async def fetch_role(lab: Lab, node: str, *, timeout: float = ROLE_TIMEOUT_SECON
     psycopg = _import_psycopg()
     lab_node = lab.nodes[node]
     http.require_ssh_connection(lab_node)
-    existing = _connections.get(lab_node)
-    if existing is not None:
-        try:
-            async with http.enforce_timeout(lab_node, _SERVICE, timeout):
-                answer = await _read_role(existing)
+    if (existing := _connections.pop(lab_node, None)) is not None:
+        # The server may have closed the connection.
+        with suppress(psycopg.Error):
+            answer = await _read_role_and_keep(existing, lab_node, timeout)
             # A session keeps the `default_transaction_read_only` of its login even after a reset, so confirm it with a
             # new connection.
             if not answer.read_only_default:
                 return answer
-        except LabError:
-            await close_connection(lab_node)
-            raise
-        except psycopg.Error:
-            pass  # the server may have closed the connection: try a new one
-    await close_connection(lab_node)
     connection = await _connect_as_superuser(lab, node, "postgres", timeout, _UNLOGGED)
     try:
-        async with http.enforce_timeout(lab_node, _SERVICE, timeout):
+        return await _read_role_and_keep(connection, lab_node, timeout)
+    except psycopg.Error as error:
+        raise http.NoAnswer(f"PostgreSQL ended the connection: {str(error).strip()}", node=node) from error
+
+
+async def _read_role_and_keep(
+    connection: psycopg.AsyncConnection[tuple[Any, ...]], node: Node, timeout: float
+) -> ServerRole:
+    """Return a server's role, and store the connection for the next call. After an error, it is closed instead."""
+    try:
+        async with http.enforce_timeout(node, _SERVICE, timeout):
             answer = await _read_role(connection)
-    except BaseException as error:
+    except BaseException:
         await connection.close()
-        if isinstance(error, psycopg.Error):
-            raise http.NoAnswer(f"PostgreSQL ended the connection: {str(error).strip()}", node=node) from error
         raise
-    _connections[lab_node] = connection
+    await close_connection(node)
+    _connections[node] = connection
     return answer
 
 
 async def close_connection(node: Node) -> None:
-    """Close the open connection to a node's server."""
+    """Close the idle connection to a node's server."""
     existing = _connections.pop(node, None)
     if existing is not None:
         await existing.close()

@@ -15,6 +15,7 @@ from tests.support.fake_lab.lab import lab_of
 from tests.support.fake_lab.node import FakeNode
 from tests.support.fake_lab.pgserver import pg_server
 from tests.support.fake_lab.servers import closing_server, port_of, silent_server
+from tests.support.waiting import until
 
 
 def _lab(port):
@@ -43,6 +44,20 @@ async def test_no_login_is_guessed_on_a_node_that_is_too_slow():
             await postgres.fetch_role(lab, "pgha1")
         assert not server.startups
         assert (await postgres.fetch_role(lab, "pgha1")).writes
+        await postgres.close_connection(lab.nodes["pgha1"])
+
+
+async def test_another_monitor_does_not_close_a_connection_that_is_in_use():
+    async with pg_server() as server:
+        lab = _lab(server.port)
+        await postgres.fetch_role(lab, "pgha1")
+        server.may_answer.clear()
+        asking = asyncio.create_task(postgres.fetch_role(lab, "pgha1", timeout=30))
+        await until(lambda: len(server.queries) == 2)
+        await postgres.close_connection(lab.nodes["pgha1"])
+        server.may_answer.set()
+        assert (await asking).writes
+        assert len(server.startups) == 1
         await postgres.close_connection(lab.nodes["pgha1"])
 
 
