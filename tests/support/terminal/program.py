@@ -15,6 +15,7 @@ from pathlib import Path
 
 _ESCAPE = re.compile(rb"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[PX^_].*?\x1b\\|[@-Z\\-_])")
 _TICKS = os.sysconf("SC_CLK_TCK")
+_ENVIRONMENT = {"TERM": "xterm-256color", "COLORTERM": "truecolor", "PYTHONFAULTHANDLER": "1"}
 KEPT = 400_000
 
 
@@ -33,7 +34,7 @@ class Terminal:
             stdout=slave,
             stderr=slave,
             start_new_session=True,
-            env={**inherited, "TERM": "xterm-256color", "COLORTERM": "truecolor", **(env or {})},
+            env={**inherited, **_ENVIRONMENT, **(env or {})},
         )
         os.close(slave)
         self._master = master
@@ -49,9 +50,18 @@ class Terminal:
         while self.is_running and time.perf_counter() < deadline:
             self.read(0.1)
         if self.is_running:
+            self._print_stacks()
             self._process.kill()
         self._process.wait()
         os.close(self._master)
+
+    def _print_stacks(self):
+        """Show where a Python program is blocked, so that a rare hang has its cause in the test's output."""
+        self._process.send_signal(signal.SIGABRT)
+        stacks = b""
+        while self.is_running and (data := self.read(2)):
+            stacks += data
+        print(f"The program has ignored SIGTERM:\n{(stacks + self.read(0)).decode(errors='replace')}")
 
     @property
     def pid(self):
