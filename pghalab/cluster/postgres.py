@@ -60,7 +60,7 @@ class LoginRefused(LabError):
 _connections: WeakKeyDictionary[Node, psycopg.AsyncConnection[tuple[Any, ...]]] = WeakKeyDictionary()
 """The idle connection to the server of each node, for `fetch_role`.
 
-One that is in use is not in here, because the console's monitor and that of a diagnosis run at the same time.
+A caller takes it out during its query, so that a second monitor, such as that of a diagnosis, cannot close it.
 """
 _accepted_logins: WeakKeyDictionary[Node, discovery.Login] = WeakKeyDictionary()
 """The last login that each server has accepted. It is tried first, because the server logs each refusal."""
