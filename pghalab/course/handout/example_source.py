@@ -99,9 +99,9 @@ class ExampleSource(Source):
 
     def get_account(self, step: Step) -> StepAccount:
         """Return a step's command, and its output and maps in the example."""
-        during = [*self._list_delay(step), *self._maps.list_during(step)]
-        result = [*self._list_output(step), *self._maps.list_after(step)]
-        return StepAccount(list(self._list_command(step)), during, result)
+        command = [*self._list_command(step), *self._list_delay(step)]
+        result = [*self._maps.list_during(step), *self._list_output(step), *self._maps.list_after(step)]
+        return StepAccount(command, result)
 
     def _list_command(self, step: Step) -> Iterator[Block]:
         # In another course, the command would need that course's folder on the reader's machine.

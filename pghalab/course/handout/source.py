@@ -26,9 +26,8 @@ class StepAccount:
 
     command: Sequence[Block] = ()
     """What was run, and where."""
-    during: Sequence[Block] = ()
-    """What could be seen before the result was known."""
     result: Sequence[Block] = ()
+    """The output and the maps, which can give away an answer."""
 
 
 class Source(ABC):

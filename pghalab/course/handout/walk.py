@@ -104,8 +104,8 @@ class _LessonWalk:
         if experiment is None:
             yield Spoiler("Answer", [*self._answer(step, question), *after])
             return
-        title = self._source.parse_line(experiment.title, experiment)
-        yield ["p", ["small", f"You find out in step {self._format_number(experiment)}, “", *title, "”."]]
+        # The experiment's title could give away the answer.
+        yield build_remark(f"You find out in step {self._format_number(experiment)}.")
         yield from after
 
     def _build_choice(self, step: Step, question: QuestionStep, index: int) -> Inline:
@@ -139,21 +139,16 @@ class _LessonWalk:
     def _act(self, step: Step) -> Iterator[Block]:
         account = self._source.get_account(step)
         answers = self._list_answers(step)
-        explanation = self._parse_prose(step.after, step)
+        outcome = [*account.result, *answers, *self._parse_prose(step.after, step)]
         if step.kind.exercise:
             yield self._build_request(step)
-            yield Spoiler("Solution", [*account.command, *account.during, *account.result, *answers, *explanation])
+            yield Spoiler("Solution", [*account.command, *outcome])
             return
         yield from account.command
-        yield from account.during
-        if answers:
-            yield Spoiler("Result and answer", [*account.result, *answers, *explanation])
-            return
-        if account.result and step.disrupts and self._has_open_prediction(step):
-            yield Spoiler("Result", account.result)
+        if outcome and self._has_open_prediction(step):
+            yield Spoiler("Result and answer" if answers else "Result", outcome)
         else:
-            yield from account.result
-        yield from explanation
+            yield from outcome
 
     def _build_request(self, step: Step) -> Tree:
         """Return the request to solve an exercise, with its user and node unless finding the node is the task."""
@@ -164,9 +159,9 @@ class _LessonWalk:
         return build_remark(f"Solve this yourself, as {self._source.describe_shell(step)}.")
 
     def _has_open_prediction(self, step: Step) -> bool:
-        """Return whether a step lies between a prediction and the step that tests it."""
+        """Return whether a prediction is unanswered when a step begins, so that the step's outcome could answer it."""
         position = self._steps.index
-        return any(position(asked) < position(step) < position(tested_by) for asked, tested_by in self._predictions)
+        return any(position(asked) < position(step) <= position(tested_by) for asked, tested_by in self._predictions)
 
     def _parse_prose(self, text: str, step: Step) -> list[Tree]:
         return self._source.parse_prose(remove_console_text(step, text), step)

@@ -13,7 +13,7 @@ from pghalab.markdown import to_html
 from pghalab.presenter.handout import to_instructors_copy, to_participants_copy
 from pghalab.presenter.playlist import create_playlist
 from tests.support.course.handouts import read_words, split_copy
-from tests.support.course.sample_steps import ASKS, GUESS, MEASURES, READ, REPAIR, START
+from tests.support.course.sample_steps import ASKS, GUESS, MEASURES, PRINTS, READ, REPAIR, START
 from tests.support.course.shipped import shipped_course, shipped_recording
 from tests.support.fake_lab.course import write_course
 
@@ -61,12 +61,19 @@ def test_answers_and_solutions_are_only_in_folds_and_at_the_end():
                 assert as_words(remove_console_text(step, step.after), step) in printed
 
 
-def test_result_of_a_prediction_is_hidden_but_the_outage_is_shown():
+def test_maps_and_result_of_a_predicted_failure_are_hidden():
     shown, folded, printed = split_copy(participants("15"))
     gap = re.search(r"longest gap +([\d.]+ s)", shipped_recording().steps["failover-measure"].output)[1]
     assert gap not in shown and gap in folded and gap in printed
-    assert "Recorded map, during the outage" in shown and "✗ stopped" in shown and "expires in" in shown
-    assert "holds the leader key" not in shown, "the map after a predicted failure is an answer"
+    assert "expires in" in folded and "Recorded map" not in shown
+
+
+def test_outcomes_are_hidden_until_the_prediction_is_answered(tmp_path):
+    steps = (f"{START}\nexpect: half a minute", MEASURES, f"{PRINTS}\nexpect: pgha1 started")
+    shown, folded, _ = split_copy(own_copy(tmp_path, GUESS, *steps))
+    assert "You find out in step 1.3." in shown and shown.count("Step 3") == 1
+    assert "start etcd" in shown and "half a minute" not in shown and "half a minute After." in folded
+    assert "pgha1 started After." in shown
 
 
 def test_whole_course_has_no_placeholder_key_check_or_script():
