@@ -6,8 +6,6 @@ import ipaddress
 from collections.abc import Iterable, Sequence
 from itertools import combinations, product
 
-from pghalab.lab.types import Node
-
 _OWN_NETWORK = ("localhost", "samehost", "samenet")
 
 
@@ -65,21 +63,26 @@ def _may_conflict(first: str, second: str) -> bool:
     return first.split()[method_column:] != second.split()[method_column:]
 
 
-def find_replication_method(lines: Iterable[object], user: str, replica: Node) -> str | None:
-    """Return the method of the first rule that applies to a replica's login without TLS; None if no rule does."""
+def find_method(lines: Iterable[object], database: str, user: str, client: str) -> str | None:
+    """Return the method of the first rule that applies to a login without TLS; None if no rule does.
+
+    `client` is an IP address. The database of a replica's login is `replication`.
+    """
+    databases = (database,) if database == "replication" else (database, "all")
     for rule in expand_rules(lines):
         match rule.split():
-            case ["host" | "hostnossl", "replication", role, address, *method] if role in ("all", user):
-                if _includes_node(address, replica):
+            case ["host" | "hostnossl", name, role, address, *method] if name in databases and role in ("all", user):
+                if _includes(address, client):
                     return " ".join(method)
     return None
 
 
-def _includes_node(address: str, node: Node) -> bool:
+def _includes(address: str, client: str) -> bool:
+    ip = ipaddress.ip_address(client)
     try:
-        return ipaddress.ip_address(node.address) in ipaddress.ip_network(address, strict=False)
+        return ip in ipaddress.ip_network(address, strict=False)
     except ValueError:
-        return address in ("all", "samenet")
+        return address in (("all", *_OWN_NETWORK) if ip.is_loopback else ("all", "samenet"))
 
 
 def admits_outsiders(rule: str, network: str, nodes: Iterable[str]) -> bool:

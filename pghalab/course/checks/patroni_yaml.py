@@ -15,9 +15,9 @@ from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 from pghalab.cluster import etcd, patroni, postgres
-from pghalab.course.checks.addresses import ANY_HOST, ExpectedAddresses, parse_addresses
-from pghalab.course.checks.base import ON, TEXT, TEXTS, CheckContext, CheckType
-from pghalab.course.checks.hba_rules import find_replication_method
+from pghalab.course.checks.addresses import ANY_HOST, LOOPBACK, ExpectedAddresses, parse_addresses
+from pghalab.course.checks.base import FLAG, ON, TEXT, TEXTS, CheckContext, CheckType
+from pghalab.course.checks.hba_rules import find_method
 from pghalab.course.checks.node_files import get_value, parse_node_yaml
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.events import NO_EXPECTATION, CheckResult
@@ -35,6 +35,8 @@ The result cannot be reused forever, because the validator also connects to etcd
 """
 MAX_SHOWN_ERRORS: Final = 2
 _PASSWORD_METHODS: Final = ("scram-sha-256", "md5")
+_INITDB_RULE: Final = "host all all 127.0.0.1/32 trust"
+_LAB_ROLES: Final = {"superuser": "postgres", "replication": "replicator"}
 
 Config = Mapping[str, Any]
 
@@ -50,18 +52,23 @@ _validations_by_node: WeakKeyDictionary[Node, _Validation] = WeakKeyDictionary()
 
 
 async def patroni_yaml(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
-    """Check that the top-level keys in `sections` would work on a node; by default all that a first leader needs."""
+    """Check that the top-level keys in `sections` would work on a node; by default all that a first leader needs.
+
+    With `lab_logins`, the file must also have the roles and the password of the lab's cluster.
+    """
     path = str(params["path"])
     sections = [str(section) for section in params.get("sections", ())]
 
     async def check_node(node: Node) -> tuple[bool, str]:
-        problem = await _find_problem(ctx.probe, node, path, sections)
+        problem = await _find_problem(ctx.probe, node, path, sections, lab_logins=bool(params.get("lab_logins")))
         return not problem, problem or "correct"
 
     return await ctx.per_node(params.get("on"), path, NO_EXPECTATION, check_node)
 
 
-async def _find_problem(probe: ClusterProbe, node: Node, path: str, sections: Sequence[str]) -> str:
+async def _find_problem(
+    probe: ClusterProbe, node: Node, path: str, sections: Sequence[str], *, lab_logins: bool
+) -> str:
     file = await probe.file(node, path)
     if file is None or not file.text.strip():
         return "nothing is saved in the file yet"
@@ -83,7 +90,7 @@ async def _find_problem(probe: ClusterProbe, node: Node, path: str, sections: Se
             return f"{section} is missing or empty"
         if problem := next(find_problems(config, node, probe), ""):
             return problem
-    return ""
+    return next(_check_lab_logins(config, probe), "") if lab_logins else ""
 
 
 async def _validate(probe: ClusterProbe, node: Node, path: str, text: str) -> Sequence[str]:
@@ -145,25 +152,50 @@ def _check_addresses(config: Config, section: str, port: int, node: Node) -> Ite
         yield f"{section}.listen is {listen}, which the other nodes cannot reach"
 
 
+def _check_lab_logins(config: Config, probe: ClusterProbe) -> Iterator[str]:
+    for account, role in _LAB_ROLES.items():
+        if _get_username(config, account) != role:
+            yield f"postgresql.authentication.{account}.username is not {role}, the role of this cluster"
+        if str(get_value(config, "postgresql", "authentication", account, "password")) != probe.lab.password:
+            yield f"postgresql.authentication.{account}.password is not the one in ~/.pgpass"
+
+
+def _get_username(config: Config, account: str) -> str:
+    return str(get_value(config, "postgresql", "authentication", account, "username"))
+
+
 def _check_bootstrap(config: Config, node: Node, probe: ClusterProbe) -> Iterator[str]:
-    # As in Patroni, the first of these lists replaces the others.
-    rules = (
-        get_value(config, "postgresql", "pg_hba")
-        or get_value(config, "bootstrap", "dcs", "postgresql", "pg_hba")
-        or get_value(config, "bootstrap", "pg_hba")
-    )
+    # As in Patroni, these lists replace pg_hba.conf. That of `bootstrap` is added to the rules of initdb instead.
+    rules = get_value(config, "postgresql", "pg_hba") or get_value(config, "bootstrap", "dcs", "postgresql", "pg_hba")
+    added = get_value(config, "bootstrap", "pg_hba")
+    if not rules and isinstance(added, list):
+        rules = [_INITDB_RULE, *added]
     if not isinstance(rules, list):
         yield "bootstrap.pg_hba must be a list, in which each rule begins with `- `"
         return
-    user = str(get_value(config, "postgresql", "authentication", "replication", "username"))
-    for replica in probe.data_nodes():
-        method = find_replication_method(rules, user, replica)
-        if replica is node or method in _PASSWORD_METHODS:
+    superuser = _get_username(config, "superuser")
+    replicator = _get_username(config, "replication")
+    has_rewind = get_value(config, "bootstrap", "dcs", "postgresql", "use_pg_rewind")
+    for other in probe.data_nodes():
+        if other is node:
             continue
-        if method is None:
-            yield f"no pg_hba rule lets {user} replicate from {replica.name} ({replica.address})"
-        else:
-            yield f"the pg_hba rule for {user} has the method `{method}`, but must ask for the password"
+        yield from _check_rule(rules, "replication", replicator, other, "replicate")
+        if has_rewind and not get_value(config, "postgresql", "authentication", "rewind"):
+            yield from _check_rule(rules, "postgres", superuser, other, "log in for pg_rewind")
+    # Patroni logs in over the loopback interface only if PostgreSQL listens there.
+    hosts = {address.resolve([node]).host for address in parse_addresses(get_value(config, "postgresql", "listen"))}
+    own = node.address if hosts.isdisjoint((ANY_HOST, LOOPBACK)) else LOOPBACK
+    uses_socket = get_value(config, "postgresql", "use_unix_socket")
+    if not uses_socket and find_method(rules, "postgres", superuser, own) in (None, "reject"):
+        yield f"no pg_hba rule lets Patroni log in as {superuser} from {own}"
+
+
+def _check_rule(rules: Sequence[object], database: str, user: str, client: Node, purpose: str) -> Iterator[str]:
+    method = find_method(rules, database, user, client.address)
+    if method is None:
+        yield f"no pg_hba rule lets {user} {purpose} from {client.name} ({client.address})"
+    elif method not in _PASSWORD_METHODS:
+        yield f"the pg_hba rule for {user} has the method `{method}`, but must ask for the password"
 
 
 _RULES: Final[Mapping[str, Callable[[Config, Node, ClusterProbe], Iterator[str]]]] = {
@@ -175,4 +207,4 @@ _RULES: Final[Mapping[str, Callable[[Config, Node, ClusterProbe], Iterator[str]]
 }
 """The sections that are compared with the lab."""
 
-CHECKS = {"patroni_yaml": CheckType(patroni_yaml, {"on": ON, "path": TEXT, "sections": TEXTS})}
+CHECKS = {"patroni_yaml": CheckType(patroni_yaml, {"on": ON, "path": TEXT, "sections": TEXTS, "lab_logins": FLAG})}

@@ -23,7 +23,6 @@ def load_progress(folder: Path, course: Course, *, read_only: bool = False) -> P
 def migrate_steps(progress: Progress, course: Course) -> None:
     """Make `course` the open course of the progress, and move the records of former steps to the current ones."""
     progress.course = course.definition.id
-    last = course.to_current_id(progress.last)
     for step in course.steps:
         earlier = [progress.record(alias) for alias in step.aliases if progress.has_record(alias)]
         if step.kind.acts:
@@ -33,12 +32,26 @@ def migrate_steps(progress: Progress, course: Course) -> None:
             progress.put_back(step.id, _merge_records(step, earlier))
     if aliases := [alias for step in course.steps for alias in step.aliases if progress.has_record(alias)]:
         progress.forget(aliases)
-    if last != progress.last:
-        progress.last = last
     if progress.stored_version == 1:
         _mark_ready_made_cluster(progress, course)
     keep_finished_lessons(progress, course)
+    if (last := _find_position(progress, course)) != progress.last:
+        progress.last = last
     progress.stored_version = VERSION
+
+
+def _find_position(progress: Progress, course: Course) -> str:
+    """Return the id of the step at which the user continues, so that an update does not carry them past a command."""
+    last = course.to_current_id(progress.last)
+    step = next((step for step in course.steps if step.id == last), None)
+    if step is None:
+        return last
+    steps = course.lesson_of(last).steps
+    required = [other for other in steps[: steps.index(step)] if other.kind.acts and not other.optional]
+    missing = [other for other in required if not (progress.record(other.id).done or progress.record(other.id).skipped)]
+    if last == progress.last:
+        missing = [other for other in missing if other.added and other.id in step.needs]
+    return missing[0].id if missing else last
 
 
 def migrate_position(position: CoursePosition, course: Course) -> CoursePosition:
@@ -90,7 +103,8 @@ def _mark_ready_made_cluster(progress: Progress, course: Course) -> None:
 def keep_finished_lessons(progress: Progress, course: Course) -> None:
     """Keep finished lessons finished after an update has added steps to them.
 
-    New exercises are marked as skipped, so the user can still take them. Other new steps are marked as done.
+    New exercises are marked as skipped, so the user can still take them. Other new steps are marked as done, and so is
+    each one that a finished step needs.
     """
     for lesson in course.lessons:
         if not _has_finished_original_steps(progress, lesson):
@@ -108,6 +122,17 @@ def keep_finished_lessons(progress: Progress, course: Course) -> None:
                 step.kind.mark_completed(record)
                 progress.mark_done(step.id)
                 record.at = finished_at
+    _complete_split_steps(progress, course)
+
+
+def _complete_split_steps(progress: Progress, course: Course) -> None:
+    """Mark the added steps as done that a finished step needs, because its earlier version has done their work."""
+    needed = {need for step in course.steps if progress.record(step.id).done for need in step.needs}
+    for lesson in course.lessons:
+        for step in lesson.steps:
+            if step.added and step.id in needed and not progress.record(step.id).done:
+                is_own = any(progress.record(other.id).is_users_work for other in lesson.steps)
+                progress.mark_done(step.id, prepared=not is_own)
 
 
 def _has_finished_original_steps(progress: Progress, lesson: Lesson) -> bool:

@@ -18,6 +18,7 @@ from pghalab.course.diagnostics.persistence import describe_causes, explains_sto
 from pghalab.course.events import CheckResult, explain
 from pghalab.course.models import ClusterPrecondition, Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import (
+    find_building_lessons,
     has_ended,
     is_swapped,
     list_needed_steps,
@@ -82,10 +83,10 @@ def is_passive(step: Step) -> bool:
     return isinstance(step.kind, WaitStep) or step.reads_output
 
 
-def _joins_with_own_file(step: Step) -> bool:
-    """Return whether a step of the tutorial lets the user write patroni.yaml and start Patroni with it."""
-    is_builtin_exercise = step.kind.exercise and get_course_id(step.id) == BUILTIN
-    return is_builtin_exercise and bool(step.kind.starts_patroni_on) and checks_file(step, PATRONI_YAML)
+def _replaces_own_file(course: Course, step: Step) -> bool:
+    """Return whether a step of the tutorial starts Patroni with a patroni.yaml that may replace one of the user."""
+    is_building = course.lesson_of(step.id) in find_building_lessons(course)
+    return is_building and bool(step.kind.starts_patroni_on) and checks_file(step, PATRONI_YAML)
 
 
 def _describe_repeat(lesson: Lesson) -> str:
@@ -515,6 +516,6 @@ class Preparation:
         may_skip = step.reads_output and not step.keeps and not is_staged
         if may_skip and all(result.ok for result in await self._check_effect(step)):
             return
-        if _joins_with_own_file(step) and await self._is_effect_gone(step):
+        if _replaces_own_file(self._runner.course, step) and await self._is_effect_gone(step):
             await undo_start(self._runner.evaluator, step, self._report)
         await self._run(step)
