@@ -17,6 +17,7 @@ from pghalab.course.diagrams import find_diagrams
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.predictions import has_figures
 from pghalab.course.steps import EVERY_NODE, WaitStep, is_page
+from pghalab.presenter.written_files import writes_file
 
 MAP = "map"
 """The name of the map among the panes that show the cluster's live state."""
@@ -45,7 +46,7 @@ def get_caption(step: Step) -> str:
         return ""
     command = count_command_rows(step.kind.target.command, USUAL_COLUMNS) if is_typed(step) else 0
     limit = MAX_SHORT_TEXT_ROWS if has_map(step) else MAX_TEXT_ROWS - command
-    return prose if _count_text_rows(prose) <= limit else ""
+    return prose if count_text_rows(prose) <= limit else ""
 
 
 def has_explanation_page(course: Course, step: Step, *, with_correction: bool) -> bool:
@@ -56,17 +57,19 @@ def has_explanation_page(course: Course, step: Step, *, with_correction: bool) -
     """
     if with_correction and step.correction:
         return True
-    rows = _count_text_rows(split_text(step).after)
+    rows = count_text_rows(split_text(step).after)
     if has_figures(course, step):
         return rows > MAX_SHORT_TEXT_ROWS
     if is_report_only_setup_step(step):
         # Its result has only the output, which that page would repeat.
         return False
     output = min(len(step.expect.splitlines()), IMPORTANT_OUTPUT_ROWS)
-    return rows > (MAX_SHORT_TEXT_ROWS if has_map(step) else MAX_TEXT_ROWS - output)
+    shares_with_map = has_map(step) and not writes_file(step)
+    return rows > (MAX_SHORT_TEXT_ROWS if shares_with_map else MAX_TEXT_ROWS - output)
 
 
-def _count_text_rows(markdown: str) -> int:
+def count_text_rows(markdown: str) -> int:
+    """Return the rows of a text at the usual width."""
     return count_rows(_EMPTY_LINES.sub("\n\n", markdown).splitlines(), USUAL_COLUMNS)
 
 
@@ -93,6 +96,11 @@ def is_typed(step: Step) -> bool:
     """
     card = step.kind.card
     return card is not None and card.copyable and step.kind.target.node != EVERY_NODE
+
+
+def appears_at_once(step: Step) -> bool:
+    """Return whether a step's command is shown without simulated typing. A file is pasted into the shell."""
+    return not is_typed(step) or writes_file(step)
 
 
 def describe_action(step: Step) -> str:

@@ -25,7 +25,7 @@ from pghalab.presenter.lab_preparation import LabPreparation
 from pghalab.presenter.notes import PresenterNotes, build_notes
 from pghalab.presenter.notices import Notices
 from pghalab.presenter.opening import find_opening_step
-from pghalab.presenter.pages import is_typed
+from pghalab.presenter.pages import appears_at_once
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.polls import Polls
 from pghalab.presenter.position import STOPS, Opening, Page, Phase, Position
@@ -272,14 +272,14 @@ class Presentation:
     def _next(self) -> None:
         self.set_switches(paused=False)
         position = self.position
-        appears_at_once = position.phase == "result" or (position.phase == "ready" and not is_typed(position.step))
+        is_sudden = position.phase == "result" or (position.phase == "ready" and appears_at_once(position.step))
         is_new = not self.switches.typing_speed.instant and self._clock() - self._phase_began < MIN_PAGE_SECONDS
         if self.switches.own_shell:
             return
         if position.earlier is not None:
             if not self._projector.next_page():
                 self._move(transitions.page_forward(position))
-        elif not (appears_at_once and is_new):
+        elif not (is_sudden and is_new):
             self._continue()
 
     def _continue(self) -> None:

@@ -19,7 +19,7 @@ from pghalab.course.running.runner import Runner
 from pghalab.course.steps import WaitStep
 from pghalab.lab.host import files
 from pghalab.lab.types import LabError, Report
-from pghalab.presenter.pages import is_typed
+from pghalab.presenter.pages import appears_at_once
 from pghalab.presenter.typing_simulator import TypingSpeed, simulate_delays
 from pghalab.session.backend import SessionLab
 from pghalab.session.lab_tasks import revert_lesson
@@ -153,7 +153,7 @@ async def rehearse_all(
 
 def typing_seconds(runner: Runner, step: Step, typing_speed: TypingSpeed) -> float:
     """Return the seconds for typing a step's command."""
-    if typing_speed.instant or not is_typed(step):
+    if typing_speed.instant or appears_at_once(step):
         return 0.0
     text = step.kind.to_shell_command(runner.fill_target(step, {}).command)
     # A fixed seed: each rehearsal gives the same result.

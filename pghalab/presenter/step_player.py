@@ -22,7 +22,7 @@ from pghalab.course.steps import ActionStep, CommandTarget
 from pghalab.lab.speed import SLOW_TIMEOUT_FACTOR, SpeedMeter
 from pghalab.lab.types import ContainerState, LabError
 from pghalab.lab.wait import Wait
-from pghalab.presenter.pages import is_report_only_setup_step, is_typed, runs_at_once
+from pghalab.presenter.pages import appears_at_once, is_report_only_setup_step, is_typed, runs_at_once
 from pghalab.presenter.position import Phase
 from pghalab.presenter.projector import PresentedShell, Projector
 from pghalab.presenter.status import CommandStatus, CommandWithOutput, PlayerStatus
@@ -251,6 +251,8 @@ class StepPlayer:
                 first = self._shell.fit_command(first)
             self._typing = TypingSimulator(first, simulate_delays(first, typing_speed.jitter, self._random))
             self._on_phase("typing", "")
+            if appears_at_once(step):
+                self.type_next()
         elif runs_at_once(step):
             await self._enter(step)
         else:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from rich.cells import cell_len
 from textual.app import ComposeResult
@@ -22,6 +23,8 @@ from pghalab.course.models import Step, WidgetName
 from pghalab.course.quorum_table import format_quorum_table
 from pghalab.presenter.pages import describe_action
 from pghalab.presenter.recorded_playback import StepRecording
+from pghalab.presenter.screens.file_layout import ShownFile, measure_file
+from pghalab.presenter.screens.file_view import FileView
 from pghalab.session.live_run import LiveRun
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.theme import QUIET, WARN
@@ -56,10 +59,12 @@ class AudienceCard(Vertical):
     AudienceCard .recorded { height: 1; width: 1fr; text-wrap: nowrap; text-overflow: ellipsis; }
     AudienceCard OutputView.-some { display: block; }
     """
+    _output_rows = 0
 
     def compose(self) -> ComposeResult:
-        """Create the command, the progress bar and the output."""
+        """Create the command or its file, the progress bar and the output."""
         yield CommandView(classes="command")
+        yield FileView()
         yield TaskProgressBar()
         yield Static("", classes="recorded")
         view = OutputView(wraps=False)
@@ -67,17 +72,23 @@ class AudienceCard(Vertical):
         yield view
 
     def show(
-        self, step: Step, command: StepCommand, run: LiveRun | None, recorded: StepRecording | None = None
+        self,
+        step: Step,
+        command: StepCommand,
+        run: LiveRun | None,
+        recorded: StepRecording | None = None,
+        file: ShownFile | None = None,
     ) -> None:
         """Show a step's command with the progress and output of its last run.
 
         `recorded` is the step's output from an earlier recording. It replaces the output of a run that has not ended
-        yet.
+        yet. `file` is the file that the command writes.
         """
         action = describe_action(step)
         command_view = self.query_one(CommandView)
         command_view.show(command, None if command.text else plain(action), split_commands(command.text))
-        command_view.display = bool(command.text or action)
+        command_view.display = file is None and bool(command.text or action)
+        self.query_one(FileView).show(file)
         self.query_one(TaskProgressBar).show(run.progress if run is not None and run.active else None)
         mark = self.query_one(".recorded", Static)
         mark.display = recorded is not None
@@ -93,6 +104,13 @@ class AudienceCard(Vertical):
         view.show(lines)
         # The audience cannot scroll, and the checks below reduce the height.
         view.call_after_refresh(view.scroll_end, animate=False, x_axis=False)
+        self._output_rows = min(len(lines), MIN_OUTPUT_ROWS) + mark.display
+        self.on_resize()
+
+    def on_resize(self) -> None:
+        """Give a file the rows that the end of the output does not need."""
+        if self.size.height:
+            self.query_one(FileView).fit(self.size.height - self._output_rows)
 
 
 TEXT_WIDTH = 84
@@ -149,6 +167,14 @@ def _format_row(row: OutputRow) -> Content:
     return Content.styled(row.text, "bold $text-accent on $foreground 12%") if row.is_marked else Content(row.text)
 
 
+@dataclass(frozen=True, slots=True)
+class PagePlace:
+    """A place in content that has several pages. The pages of a file come first, and then the content scrolls."""
+
+    file_page: int = 0
+    row: float = 0.0
+
+
 class AudiencePage(VerticalScroll, can_focus=False):
     """Shows some widgets, centered, one page at a time."""
 
@@ -157,7 +183,7 @@ class AudiencePage(VerticalScroll, can_focus=False):
     /* A result stays where its command was. */
     AudiencePage.-top { padding: 0 2; align: left top; }
     AudiencePage.-top > * { max-width: 96; }
-    AudiencePage.-top > CommandView { max-width: 100%; }
+    AudiencePage.-top > CommandView, AudiencePage.-top > FileView { max-width: 100%; }
     AudiencePage > .goals { margin: 0 0 1 0; padding: 0; }
     AudiencePage > * { width: 1fr; max-width: 84; height: auto; }
     AudiencePage > .head { margin: 0 0 1 0; }
@@ -180,11 +206,11 @@ class AudiencePage(VerticalScroll, can_focus=False):
     """The height at which the content needs one page, with its output unfolded and the map directly below it."""
 
     least_rows = 0
-    """The height at which the content needs one page, with its output folded."""
+    """The height at which the content needs one page, with its output folded and its file in columns."""
     is_measured = False
     """False while `preferred_rows` and `least_rows` still describe the previous content."""
     _shows_end = False
-    _opening_row = 0.0
+    _opening = PagePlace()
 
     class Measured(Message):
         """Posted when the height that the content needs, `preferred_rows` or `least_rows`, has changed."""
@@ -196,15 +222,15 @@ class AudiencePage(VerticalScroll, can_focus=False):
         return is_new
 
     async def show(
-        self, key: object, parts: Sequence[Widget], *, at_top: bool, from_end: bool, scroll_y: float
+        self, key: object, parts: Sequence[Widget], *, at_top: bool, from_end: bool, place: PagePlace
     ) -> None:
-        """Show widgets from the row `scroll_y`, or `from_end` their last page. They are centered unless `at_top`."""
+        """Show widgets from a `place`, or `from_end` their last page. They are centered unless `at_top`."""
         await replace_children(self, lambda: parts)
         self.set_class(at_top, "-top")
         self.drawn = key
         self.is_measured = False
         self._shows_end = from_end
-        self._opening_row = scroll_y
+        self._opening = place
         self.scroll_home(animate=False, immediate=True)
         self.call_after_refresh(self._fit_output)
 
@@ -224,21 +250,43 @@ class AudiencePage(VerticalScroll, can_focus=False):
         least = preferred
         # A conclusion moves to the next page rather than fold the output.
         needed = used - sum(part.outer_size.height for part in self.query_children(".conclusion"))
+        spare = self.scrollable_content_region.height - needed
         # Only the longest output folds. If all did, each would give up the rows that are missing.
-        for output in sorted(self.query_children(ExplainedOutput), key=lambda output: output.whole_rows)[-1:]:
-            output.fit(self.scrollable_content_region.height - needed + output.outer_size.height)
+        output = max(self.query_children(ExplainedOutput), key=lambda output: output.whole_rows, default=None)
+        foldable = 0 if output is None else output.outer_size.height - min(output.whole_rows, MIN_OUTPUT_ROWS)
+        least -= foldable
+        if (view := self.file_view) is not None and view.file is not None:
+            rows = view.outer_size.height
+            view.fit(rows + spare + foldable)
+            view.show_page(view.pages - 1 if self._shows_end else self._opening.file_page)
+            spare -= view.get_content_height(self.size, self.size, view.content_size.width) - rows
+            one_column_rows, fewest_rows = measure_file(view.file, view.content_size.width)
+            preferred += one_column_rows - rows
+            least += fewest_rows - rows
+        if output is not None:
+            output.fit(output.outer_size.height + spare)
             preferred += output.whole_rows - output.outer_size.height
-            least += min(output.whole_rows, MIN_OUTPUT_ROWS) - output.outer_size.height
         if self._shows_end:
             self.scroll_end(animate=False, immediate=True)
-        elif self._opening_row:
-            self.scroll_to(y=self._opening_row, animate=False, immediate=True)
+        elif self._opening.row:
+            self.scroll_to(y=self._opening.row, animate=False, immediate=True)
         self._hide_split_diagrams()
         if not self.is_measured or (preferred, least) != (self.preferred_rows, self.least_rows):
             self.is_measured = True
             self.preferred_rows = preferred
             self.least_rows = least
             self.post_message(self.Measured())
+
+    @property
+    def file_view(self) -> FileView | None:
+        """The file in the content; None if it has none."""
+        return next(iter(self.query_children(FileView)), None)
+
+    @property
+    def place(self) -> PagePlace:
+        """The place that is shown."""
+        view = self.file_view
+        return PagePlace(0 if view is None else view.page, self.scroll_y)
 
     @property
     def diagram_rows(self) -> int:
@@ -262,12 +310,18 @@ class AudiencePage(VerticalScroll, can_focus=False):
     @property
     def pages(self) -> int:
         """The number of pages."""
-        return len(self._page_starts)
+        view = self.file_view
+        return len(self._page_starts) + (0 if view is None else view.pages - 1)
 
     def turn(self, by: int) -> bool:
         """Show the next page, or the previous one. Return False if there is none."""
         self._shows_end = False
-        self._opening_row = 0.0
+        self._opening = PagePlace(self.place.file_page)
+        view = self.file_view
+        if view is not None and not self.scroll_y and 0 <= view.page + by < view.pages:
+            self._opening = PagePlace(view.page + by)
+            view.show_page(self._opening.file_page)
+            return True
         starts = self._page_starts
         number = bisect_left(starts, self.scroll_y) + by
         to = starts[min(max(0, number), len(starts) - 1)]

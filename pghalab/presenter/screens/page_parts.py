@@ -28,6 +28,7 @@ from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.recap import format_title
 from pghalab.presenter.screens.audience_question import AudienceQuestion
 from pghalab.presenter.screens.audience_widgets import MAX_OUTPUT_LINES, ExplainedOutput, create_projected_widget
+from pghalab.presenter.screens.file_view import FileView, build_shown_file, build_text_parts
 from pghalab.presenter.screens.goals import render_goals
 from pghalab.presenter.screens.measurement_view import FiguresView, format_guess
 from pghalab.presenter.slide import Slide
@@ -105,7 +106,8 @@ def build_text(
         parts.append(Static(_add_badge("EXERCISE", title) if step.kind.exercise else title, classes="head"))
     if remark:
         parts.append(Static(plain(remark, QUIET), classes="head"))
-    parts += [LessonText(state.text(text)) for text in playlist.list_texts(step)]
+    for text in playlist.list_texts(step):
+        parts += build_text_parts(state.text(text))
     if step.widget:
         parts.append(create_projected_widget(step.widget))
     if isinstance(step.kind, EstimateStep):
@@ -142,13 +144,15 @@ def _build_result(slide: Slide, *, with_correction: bool) -> list[Widget]:
 
 
 def build_explanation(slide: Slide, *, with_correction: bool) -> list[Widget]:
-    """Return the output of a step with its long explanation and its correction."""
+    """Return the file or output of a step with its long explanation and its correction."""
     step = slide.step
     state = slide.state
     title = Static(format_step_title(step, state), classes="head")
+    capture = slide.capture()
     parts = [
         title,
-        *_build_output(state, step, slide.capture()),
+        *_build_file(state, step, capture),
+        *_build_output(state, step, capture),
         *_build_explanation_text(step, state),
     ]
     if with_correction and step.correction:
@@ -165,12 +169,13 @@ def _build_commands(state: SessionState, step: Step, capture: PageCapture) -> li
     """Return the commands of a step, each with its output below it."""
     command = capture.command
     texts = split_commands(command.text)
+    file = _build_file(state, step, capture)
     if capture.is_left_out:
         remark = Static(plain(LEFT_OUT, f"bold {WARN}"))
-        return [remark, _build_command(command, texts, has_output=False)]
+        return [remark, *(file or [_build_command(command, texts, has_output=False)])]
     output = _build_output(state, step, capture)
-    if not is_typed(step):
-        return output
+    if file or not is_typed(step):
+        return [*file, *output]
     is_excerpt = bool(step.mark) and changes_cluster(step)
     if not output or is_excerpt or len(texts) == 1 or len(capture.transcript) != len(texts):
         return [_build_command(command, texts, has_output=bool(output)), *output]
@@ -184,6 +189,11 @@ def _build_commands(state: SessionState, step: Step, capture: PageCapture) -> li
         part.add_class("-continued")
     parts[-1].add_class("head")
     return parts
+
+
+def _build_file(state: SessionState, step: Step, capture: PageCapture) -> list[Widget]:
+    file = build_shown_file(state.course, step, capture.command, needs_commands=capture.is_left_out)
+    return [] if file is None else [FileView(file)]
 
 
 def _build_command(command: StepCommand, texts: Sequence[str], *, has_output: bool) -> Widget:

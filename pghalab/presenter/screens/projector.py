@@ -7,7 +7,7 @@ that is too long for the screen has several pages, and a result can have a secon
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from textual import on, work
 from textual.app import ComposeResult
@@ -23,10 +23,11 @@ from pghalab.presenter.pages import MAP, has_explanation_page
 from pghalab.presenter.position import Phase
 from pghalab.presenter.screens.audience_question import AudienceQuestion
 from pghalab.presenter.screens.audience_shells import AudienceShells
-from pghalab.presenter.screens.audience_widgets import AudiencePage
+from pghalab.presenter.screens.audience_widgets import AudiencePage, PagePlace
 from pghalab.presenter.screens.bottom_line import BottomLine
 from pghalab.presenter.screens.cluster_views import MIN_WIDE_COLUMNS, SIDE_COLUMNS, ClusterViews
 from pghalab.presenter.screens.dialogs import show_confirmation
+from pghalab.presenter.screens.file_view import FileView
 from pghalab.presenter.screens.footnote import list_footnote_lines
 from pghalab.presenter.screens.page_parts import build_explanation, build_lesson_end, build_page
 from pghalab.presenter.screens.step_views import choose_views
@@ -51,8 +52,8 @@ class _Paging:
     is_explanation: bool = False
     from_end: bool = False
     """The presenter has come from the page after it, so the content opens at its last page."""
-    scroll_y: float = 0.0
-    """The row at which the content opens otherwise."""
+    place: PagePlace = field(default_factory=PagePlace)
+    """The place at which the content opens otherwise."""
 
 
 class ProjectorView(Vertical):
@@ -99,7 +100,7 @@ class ProjectorView(Vertical):
         self._paging = _Paging(key, is_revisited and self._has_explanation(slide), from_end=is_revisited)
         saved = self._paging_before_detour
         if position.is_detour and saved is None:
-            self._paging_before_detour = replace(old, from_end=False, scroll_y=self.page.scroll_y)
+            self._paging_before_detour = replace(old, from_end=False, place=self.page.place)
         elif not position.is_detour and saved is not None:
             self._paging_before_detour = None
             if saved.slide == key:
@@ -158,9 +159,10 @@ class ProjectorView(Vertical):
 
     @work(exclusive=True, group="page", exit_on_error=False)
     async def _draw_page(self, slide: Slide, key: object, parts: list[Widget]) -> None:
-        at_top = slide.content == "result" and not slide.has_figures
+        has_file = any(isinstance(part, FileView) for part in parts)
+        at_top = has_file or (slide.content == "result" and not slide.has_figures)
         from_end = self._paging.from_end or _is_scrolled_to_answer(slide)
-        await self.page.show(key, parts, at_top=at_top, from_end=from_end, scroll_y=self._paging.scroll_y)
+        await self.page.show(key, parts, at_top=at_top, from_end=from_end, place=self._paging.place)
         self.draw()
 
     def _update_page(self, slide: Slide) -> None:
@@ -251,7 +253,7 @@ class ProjectorView(Vertical):
     def previous_page(self) -> bool:
         """Show the previous page. Return False on the first one."""
         slide = self._read_slide()
-        if slide.content != "result" or not self._paging.is_explanation or self.page.scroll_y:
+        if slide.content != "result" or not self._paging.is_explanation or self.page.place != PagePlace():
             return self._turn(slide, -1)
         self._paging = _Paging(self._paging.slide, from_end=True)
         self.draw()

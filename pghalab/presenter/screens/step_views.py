@@ -8,6 +8,7 @@ from pghalab.presenter.screens.audience_widgets import AudiencePage
 from pghalab.presenter.screens.cluster_views import StepViews
 from pghalab.presenter.screens.map_layout import STRIP_ROWS, TEXT_ROWS, StepRows
 from pghalab.presenter.screens.work_area import WorkAreaContent, count_work_rows
+from pghalab.presenter.written_files import writes_file
 
 
 def choose_views(
@@ -43,7 +44,15 @@ def choose_views(
         rows = StepRows(text_rows, text_rows)
     if content == "question":
         kept_rows = text_rows
+    shows_map = has_map(step)
+    has_file = writes_file(step) if content == "work" else page.file_view is not None
+    if has_file:
+        # The map and the tables only get the rows that the whole file leaves.
+        if content != "work":
+            rows = StepRows(text_rows, page.least_rows, grows=False)
+        kept_rows = rows.least
+        shows_map = shows_map and kept_rows + STRIP_ROWS <= height
     tables = [name for name in step.watch if name != MAP]
     mentioned = find_mentioned_panes(join_page_text(slide.lesson, step, is_done=slide.phase == "result"))
     pins_map = (content == "work" or is_result) and follows_failure(slide.lesson, step)
-    return StepViews(rows, has_map(step), tables, mentioned, kept_rows, pins_map)
+    return StepViews(rows, shows_map, tables, mentioned, kept_rows, pins_map)

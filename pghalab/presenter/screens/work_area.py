@@ -21,10 +21,13 @@ from pghalab.presenter.pages import changes_cluster, count_command_rows, count_r
 from pghalab.presenter.recorded_playback import StepRecording
 from pghalab.presenter.screens.audience_shells import AudienceShells
 from pghalab.presenter.screens.audience_widgets import AudienceCard
+from pghalab.presenter.screens.file_layout import ShownFile, measure_file
+from pghalab.presenter.screens.file_view import FILE_PADDING, build_shown_file
 from pghalab.presenter.screens.goals import render_goals
 from pghalab.presenter.screens.map_layout import StepRows
 from pghalab.presenter.screens.page_parts import format_step_title
 from pghalab.presenter.slide import Slide
+from pghalab.presenter.written_files import writes_file
 from pghalab.session.live_run import LiveRun
 from pghalab.theme import ACCENT, QUIET
 from pghalab.widgets.common import StableStatic
@@ -75,6 +78,9 @@ def build_work(slide: Slide, *, has_shell: bool, remark: str) -> WorkAreaContent
         return WorkAreaContent(slide, "none" if is_due else "card", remark=remark, wait=wait)
     if phase == "refused" or (phase == "typing" and not has_shell):
         return WorkAreaContent(slide, "none", wait=wait)
+    if phase != "typing" and writes_file(slide.step):
+        # A shell cannot draw a command that is higher than its terminal.
+        return WorkAreaContent(slide, "card", status.recording, has_run=phase != "ready", wait=wait)
     if phase == "ready" and status.player.has_following:
         # The next key runs them all, but the prompt has only the first one.
         return WorkAreaContent(slide, "card", wait=wait)
@@ -119,7 +125,7 @@ class WorkArea(Vertical):
         caption.set_text(Content("\n").join(rows[:-1]))
         run = _find_run(work)
         if work.source == "card":
-            self.query_one(AudienceCard).show(step, slide.fill_command(), run, work.recorded)
+            self.query_one(AudienceCard).show(step, slide.fill_command(), run, work.recorded, _find_file(slide))
         goals = slide.list_goals(step)
         goals_view = self.query_one("#goals", StableStatic)
         goals_view.display = bool(goals) and not own_shell
@@ -142,6 +148,10 @@ def _draw_caption(work: WorkAreaContent, width: int) -> list[Content]:
     return text.draw_prose(text.max_rows)
 
 
+def _find_file(slide: Slide) -> ShownFile | None:
+    return build_shown_file(slide.playlist.course, slide.step, slide.fill_command(), needs_commands=True)
+
+
 def _find_run(work: WorkAreaContent) -> LiveRun | None:
     """Return the run to show; None before the step has run, because the last run would be an earlier attempt."""
     return work.slide.session.task_runner.runs.get(work.slide.step.id) if work.has_run else None
@@ -151,6 +161,9 @@ def count_work_rows(work: WorkAreaContent, width: int) -> StepRows:
     """Return the rows that the work area needs for a step."""
     step = work.slide.step
     frame = _count_frame_rows(work, max(1, width - _SIDE_PADDING))
+    if (file := _find_file(work.slide)) is not None:
+        one_column_rows, fewest_rows = measure_file(file, width - _SIDE_PADDING - FILE_PADDING)
+        return StepRows(frame + one_column_rows, frame + fewest_rows, grows=False)
     # A card has padding, and the shell has it on a wide screen.
     has_padding = work.source == "card" or not is_typed(step) or width >= MIN_PADDED_COLUMNS
     columns = width - _SIDE_PADDING - 2 if has_padding else width

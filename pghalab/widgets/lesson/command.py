@@ -110,6 +110,21 @@ def count_command_rows(command: StepCommand, width: int) -> int:
     return sum(len(wrap_command(line.plain, width)) for part in _split(command) for line in _list_lines(part))
 
 
+def draw_commands(commands: Sequence[StepCommand], width: int) -> list[Content]:
+    """Return the rows of commands, each after its prompt, as a `CommandView` of this inner width shows them."""
+    rows = _wrap_lines([line for command in commands for line in _list_lines(command)], width)
+    return [Content.assemble((mark, QUIET), row.rstrip()) for mark, row in rows]
+
+
+def _wrap_lines(lines: Sequence[Content], width: int) -> list[tuple[str, Content]]:
+    """Return each row with its prefix: `WRAP_MARK` for a continuation row, and nothing for a line's first row."""
+    rows = []
+    for line in lines:
+        ends = list(accumulate(map(len, wrap_command(line.plain, width))))
+        rows += [(WRAP_MARK if at else "", row) for at, row in enumerate(line.divide(ends[:-1]))]
+    return rows
+
+
 class CommandView(Static):
     """Shows a command, a remark, or both."""
 
@@ -135,11 +150,7 @@ class CommandView(Static):
             self.update(text)
 
     def _list_rows(self, width: int) -> list[tuple[str, Content]]:
-        """Return each row with its prefix: `WRAP_MARK` for a continuation row, and nothing for a line's first row."""
-        rows = []
-        for line in self._lines:
-            ends = list(accumulate(map(len, wrap_command(line.plain, width))))
-            rows += [(WRAP_MARK if at else "", row) for at, row in enumerate(line.divide(ends[:-1]))]
+        rows = _wrap_lines(self._lines, width)
         return [*rows, *(("", line) for remark in self._remarks for line in remark.split("\n"))]
 
     def _wrap(self, width: int) -> Content:
