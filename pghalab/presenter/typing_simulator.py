@@ -9,8 +9,8 @@ from random import Random
 
 CHARACTERS_PER_SECOND = 11.0
 """Characters per second at speed 1, for easy keys."""
-MAX_COMMAND_SECONDS = 20.0
-"""Maximum seconds for one command at speed 1; longer commands are typed faster."""
+MAX_COMMAND_SECONDS = 2.0
+"""Maximum seconds at speed 1; longer commands are typed faster. Only the first command of a step is typed."""
 MAX_SPEED_FACTOR = 8.0
 MIN_SPEED_FACTOR = 0.25
 SPEED_STEP_FACTOR = 1.25

@@ -22,7 +22,7 @@ COMMAND = "sudo -E -u postgres /bin/bash -l <<'END'\necho \"$PGDATA\"\nEND"
 
 def test_long_command_is_typed_faster():
     assert sum(simulate_delays("x" * 2000, 0.5, Random(1))) == pytest.approx(MAX_COMMAND_SECONDS)
-    assert sum(simulate_delays(COMMAND, 0.5, Random(1))) < MAX_COMMAND_SECONDS
+    assert sum(simulate_delays("patronictl list", 0.5, Random(1))) < MAX_COMMAND_SECONDS <= 2
 
 
 def test_every_character_is_typed_once_in_order():
