@@ -153,6 +153,12 @@ class Step:
         return self.key_lines.get(key, self.line)
 
     @property
+    def task(self) -> str:
+        """The title for a line of progress while pghalab runs the step, where “Your turn” would mislead."""
+        task = self.title.removeprefix("Your turn: ")
+        return self.title if task == self.title else task[:1].upper() + task[1:]
+
+    @property
     def reads_output(self) -> bool:
         """Whether one of its checks needs the output, which is unknown if the command runs in another terminal."""
         return any(spec.reads_output for spec in self.checks)

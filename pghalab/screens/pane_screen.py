@@ -99,6 +99,7 @@ class PaneScreen(ConsoleScreen):
     def reveal(self, name: str) -> None:
         """Show a hidden pane."""
         self.console.pane_layout.show(name)
+        self.query_one(PaneColumn).reveal(name)
         self.apply_layout()
 
     def focus_pane(self, pane: LivePane) -> None:

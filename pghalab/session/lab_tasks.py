@@ -65,7 +65,7 @@ class NumberedStepRunner:
 
     async def run(self, step: Step, again: bool) -> bool:
         """Run a step, with `again` even if it is already done, and return whether it succeeded."""
-        title = self._runner.names.adapt_text(step.title)
+        title = self._runner.names.adapt_text(step.task)
         # A step that only waits has no number of its own.
         if not (is_passive(step) and self._number):
             self._number += 1

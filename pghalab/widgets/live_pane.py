@@ -368,6 +368,10 @@ class PaneColumn(KeyScroll, can_focus=False):
         """The panes that the user asked for."""
         self._watched: Collection[str] = ()
         """The panes that the open step asks the learner to watch."""
+        self._withheld: Collection[str] = ()
+        """The panes that the open lesson does not explain."""
+        self._revealed: set[str] = set()
+        """The panes whose key the user has pressed."""
 
     def compose(self) -> ComposeResult:
         """Create the panes."""
@@ -433,10 +437,21 @@ class PaneColumn(KeyScroll, can_focus=False):
         line.display = bool(hidden)
         line.update(f"hidden: {' · '.join(hidden)}")
 
+    def withhold(self, names: Collection[str]) -> None:
+        """Show these panes only after `reveal`."""
+        self._withheld = names
+        self._display_panes()
+
+    def reveal(self, name: str) -> None:
+        """Show a pane even if it is withheld."""
+        self._revealed.add(name)
+        self._display_panes()
+
     def _display_panes(self) -> None:
+        hidden = {*self._hidden, *(name for name in self._withheld if name not in self._revealed)}
         for pane in self.query_children(LivePane):
             is_requested = pane.id not in self._on_request or pane.id in (*self._added, *self._watched)
-            pane.display = pane.available and is_requested and pane.id not in self._hidden
+            pane.display = pane.available and is_requested and pane.id not in hidden
 
     def add(self, name: str) -> None:
         """Show an optional pane."""

@@ -27,7 +27,6 @@ SHORT_TEXTS: Final = {
     "quorum replica": "◆ quorum",
     "sync replica": "◆ sync",
     "has the key": "has key",
-    "not a member": "non-member",
     "etcd is running": "etcd is up",
     "etcd is waiting": "etcd waiting",
     "etcd is stopped": "etcd stopped",
@@ -209,7 +208,7 @@ def _describe_role(row: NodeHealth, member: PatroniMember | None, cluster: Clust
     if row.patroni == "no answer":
         return Cell("no answer", "warn")
     if member is None:
-        return Cell("?" if row.patroni == "unknown" else "not a member", "quiet")
+        return Cell("?" if row.patroni == "unknown" else "not joined", "quiet")
     if is_own and cluster.patroni.error:
         # Without the key, only the server's own role is known.
         if row.writes is None:

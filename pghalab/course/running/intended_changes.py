@@ -43,15 +43,30 @@ def create_difference_filter(
     changing = [lesson for lesson in lessons if lesson.end and not has_ended(evaluator.progress, lesson)]
     checks = [spec for lesson in changing for step in lesson.steps for spec in step.checks if spec.name == "yaml"]
     asked = [names.adapt_value(fill_params(spec.params, evaluator.values)) for spec in checks]
+    building = [lesson for lesson in lessons if not lesson.end]
 
     def shows(file: ConfigFile, difference: ConfigDifference) -> bool:
         for exercise, concealment in exercises:
             is_here = names.adapt_text(exercise.kind.target.node) == file.node.name
             if concealment.cause or (is_here and checks_file(exercise, file.path)):
                 return False
-        return difference.is_invalid or not any(_asks_for(params, file, difference) for params in asked)
+        if difference.is_invalid:
+            return True
+        if any(_is_hand_written(evaluator, lesson, file) for lesson in building):
+            return False
+        return not any(_asks_for(params, file, difference) for params in asked)
 
     return shows
+
+
+def _is_hand_written(evaluator: StepEvaluator, lesson: Lesson, file: ConfigFile) -> bool:
+    """Return whether a lesson lets the user write a file in exercises, and has not yet replaced it with a script's."""
+    steps = [
+        step
+        for step in lesson.steps
+        if evaluator.names.adapt_text(step.kind.target.node) == file.node.name and checks_file(step, file.path)
+    ]
+    return any(step.kind.exercise for step in steps[:-1]) and not evaluator.progress.record(steps[-1].id).done
 
 
 def _asks_for(params: Mapping[str, Any], file: ConfigFile, difference: ConfigDifference) -> bool:

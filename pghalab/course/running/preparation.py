@@ -492,7 +492,7 @@ class Preparation:
                     running[asyncio.create_task(self._run_if_needed(step), name=f"the step {step.id}")] = step
                 if not running:
                     raise LabError(f"The step {waiting[0].id} needs a step that cannot run before it.")
-                titles = [f"“{self._runner.names.adapt_text(step.title)}”" for step in running.values()]
+                titles = [f"“{self._runner.names.adapt_text(step.task)}”" for step in running.values()]
                 # A step reports its own start. After its end, that line no longer names the wait.
                 with report_wait(report_nothing if ready else self._report, f"Waiting for {join_words(titles)}"):
                     ended, _ = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)

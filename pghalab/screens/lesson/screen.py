@@ -51,6 +51,7 @@ from pghalab.session.events import (
     TaskStarted,
     WaitChanged,
 )
+from pghalab.session.layout import TABLES
 from pghalab.session.steps.conclusion import find_due_conclusion
 from pghalab.session.steps.exercise_log import list_typed_commands
 from pghalab.session.steps.predictions import describe_hidden_answer, list_answered_predictions
@@ -191,7 +192,10 @@ class LessonScreen(PaneScreen):
             offer_lab_reset(self.console, step)
         self._names = self._render_names()
         self._prose = session.state.text(step.prose)
-        self.query_one(PaneColumn).put_first(step.watch)
+        column = self.query_one(PaneColumn)
+        # The first failure explains only the map, and none of the tables' columns.
+        column.withhold(TABLES if self.lesson is self.course.first_failure else ())
+        column.put_first(step.watch)
         self.query_one(CompactStepView).show_first_rows()
         await self.step_view.show(self.lesson, step, session.state.text)
         self._rows_seen = 0.0
