@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Sequence
+from operator import itemgetter
 from typing import TYPE_CHECKING
 
 from pghalab.classroom.status.messages import RecentCommand, ShownGoal
@@ -32,7 +33,8 @@ class CurrentWork:
     def __init__(self, session: Session, read_goals: ReadGoals) -> None:
         self._session = session
         self._read_goals = read_goals
-        self._ended: deque[RecentCommand] = deque(maxlen=MAX_COMMANDS)
+        self._ended: deque[tuple[float, RecentCommand]] = deque(maxlen=MAX_COMMANDS)
+        """The last commands that have ended, each with the time at which it began."""
         session.bus.listen(self._on_event)
 
     def list_goals(self, step_id: str) -> tuple[ShownGoal, ...]:
@@ -49,32 +51,37 @@ class CurrentWork:
         )
 
     def list_commands(self) -> tuple[RecentCommand, ...]:
-        """Return the last commands, the oldest first. One that is still running, such as an editor, comes last."""
-        commands = list(self._ended)
-        running = self._session.command_tracker.running_command()
-        if running is not None and running.command:
-            commands.append(self._describe(running, is_running=True))
-        return tuple(commands[-MAX_COMMANDS:])
+        """Return the last commands, the oldest first. Those still open, such as `su`, displace the ended ones."""
+        runs = self._session.command_tracker.list_open_commands()
+        still_open = [(run.at, self._describe(run, is_running=True)) for run in runs if run.command]
+        kept = [*self._ended, *still_open][-MAX_COMMANDS:]
+        return tuple(command for _, command in sorted(kept, key=itemgetter(0)))
 
     def _on_event(self, event: SessionEvent) -> None:
         match event:
             case CommandTyped(run=typed) if typed.command:
-                self._ended.append(self._describe(typed))
+                self._ended.append((typed.at, self._describe(typed)))
             # The script of a setup step is hidden from the participant, because it may inject an exercise's fault.
             case RunFinished(step=step) if is_page(self._session.state.course.step(step)):
                 run = self._session.task_runner.runs.get(step)
                 if run is not None and run.command and not run.typed:
-                    self._ended.append(self._describe(run))
+                    self._ended.append((run.at, self._describe(run)))
             case _:
                 pass
 
     def _describe(self, run: Run, *, is_running: bool = False) -> RecentCommand:
         shell = self._redact(run.who, MAX_COMMAND_CHARACTERS)
-        return RecentCommand(shell, self._redact(run.command, MAX_COMMAND_CHARACTERS), run.status, is_running)
+        text = self._remove_secrets(run.command).strip()
+        if len(text) > MAX_COMMAND_CHARACTERS:
+            text = f"{text[: MAX_COMMAND_CHARACTERS - 1]}…"
+        return RecentCommand(shell, text, run.status, is_running)
 
     def _redact(self, text: str, max_characters: int) -> str:
-        """Return a text in one line, without control characters and the secrets that the journal removes."""
+        """Return a text in one line, and without secrets."""
+        return truncate(self._remove_secrets(text), max_characters)
+
+    def _remove_secrets(self, text: str) -> str:
+        """Remove control characters and the journal's secrets. Cut a text only afterwards, or half a secret stays."""
         backend = self._session.state.backend
         secrets = Secrets() if backend is None else backend.runner.journal.secrets
-        # A secret that is cut in half would not be recognised.
-        return truncate(secrets.redact(clean(text)), max_characters)
+        return secrets.redact(clean(text))

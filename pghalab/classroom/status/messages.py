@@ -43,7 +43,7 @@ class ShownGoal:
 
 @dataclass(frozen=True, slots=True)
 class RecentCommand:
-    """A command of the participant, in one line and without secrets."""
+    """A command of the participant, with its line breaks and without secrets."""
 
     shell: str
     """`postgres@pgha1`; empty for an action on the lab itself."""

@@ -126,6 +126,11 @@ class CommandTracker:
                 return command
         return None
 
+    def list_open_commands(self) -> list[ShellCommand]:
+        """Return the commands that have not ended in any shell, except those that only open the shell for a step."""
+        commands = (command for parser in self._terminals for command in parser.open_commands)
+        return [command for command in commands if command.command != AS_POSTGRES]
+
     @property
     def is_shell_in_use(self) -> bool:
         """Whether a command is being typed or is running in any shell."""

@@ -270,6 +270,11 @@ class ShellCommandParser:
         return [command.command for shell, command in self._running.items() if shell != self._shell]
 
     @property
+    def open_commands(self) -> list[ShellCommand]:
+        """The commands that have not ended, including those that have opened a nested shell."""
+        return list(self._running.values())
+
+    @property
     def profile_read_at(self) -> float:
         """When the shell of the last prompt read the user's profile, as `time.time`; now if it has no prompt yet."""
         return self._profile_read_at.get(self._shell) or time.time()

@@ -8,6 +8,8 @@ from dataclasses import replace
 
 import pytest
 
+from pghalab.classroom.board import BoardRow
+from pghalab.classroom.screens.board_widgets import render_whole_work
 from pghalab.classroom.status import client, reporter
 from pghalab.classroom.status.client import StatusClient
 from pghalab.classroom.status.messages import (
@@ -328,6 +330,31 @@ async def test_last_commands_are_reported_without_secrets(harness):
     assert failed == RecentCommand("postgres@pgha1", "PGPASSWORD=(removed) psql", 2)
     assert long.text.endswith("x(rem…")
     assert editor == RecentCommand("postgres@pgha1", "nano /tmp/etcd.yaml", running=True)
+
+
+async def test_open_command_stays_among_the_last_commands(harness):
+    async with shell_tester(harness, START) as tester:
+        reporter = reporting(tester.session)
+        tester.session.progress_actions.open_step("start")
+        _, shell = await tester.open("pgha1", "root")
+        shell.begin("su - postgres")
+        shell.who = ("f" * 16, "postgres", "pgha1")
+        shell.prompt()
+        for number in range(6):
+            await tester.type(shell, f"echo {number}")
+        su, *others = reporter.build_status().commands
+    assert su == RecentCommand("root@pgha1", "su - postgres", running=True)
+    assert [command.text for command in others] == ["echo 2", "echo 3", "echo 4", "echo 5"]
+
+
+async def test_commands_of_a_step_keep_their_lines(harness):
+    async with opened(harness, START.replace("start etcd", '"whoami\\nstart etcd"')) as (session, published):
+        reporter = reporting(session)
+        session.progress_actions.open_step("start")
+        await finished(session, published, "start")
+        (command,) = reporter.build_status().commands
+    rows = render_whole_work(BoardRow(1, "Ada", "class-a1", commands=(command,)), 80)
+    assert [row.plain for row in rows[-2:]] == ["postgres@pgha1$ whoami", "                start etcd"]
 
 
 async def test_lab_that_cannot_be_reached_has_no_verdict(harness):
