@@ -12,6 +12,7 @@ from pghalab.course.name_suggestions import suggest
 from pghalab.course.parsing.lint import find_misspelt_placeholders
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.templating import PLACEHOLDERS
+from pghalab.markdown import create_parser
 
 _LIKE_PLACEHOLDER = re.compile(r"\{\{\s*([A-Za-z_][\w-]*)\s*\}\}")
 """Matches `{{name}}`, also with a name that no placeholder can have, such as `Leader` or `replica-2`."""
@@ -25,6 +26,7 @@ def find_warnings(course: Course) -> list[Problem]:
             *_check_placeholders(lesson, course),
             *_check_diagnoses(lesson, course),
             *_check_recordings(lesson),
+            *_check_images(lesson),
         ):
             warnings.append(Problem(lesson.path, line, f"warning: {message}"))
     return warnings
@@ -46,6 +48,16 @@ def _check_recordings(lesson: Lesson) -> Iterator[tuple[int, str]]:
         if step.is_unrecorded and step.expect:
             fix = f"run `pghalab course try {to_local_id(lesson.id)}`"
             yield step.line_of("expect"), f"the output of `{to_local_id(step.id)}` is not recorded yet: {fix}"
+
+
+def _check_images(lesson: Lesson) -> Iterator[tuple[int, str]]:
+    texts = [(1, lesson.intro)]
+    texts += [(step.line_of(key), text) for step in lesson.steps for key, text in _list_texts(step)]
+    for line, text in texts:
+        blocks = create_parser().parse(text) if "![" in text else []
+        for token in (child for block in blocks for child in block.children or ()):
+            if token.type == "image":
+                yield line, f"the image `{token.attrs['src']}` is not shown: remove it, or draw a `diagram` block"
 
 
 def _check_placeholders(lesson: Lesson, course: Course) -> Iterator[tuple[int, str]]:

@@ -105,3 +105,9 @@ def test_shipped_courses_have_no_warnings():
 def test_error_names_the_fix(tmp_path, old, new, words):
     (error,) = lint(parse_draft(write(tmp_path, old, new)))
     assert words in error.message
+
+
+@pytest.mark.parametrize("place", ["Intro.", "Prose."])
+def test_image_gets_a_warning_unless_it_is_code(tmp_path, place):
+    (warning,) = find_warnings(parse_course(write(tmp_path, place, "See ![logo](logo.png), not `![a](b.png)`.")))
+    assert "the image `logo.png` is not shown" in warning.message
