@@ -6,7 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from pghalab.course.models import Lesson, Step
+from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.steps import ReadStep
 from pghalab.markdown import Tree
 
 Inline = Sequence[Tree]
@@ -48,7 +49,7 @@ class Section:
 
     step: Step
     number: str
-    """Lesson and page, as the console counts them: `15.3`. Empty for a setup step that is not a page."""
+    """Lesson and page, as the console counts them: `15.3`. Empty if it is not a page, or its lesson has no number."""
     title: Inline
     blocks: Sequence[Block]
     notes: Sequence[Block] = ()
@@ -73,11 +74,23 @@ class Chapter:
     """A lesson."""
 
     lesson: Lesson
+    number: str
+    """See `format_lesson_number`."""
     title: Inline
     intro: Sequence[Block]
     sections: Sequence[Section]
     summary: Summary | None
     credit: Inline
+
+
+def format_lesson_number(course: Course, lesson: Lesson) -> str:
+    """Return a lesson's number on paper; empty for pages of text that were added to the built-in course.
+
+    Their number follows the last built-in lesson, wherever a route puts them, and a reader has no use for it.
+    """
+    is_added = bool(course.definition.extends) and lesson in course.own_lessons
+    is_text = all(isinstance(step.kind, ReadStep) for step in lesson.steps)
+    return "" if is_added and is_text else str(lesson.number)
 
 
 def get_letter(choice: int) -> str:

@@ -18,12 +18,14 @@ from pghalab.course.handout.document import (
     Spoiler,
     Summary,
 )
-from pghalab.course.steps import EstimateStep
+from pghalab.course.steps import EstimateStep, QuestionStep, is_page
 from pghalab.markdown import DIAGRAM, to_html, to_plain_text
 
 _STYLE_SHEET = Path(__file__).with_name("handout.css")
 _TABLE_RULE = re.compile(r"-\+|\+-")
 """A part of the line below the headings in a table of psql, patronictl or etcdctl."""
+_ANSWER_MARK = '<span class="on-paper mark">*</span>'
+"""Follows the title of a step whose spoiler is printed after the lesson."""
 
 
 def to_html_file(
@@ -31,7 +33,8 @@ def to_html_file(
 ) -> Iterator[str]:
     """Yield the parts of the file: the title, the blocks of `front`, the contents and the chapters.
 
-    With `hides_spoilers`, each spoiler is folded on a screen, and is printed at the end.
+    With `hides_spoilers`, each spoiler is folded on a screen, and is printed after its lesson. Browsers cannot refer to
+    page numbers, so a reader finds each place on paper by the number of its lesson or step.
     """
     writer = _Writer(hides_spoilers=hides_spoilers)
     yield write_head("".join(map(to_plain_text, title)))
@@ -42,8 +45,6 @@ def to_html_file(
         yield f'<li><a href="#{escape(chapter.lesson.id)}">{_write_title(chapter)}</a></li>\n'
     yield "</ul>\n"
     yield from map(writer.write_chapter, chapters)
-    if hides_spoilers:
-        yield from writer.write_answers(chapters)
     yield "</html>\n"
 
 
@@ -63,23 +64,31 @@ class _Writer:
         self._hides_spoilers = hides_spoilers
 
     def write_chapter(self, chapter: Chapter) -> str:
+        answers = self._write_answers(chapter) if self._hides_spoilers else ""
         parts = [f'<h2 id="{escape(chapter.lesson.id)}">{_write_title(chapter)}</h2>\n']
+        if answers:
+            parts.append('<p class="on-paper pointer">Steps with * have their answers at the end of this lesson.</p>\n')
         parts.append(self.write_blocks(chapter.intro))
         parts += map(self._write_section, chapter.sections)
         parts.append("<footer>\n")
         if chapter.summary is not None:
             parts.append(self._write_summary(chapter.summary))
         parts.append(f"<p><small>{_write_line(chapter.credit)}</small></p>\n</footer>\n")
-        return "".join(parts)
+        header = f"Lesson {chapter.number}" if chapter.number else ""
+        return _write_pages(f"lesson-{chapter.lesson.number}", header, "".join(parts)) + answers
 
     def _write_section(self, section: Section) -> str:
-        if section.number:
-            heading = f"<h3>{_write_heading(section)}</h3>\n"
+        if is_page(section.step):
+            mark = _ANSWER_MARK if self._hides_spoilers and _list_spoilers(section) else ""
+            heading = f"<h3>{_write_heading(section)}{mark}</h3>\n"
         else:
             heading = f'<p class="setup">{SETUP_LABEL} {_write_line(section.title)}</p>\n'
         notes = f'<div class="notes">\n{self.write_blocks(section.notes)}</div>\n' if section.notes else ""
-        is_task = section.step.kind.exercise or isinstance(section.step.kind, EstimateStep)
-        start = '<section class="task">' if is_task and self._hides_spoilers else "<section>"
+        start = "<section>"
+        if self._hides_spoilers and section.step.kind.exercise:
+            start = '<section class="task">'
+        elif self._hides_spoilers and isinstance(section.step.kind, QuestionStep | EstimateStep):
+            start = '<section class="question">'
         return f"{start}\n{heading}{notes}{self.write_blocks(section.blocks)}</section>\n"
 
     def write_blocks(self, blocks: Iterable[Block]) -> str:
@@ -102,10 +111,7 @@ class _Writer:
         content = self.write_blocks(spoiler.blocks)
         if not self._hides_spoilers:
             return f'<div class="spoiler">\n<p class="label">{title}</p>\n{content}</div>'
-        return (
-            f'<details class="spoiler"><summary>{title}</summary>\n{content}</details>\n'
-            f'<p class="on-paper pointer">{title}: see “Answers” at the end.</p>'
-        )
+        return f'<details class="spoiler"><summary>{title}</summary>\n{content}</details>'
 
     def _write_summary(self, summary: Summary) -> str:
         parts = [f"<aside>\n<h4>{summary.title}</h4>\n"]
@@ -121,19 +127,28 @@ class _Writer:
         parts.append("</aside>\n")
         return "".join(parts)
 
-    def write_answers(self, chapters: Iterable[Chapter]) -> Iterator[str]:
-        """Yield the last chapter on paper, which has the content of all spoilers."""
-        answers = [
-            f"<section>\n<h3>{_write_heading(section)}</h3>\n{self.write_blocks(block.blocks)}</section>\n"
-            for chapter in chapters
+    def _write_answers(self, chapter: Chapter) -> str:
+        """Return the pages that follow a lesson on paper, with the content of its spoilers; empty if it has none."""
+        sections = "".join(
+            f"<section>\n<h3>{_write_heading(section)}</h3>\n{self.write_blocks(spoiler.blocks)}</section>\n"
             for section in chapter.sections
-            for block in section.blocks
-            if isinstance(block, Spoiler)
-        ]
-        if answers:
-            yield '<div class="on-paper answers">\n<h2>Answers</h2>\n'
-            yield from answers
-            yield "</div>\n"
+            for spoiler in _list_spoilers(section)
+        )
+        if not sections:
+            return ""
+        title = f"Answers to lesson {chapter.number}"
+        pages = _write_pages(f"answers-{chapter.number}", title, f"<h2>{title}</h2>\n{sections}")
+        return f'<div class="on-paper answers">\n{pages}</div>\n'
+
+
+def _list_spoilers(section: Section) -> list[Spoiler]:
+    return [block for block in section.blocks if isinstance(block, Spoiler)]
+
+
+def _write_pages(name: str, header: str, content: str) -> str:
+    """Return content that begins a page on paper, and has a running header. `name` and `header` are not escaped."""
+    style = f'<style>@page {name} {{ @top-right {{ content: "{header}" }} }}</style>\n'
+    return f'{style}<article style="page: {name}">\n{content}</article>\n'
 
 
 def _write_listing(listing: Listing) -> str:
@@ -151,7 +166,7 @@ def _write_listing(listing: Listing) -> str:
 
 
 def _write_title(chapter: Chapter) -> str:
-    return f"{chapter.lesson.number} {_write_line(chapter.title)}"
+    return f"{chapter.number} {_write_line(chapter.title)}".lstrip()
 
 
 def _write_heading(section: Section) -> str:

@@ -18,6 +18,7 @@ from pghalab.course.handout.document import (
     Spoiler,
     Summary,
     build_remark,
+    format_lesson_number,
     get_letter,
 )
 from pghalab.course.handout.source import Source
@@ -41,6 +42,7 @@ class _LessonWalk:
     def __init__(self, source: Source, lesson: Lesson, steps: Sequence[Step]) -> None:
         self._source = source
         self._lesson = lesson
+        self._number = format_lesson_number(source.course, lesson)
         self._steps = steps
         self._predictions = [(step, experiment) for step in steps if (experiment := self._find_experiment(step))]
         """Each prediction or estimate, with the later step that tests it."""
@@ -62,6 +64,7 @@ class _LessonWalk:
         steps = [step for step in self._steps if step.widget != "failover" or source.list_maps(step)]
         return Chapter(
             lesson,
+            self._number,
             source.parse_line(lesson.title),
             source.parse_prose(lesson.intro),
             [self._build_section(step) for step in steps],
@@ -70,14 +73,14 @@ class _LessonWalk:
         )
 
     def _build_section(self, step: Step) -> Section:
-        number = self._format_number(step) if is_page(step) else ""
+        number = self._format_number(step) if self._number and is_page(step) else ""
         title = list(self._source.parse_line(step.title, step))
-        if step.optional and number:
+        if step.optional and is_page(step):
             title.append(" (optional)")
         return Section(step, number, title, list(self._list_blocks(step)))
 
     def _format_number(self, step: Step) -> str:
-        return f"{self._lesson.number}.{self._lesson.get_page_number(step)}"
+        return f"{self._number}.{self._lesson.get_page_number(step)}"
 
     def _list_blocks(self, step: Step) -> Iterator[Block]:
         yield from self._parse_prose(step.prose, step)

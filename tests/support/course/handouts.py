@@ -13,6 +13,8 @@ def read_words(html):
 
 def split_copy(html):
     """Return the words of a participants' copy: those in plain view, those in its folds, and its printed answers."""
-    pages, _, answers = html.partition("<h2>Answers</h2>")
+    printed = re.compile('<div class="on-paper answers">.*?</article>', re.DOTALL)
+    pages = printed.sub("", html)
+    answers = "".join(printed.findall(html))
     fold = re.compile("<details.*?</details>", re.DOTALL)
     return read_words(fold.sub("", pages)), read_words("".join(fold.findall(pages))), read_words(answers)

@@ -42,7 +42,7 @@ def find_section(html, step):
     return re.search(f"{number}.*?</section>", html, re.DOTALL)[0]
 
 
-def test_answers_and_solutions_are_only_in_folds_and_at_the_end():
+def test_answers_and_solutions_are_only_in_folds_and_after_the_lesson():
     for lesson in COURSE.lessons:
         html = participants(lesson.id)
         shown, folded, printed = split_copy(html)
@@ -74,6 +74,14 @@ def test_outcomes_are_hidden_until_the_prediction_is_answered(tmp_path):
     assert "You find out in step 1.3." in shown and shown.count("Step 3") == 1
     assert "start etcd" in shown and "half a minute" not in shown and "half a minute After." in folded
     assert "pgha1 started After." in shown
+
+
+def test_only_steps_with_an_answer_are_marked(tmp_path):
+    shown, _, printed = split_copy(own_copy(tmp_path, READ, ASKS, REPAIR))
+    assert re.findall(r"Step \d\*", shown) == ["Step 2*", "Step 3*"] and shown.count("end of this lesson") == 1
+    assert printed.startswith("Answers to lesson 1 1.2 Step 2 b) two") and "1.3 Step 3" in printed
+    shown, _, printed = split_copy(own_copy(tmp_path, READ))
+    assert "*" not in shown and not printed
 
 
 def test_whole_course_has_no_placeholder_key_check_or_script():
