@@ -1,4 +1,4 @@
-"""How fast the group works, compared with the minutes that the lessons plan, and where it will be at lunch.
+"""How fast the group works, compared with the minutes of `class plan`, and where it will be at lunch.
 
 A position in the course is measured in planned seconds: the sum of the planned durations of all earlier steps.
 """
@@ -12,7 +12,7 @@ from statistics import median
 
 from pghalab.classroom.board import ClassSnapshot
 from pghalab.course.models import Course
-from pghalab.course.parsing.step_durations import plan_times
+from pghalab.presenter.class_durations import plan_class_times
 from pghalab.presenter.timetable import BREAK_MINUTES, LUNCH_TIME, format_time
 
 MIN_PLANNED_SECONDS = 600.0
@@ -24,7 +24,7 @@ class GroupPace:
 
     def __init__(self, course: Course) -> None:
         self._lessons = course.teaching_order
-        planned = {step: seconds for lesson in self._lessons for step, seconds in plan_times(lesson).items()}
+        planned = {step: seconds for lesson in self._lessons for step, seconds in plan_class_times(lesson).items()}
         self._steps = dict(zip(planned, pairwise(accumulate(planned.values(), initial=0.0)), strict=True))
         """The planned seconds from the start of the course to the start and the end of each step."""
         self._last_advance: tuple[float, float] | None = None

@@ -20,6 +20,7 @@ from pghalab.course.parsing.discovery import use_course
 from pghalab.course.step_lookup import find_lesson
 from pghalab.lab.types import LabError, ReportLine
 from pghalab.out import ProgressBar, can_draw, say, say_table
+from pghalab.presenter.class_durations import plan_class_times
 from pghalab.presenter.timetable import HEADINGS, describe_end, plan_day
 
 
@@ -72,7 +73,7 @@ def print_plan(names: Sequence[str], *, route: str, first: str, start: str | Non
     if not lessons:
         say("The class is past all these lessons. To plan from an earlier one, add `--lesson`.")
         return 0
-    entries = plan_day(replace(playlist, lessons=lessons), begin)
+    entries = plan_day(replace(playlist, lessons=lessons), begin, plan_class_times)
     say_table([tuple(map(str.upper, HEADINGS)), *(entry.format_cells() for entry in entries)])
     say(describe_end(entries))
     return 0

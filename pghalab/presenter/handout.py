@@ -13,7 +13,9 @@ from pghalab.course.handout.example_source import ExampleSource
 from pghalab.course.handout.html import to_html_file
 from pghalab.course.handout.notes import build_notes
 from pghalab.course.handout.walk import build_chapter
+from pghalab.course.parsing.step_durations import plan_times
 from pghalab.course.recording import SHIPPED, read_recording
+from pghalab.presenter.class_durations import plan_class_times
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.timetable import HEADINGS, describe_end, plan_day
 from pghalab.suggested_commands import DEFAULT_LAB, use_lab
@@ -31,12 +33,12 @@ def to_participants_copy(playlist: Playlist, redact: Callable[[str], str] = str)
 
 
 def to_instructors_copy(playlist: Playlist, start: int) -> str:
-    """Return the HTML with notes, answers and a timetable from `start`, in minutes after midnight; raises LabError."""
+    """Return the HTML with notes, answers and timetables from `start`, in minutes after midnight; raises LabError."""
     source = ExampleSource(playlist.course, read_recording(SHIPPED))
     chapters = [_add_notes(source, chapter) for chapter in _build_chapters(source, playlist)]
     front: list[Block] = [["p", ["strong", "Instructor’s copy, with the answers."]]]
     front += _list_credits(source, playlist)
-    front += _list_timetable(source, playlist, start)
+    front += _list_timetables(source, playlist, start)
     return "".join(to_html_file(_get_title(source), front, chapters, hides_spoilers=False))
 
 
@@ -62,8 +64,9 @@ def _list_credits(source: ExampleSource, playlist: Playlist) -> Iterator[Block]:
         yield build_remark(source.describe_recording())
 
 
-def _list_timetable(source: ExampleSource, playlist: Playlist, start: int) -> Iterator[Block]:
-    entries = plan_day(playlist, start)
-    yield ["h2", "Timetable"]
-    yield build_table(HEADINGS, [list(map(source.parse_line, entry.format_cells())) for entry in entries])
-    yield ["p", f"{describe_end(entries)}."]
+def _list_timetables(source: ExampleSource, playlist: Playlist, start: int) -> Iterator[Block]:
+    for title, plan in (("Timetable of a talk", plan_times), ("Timetable of a hands-on class", plan_class_times)):
+        entries = plan_day(playlist, start, plan)
+        yield ["h2", title]
+        yield build_table(HEADINGS, [list(map(source.parse_line, entry.format_cells())) for entry in entries])
+        yield ["p", f"{describe_end(entries)}."]

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from pghalab.course.handout.document import format_lesson_number
 from pghalab.course.models import Lesson
 from pghalab.presenter.playlist import Playlist
 
@@ -23,12 +24,12 @@ WORK_MINUTES = 90
 class TimetableEntry:
     """A lesson or a break."""
 
-    begin: int
-    """In minutes after midnight."""
     minutes: int
     title: str
-    lesson: Lesson | None = None
-    """None for a break."""
+    number: str = ""
+    """The lesson's number as the handout prints it; empty for a break."""
+    begin: int = 0
+    """In minutes after midnight."""
 
     @property
     def end(self) -> int:
@@ -37,16 +38,20 @@ class TimetableEntry:
 
     def format_cells(self) -> tuple[str, ...]:
         """Return the entry's row in the table, with one cell for each of `HEADINGS`."""
-        number = str(self.lesson.number) if self.lesson else ""
-        title = f"{self.title} (optional)" if self.lesson and self.lesson.optional else self.title
-        return (format_time(self.begin), str(self.minutes), number, title)
+        return (format_time(self.begin), str(self.minutes), self.number, self.title)
 
 
-def plan_day(playlist: Playlist, start: int) -> list[TimetableEntry]:
-    """Return the timetable of a playlist. A lesson without its optional steps gets only the time of the others."""
-    lessons = [
-        replace(lesson, minutes=max(1, round(playlist.planned_seconds_for(lesson) / 60))) for lesson in playlist.lessons
-    ]
+def plan_day(playlist: Playlist, start: int, plan: Callable[[Lesson], Mapping[str, float]]) -> list[TimetableEntry]:
+    """Return the timetable of a playlist. `plan` returns the seconds of each step, for a talk or for a class.
+
+    A lesson without its optional steps gets only the time of the others.
+    """
+    lessons = []
+    for lesson in playlist.lessons:
+        planned = plan(lesson)
+        minutes = max(1, round(sum(planned[step.id] for step in playlist.list_steps(lesson)) / 60))
+        title = f"{lesson.title} (optional)" if lesson.optional else lesson.title
+        lessons.append(TimetableEntry(minutes, title, format_lesson_number(playlist.course, lesson)))
     return list(build_timetable(lessons, start))
 
 
@@ -55,7 +60,7 @@ def describe_end(entries: Sequence[TimetableEntry]) -> str:
     return f"End: {format_time(entries[-1].end)}, if each lesson takes the minutes that it plans"
 
 
-def build_timetable(lessons: Iterable[Lesson], start: int) -> Iterator[TimetableEntry]:
+def build_timetable(lessons: Iterable[TimetableEntry], start: int) -> Iterator[TimetableEntry]:
     """Yield lessons and breaks, from `start` in minutes after midnight.
 
     A break never splits a lesson: it begins at the boundary between lessons that is nearest to its due time.
@@ -69,15 +74,15 @@ def build_timetable(lessons: Iterable[Lesson], start: int) -> Iterator[Timetable
             is_break_due and now >= LUNCH_TIME - NEAR_LUNCH_MINUTES
         )
         if now > start and not has_eaten and is_lunch_due:
-            yield TimetableEntry(now, LUNCH_MINUTES, "Lunch")
+            yield TimetableEntry(LUNCH_MINUTES, "Lunch", begin=now)
             now += LUNCH_MINUTES
             working_since = now
             has_eaten = True
         elif now > working_since and is_break_due:
-            yield TimetableEntry(now, BREAK_MINUTES, "Break")
+            yield TimetableEntry(BREAK_MINUTES, "Break", begin=now)
             now += BREAK_MINUTES
             working_since = now
-        yield TimetableEntry(now, lesson.minutes, lesson.title, lesson)
+        yield replace(lesson, begin=now)
         now += lesson.minutes
 
 

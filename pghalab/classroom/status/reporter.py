@@ -21,11 +21,11 @@ from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.health import Health, judge_health
 from pghalab.codec import from_json, to_json
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.parsing.step_durations import plan_times
 from pghalab.course.progress.lesson_progress import list_required_commands
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.lab.host.json_lines import JsonLines
 from pghalab.lab.types import LabError
+from pghalab.presenter.class_durations import plan_class_times
 from pghalab.presenter.shown_cluster import cluster_line
 from pghalab.session.events import HintShown, NoticePosted, RunFinished, SessionEvent, StepAttempted, StepOpened
 from pghalab.text import clean
@@ -305,7 +305,7 @@ class StatusReporter:
 
     def _plan(self, lesson: Lesson) -> Mapping[str, float]:
         if lesson.steps[0].id not in self._planned:
-            self._planned = {step: float(round(seconds)) for step, seconds in plan_times(lesson).items()}
+            self._planned = {step: float(round(seconds)) for step, seconds in plan_class_times(lesson).items()}
         return self._planned
 
     def _read_answers(self, lesson: Lesson) -> tuple[ParticipantAnswer, ...]:

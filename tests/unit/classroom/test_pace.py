@@ -7,6 +7,7 @@ from pghalab.classroom.board import ClassSnapshot
 from pghalab.classroom.models import Participant
 from pghalab.classroom.pace import GroupPace
 from pghalab.classroom.status.messages import ParticipantStatus
+from pghalab.presenter.class_durations import plan_class_times
 from tests.support.course.shipped import shipped_course
 
 TEN = time.mktime((2026, 5, 4, 10, 0, 0, 0, 0, -1))
@@ -23,7 +24,7 @@ def at(lesson, *, target=""):
 
 
 def planned(first, before):
-    return sum(60.0 * each.minutes for each in shipped_course().lessons[first - 1 : before - 1])
+    return sum(sum(plan_class_times(each).values()) for each in shipped_course().lessons[first - 1 : before - 1])
 
 
 def follow(*visits):
@@ -49,7 +50,7 @@ def test_pace_is_unknown_at_first():
 
 
 def test_breaks_and_moves_do_not_count():
-    needed = planned(8, 11) / 3
+    needed = 600
     steady = follow((0, at(8)), (needed, at(9)), (2 * needed, at(10)), (3 * needed, at(11)))
     moved = follow(
         (0, at(8)),

@@ -7,6 +7,8 @@ import pytest
 from pghalab import cli
 from pghalab.commands import handout
 from tests.support.course.handouts import read_words
+from tests.support.course.sample_steps import ASKS, READ, REPAIR
+from tests.support.fake_lab.course import write_course
 from tests.support.paths import ROOT
 
 
@@ -52,6 +54,12 @@ def test_existing_file_needs_force(run, tmp_path):
     assert path.read_text(encoding="utf-8") == run("handout", "5")[1]
 
 
+@pytest.mark.parametrize(("name", "warns"), [("h.pdf", True), ("h.docx", True), ("h.HTM", False), ("h", False)])
+def test_name_of_another_format_gets_a_warning(run, tmp_path, name, warns):
+    status, _, errors = run("handout", "5", "--output", name)
+    assert status == 0 and (tmp_path / name).exists() and ("Rename it to h.html" in errors) == warns
+
+
 def test_folder_as_output_is_refused(run):
     status, _, errors = run("handout", "5", "--output", ".")
     assert status == 1 and "cannot be written" in errors
@@ -70,9 +78,11 @@ def test_timetable_is_that_of_class_plan(run, selection):
     assert "End: " in rows and " ".join(rows.split()) in read_words(run("handout", "--notes", *selection)[1])
 
 
-def test_timetable_without_optional_steps_is_shorter(run):
-    assert "End: 9:35" in run("class", "plan", "7-9")[1]
-    assert "End: 9:2" in run("class", "plan", "7-9", "--no-optional")[1]
+def test_class_gets_time_for_its_exercises_and_a_talk_does_not(run, tmp_path):
+    course = ("--course", str(write_course(tmp_path / "own", READ, f"{REPAIR}\noptional: true").folder))
+    talk, _, hands_on = read_words(run(*course, "handout", "--notes")[1]).partition("hands-on class")
+    assert "End: 9:05" in talk and "End: 9:07" in hands_on and "End: 9:07" in run(*course, "class", "plan")[1]
+    assert "End: 9:03" in run(*course, "class", "plan", "--no-optional")[1]
 
 
 @pytest.mark.parametrize("words", [("--start", "9:00"), ("--notes", "--start", "25:00")])
@@ -101,6 +111,15 @@ def test_instructor_adds_a_title_and_pages_as_in_the_manual(run, acme):
     front = read_words(html.partition("<h2")[0])
     assert front.startswith("PostgreSQL high availability at Acme Presented by") and "Jorge Torralba" in front
     assert "--course" not in run("--course", "./acme", "handout")[1], "the reader does not have that folder"
+
+
+def test_added_lesson_has_a_number_only_if_it_has_more_than_text(run, acme):
+    words = read_words(run("--course", "./acme", "handout", "morning", "--notes")[1])
+    assert "9:00 3 Welcome to Acme" in words and "Welcome to Acme Today We build" in words
+    lesson = acme / "01-hello.md"
+    lesson.write_text(f"{lesson.read_text()}\n```yaml step\n{ASKS}\n```\n")
+    words = read_words(run("--course", "./acme", "handout", "morning")[1])
+    assert re.search(r"(\d+) Welcome to Acme .* \1\.1 Today.* Answers to lesson \1 ", words)
 
 
 def test_title_alone_needs_no_lesson(run, acme):

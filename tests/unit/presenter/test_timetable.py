@@ -1,16 +1,13 @@
 """The plan for the day of a class."""
 
-from dataclasses import replace
 from itertools import pairwise
 
-from pghalab.presenter.timetable import BREAK_MINUTES, LUNCH_MINUTES, build_timetable, format_time
-from tests.support.course.shipped import shipped_course
+from pghalab.presenter.timetable import BREAK_MINUTES, LUNCH_MINUTES, TimetableEntry, build_timetable, format_time
 
 
 def plan(start, *minutes):
-    lesson = shipped_course().lessons[0]
-    lessons = [replace(lesson, minutes=each, title="lesson") for each in minutes]
-    return [(format_time(each.begin), each.title) for each in build_timetable(lessons, start) if each.lesson is None]
+    lessons = [TimetableEntry(each, "lesson", "1") for each in minutes]
+    return [(format_time(each.begin), each.title) for each in build_timetable(lessons, start) if not each.number]
 
 
 def test_break_is_between_the_lessons_nearest_to_its_time():
@@ -29,7 +26,7 @@ def test_afternoon_has_no_lunch_and_a_day_does_not_begin_with_one():
 
 
 def test_times_follow_each_other():
-    entries = list(build_timetable(shipped_course().lessons, 9 * 60))
+    entries = list(build_timetable([TimetableEntry(25, "lesson", "1")] * 12, 9 * 60))
     assert all(one.end == following.begin for one, following in pairwise(entries))
-    breaks = {each.minutes for each in entries if each.lesson is None}
+    breaks = {each.minutes for each in entries if not each.number}
     assert breaks == {BREAK_MINUTES, LUNCH_MINUTES}
