@@ -40,7 +40,7 @@ def to_html_file(
     yield write_head("".join(map(to_plain_text, title)))
     yield f"<h1>{_write_line(title)}</h1>\n"
     yield writer.write_blocks(front)
-    yield '<ul class="contents">\n'
+    yield '<h2>Lessons</h2>\n<ul class="contents">\n'
     for chapter in chapters:
         yield f'<li><a href="#{escape(chapter.lesson.id)}">{_write_title(chapter)}</a></li>\n'
     yield "</ul>\n"

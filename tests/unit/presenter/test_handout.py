@@ -115,8 +115,8 @@ def test_reader_is_warned_of_a_late_effect():
     assert "wait before you continue" not in participants("7")
 
 
-def test_task_after_a_failure_names_no_node_and_has_no_map():
-    assert "Solve this yourself, as postgres on pgha4." in participants("7")
+def test_task_after_a_failure_names_no_node_and_has_no_map(tmp_path):
+    assert "Solve this yourself, as postgres on pgha1." in own_copy(tmp_path, REPAIR)
     shown, _, _ = split_copy(participants("27"))
     assert "Solve this yourself." in shown and "as postgres on" not in shown and "Recorded map" not in shown
 
@@ -166,7 +166,7 @@ def test_own_course_has_the_timeout_in_place_of_a_recorded_wait(tmp_path):
 
 
 def test_changed_command_does_not_get_the_recorded_output():
-    step = COURSE.step("etcd-nodelist")
+    step = COURSE.step("failover-list")
     changed = replace(step, kind=replace(step.kind, command="echo other"), expect="other")
     lesson = replace(COURSE.lesson_of(step.id), steps=(changed,))
     html = to_participants_copy(create_playlist(replace(COURSE, lessons=(lesson,)), ()))
