@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 
 from pghalab.course.diagnostics import Diagnosis
@@ -17,6 +18,9 @@ from pghalab.text import join_words
 _UNINTENDED_STOP = "unintended-stop"
 _REPAIRABLE_DIAGNOSES = ("paused", "etcd-ended", "patroni-ended", "node-stopped", SERVICE_FROZEN, _UNINTENDED_STOP)
 """The names of the diagnoses that the presenter's repair key can fix."""
+_OTHER_REPAIR = re.compile(r"pghalab (?:--lab \S+ )?(?:start|goto)\b")
+"""A command for something that the presenter's repair key also does."""
+_SENTENCE = re.compile(r"\S.*?(?:\. |$)", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,7 +36,18 @@ class FindingStatus:
 def list_findings(state: SessionState) -> tuple[FindingStatus, ...]:
     """Return the causes of the open step's wait."""
     causes = () if state.wait is None else state.wait.causes
-    return tuple(FindingStatus(cause.problem, cause.advice, cause.name in _REPAIRABLE_DIAGNOSES) for cause in causes)
+    return tuple(map(_to_finding, causes))
+
+
+def _to_finding(cause: Diagnosis) -> FindingStatus:
+    if cause.name not in _REPAIRABLE_DIAGNOSES:
+        return FindingStatus(cause.problem, cause.advice)
+    return FindingStatus(cause.problem, remove_other_repairs(cause.advice), is_repairable=True)
+
+
+def remove_other_repairs(text: str) -> str:
+    """Return a message without its offers of `pghalab start` and `pghalab goto`, so that the notes offer one repair."""
+    return _SENTENCE.sub(lambda sentence: "" if _OTHER_REPAIR.search(sentence[0]) else sentence[0], text).rstrip()
 
 
 async def find_mistakes(

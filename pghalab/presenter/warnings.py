@@ -11,6 +11,7 @@ from pghalab.course.models import Step
 from pghalab.course.running.intended_faults import asks_for_pause
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.templating import find_placeholders
+from pghalab.presenter.findings import remove_other_repairs
 from pghalab.presenter.shown_cluster import hide_bootstrap_alarms
 from pghalab.presenter.slide import Slide
 from pghalab.presenter.status import PresentationStatus
@@ -18,6 +19,7 @@ from pghalab.presenter.status import PresentationStatus
 CONTINUED = "Continued where the last presentation of these lessons ended. You can restart it."
 AWAY = "“What if?” is on the projector. Leave it there to continue."
 PAUSED = "The cluster is in maintenance mode, which this lesson did not ask for. Press `m` to run `patronictl resume`."
+REPAIR = "Press `m` to repair the lab."
 _LEADER_MENTION = re.compile(
     r"\|\s*(?P<row>[\w-]+)\s*\|[^|\n]*\|\s*Leader\s*\|"
     r"|I am \((?P<log>[\w-]+)\), the leader"
@@ -41,7 +43,7 @@ def list_warnings(slide: Slide, following: Step | None) -> tuple[str, ...]:
     status = slide.status
     position = status.position
     active = position.active
-    warnings = [active.problem] if active.problem else []
+    warnings = [_describe_problem(active.problem, status)] if active.problem else []
     opening = position.opening
     if opening is not None and opening.problem:
         warnings.append(opening.problem)
@@ -70,6 +72,14 @@ def list_warnings(slide: Slide, following: Step | None) -> tuple[str, ...]:
     if status.switches.is_away:
         warnings.append(AWAY)
     return tuple(dict.fromkeys([*warnings, *status.notices]))
+
+
+def _describe_problem(problem: str, status: PresentationStatus) -> str:
+    """Return why the presentation has stopped. Instead of other repairs, it offers the key, unless a finding does."""
+    text = remove_other_repairs(problem)
+    if text == problem.rstrip() or any(finding.is_repairable for finding in status.findings):
+        return text
+    return f"{text} {REPAIR}"
 
 
 def describe_repair(status: PresentationStatus) -> str:

@@ -7,12 +7,16 @@ from unittest.mock import AsyncMock
 import pytest
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
+from pghalab.course.diagnostics.base import START_AGAIN
 from pghalab.course.running import preparation, wait_watcher
 from pghalab.course.running.intended_faults import Service, asks_for_pause, find_intended_faults
 from pghalab.course.running.repair import repair_in_place
 from pghalab.course.running.service_start import find_unintended_stops
+from pghalab.course.running.step_execution import REPAIR_NODE
 from pghalab.lab.types import LabError
+from pghalab.presenter.findings import remove_other_repairs
 from pghalab.presenter.warnings import PAUSED
+from pghalab.suggested_commands import complete_commands, use_lab
 from tests.support.cluster import views
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import runner_on
@@ -50,6 +54,12 @@ async def find_faults(runner, step_id, *, has_run):
     """Return the faults that a step needs, if the earlier steps have left their effects."""
     runner.evaluator.check_effect = AsyncMock(return_value=[])
     return await find_intended_faults(runner.evaluator, reach(runner, step_id), has_run=has_run)
+
+
+def test_notes_offer_no_command_beside_the_repair_key():
+    with use_lab("talk", "/home/a/.venv/bin/pghalab"):
+        assert remove_other_repairs(complete_commands(f"pgha1 is down. {REPAIR_NODE}")) == "pgha1 is down."
+        assert remove_other_repairs(complete_commands(START_AGAIN)).startswith("If a service stops again")
 
 
 async def test_pause_is_ended_and_the_step_gets_its_result(talk_harness, monkeypatch):
