@@ -10,6 +10,7 @@ from enum import StrEnum
 from typing import Any, Final, Generic, Literal, TypeVar, get_args
 
 from pghalab.cluster.alert_kind import AlertKind
+from pghalab.codec import TRANSIENT
 from pghalab.lab.settings import DATA_NODES
 from pghalab.lab.types import ContainerState, LinkState
 
@@ -475,6 +476,8 @@ class ClusterState:
     """The number of nodes, counted from the first, on which the course runs PostgreSQL."""
     hides_story: bool = False
     """An exercise asks the user to find or predict the cause, so no screen may show Patroni's decisions or reasons."""
+    story_start: float = field(default=0.0, metadata={TRANSIENT: True})
+    """Events before this Unix time belong to an earlier story, however recent they are."""
 
     def get_node(self, name: str | None) -> NodeHealth | None:
         """Return the last known state of a node."""

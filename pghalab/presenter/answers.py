@@ -40,6 +40,14 @@ def describe_withheld_answer(position: Position, asked: Step) -> str:
     return "" if experiment is None or is_answer_revealed(position, asked) else describe_experiment(experiment)
 
 
+def list_experiments_ahead(playlist: Playlist, step: Step) -> list[Step]:
+    """Return the experiments, from a step on, that test a prediction before that step."""
+    steps = playlist.course.lesson_of(step.id).steps
+    index = steps.index(step)
+    experiments = (find_presented_experiment(playlist, asked) for asked in steps[:index])
+    return [experiment for experiment in experiments if experiment is not None and steps.index(experiment) >= index]
+
+
 def list_untested_questions(position: Position, last_page: Step) -> list[Step]:
     """Return the predictions of a lesson that the audience has made, and whose experiment failed or was skipped."""
     untested = []

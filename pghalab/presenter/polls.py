@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Mapping
 
 from pghalab.course.models import Step
 from pghalab.course.steps import EstimateStep, QuestionStep
@@ -60,6 +61,13 @@ class Polls:
             self._polls_by_step.pop(step.id, None)
             self.votes_by_step.pop(step.id, None)
             self.estimates_by_step.pop(step.id, None)
+
+    def restore(self, votes: Mapping[str, tuple[int, ...]], estimates: Mapping[str, tuple[float, ...]]) -> None:
+        """Take over the answers of an earlier presentation, except for a question whose number of choices differs."""
+        self.estimates_by_step.update(estimates)
+        for step in self._state.course.steps:
+            if isinstance(step.kind, QuestionStep) and len(votes.get(step.id, ())) == len(step.kind.choices):
+                self.votes_by_step[step.id] = votes[step.id]
 
     def handle(self, event: SessionEvent) -> None:
         """Store the answers to the open poll."""

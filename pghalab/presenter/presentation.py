@@ -13,6 +13,8 @@ from dataclasses import replace
 from functools import partial
 from random import Random
 
+from pghalab.cluster.story.entries import get_last_reading_time
+from pghalab.cluster.story.situation import is_failing
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import uses_nodes
 from pghalab.course.steps import QuestionStep
@@ -99,6 +101,7 @@ class Presentation:
         self._playback = RecordedPlayback(clock, self.notices)
         self._captures_by_page: dict[Page, PageCapture] = {}
         self._saved_positions: SavedPositions | None = None
+        self._story_start = 0.0
         self._countdown = Countdown()
         self._clock = clock
         self._began = clock()
@@ -364,6 +367,7 @@ class Presentation:
         self._polls.reset(*self._planned.course.steps)
         self._captures_by_page.clear()
         if saved is not None:
+            self._polls.restore(saved.votes_by_step, saved.estimates_by_step)
             self._prepare(replace(position, is_continued=True), entered=saved.entered)
         elif self._has_title and position.index == 0:
             self._move(transitions.enter(position, "title"))
@@ -611,6 +615,12 @@ class Presentation:
             self.session.progress_actions.set_position(step.id)
             self.session.progress_actions.open_step(step.id)
             self.session.auto_snapshots.save_in_background(step.id)
+        cluster = self.session.state.cluster
+        if new.phase == "preparing" and self.session.state.recorded:
+            # The recording's clock can jump back.
+            self._story_start = 0.0
+        elif new.phase == "running" and step.disrupts and not is_failing(cluster):
+            self._story_start = get_last_reading_time(cluster)
         self._playback.set_running_step(step if new.phase == "running" else None)
         backend = self.session.state.backend
         if backend is not None and (new.phase == "running" or new.phase in STOPS):
@@ -621,7 +631,7 @@ class Presentation:
 
     def _save(self, position: Position) -> None:
         if self._saved_positions is not None and position.phase not in ("preparing", "typing", "ready", *STOPS):
-            saved = to_saved_position(position, self._planned.steps[0], self._clock() - self._began)
+            saved = to_saved_position(position, self._planned.steps[0], self._clock() - self._began, self._polls)
             self._saved_positions.set(self._planned.lessons, saved)
 
     def _show_confirmation(self) -> None:
@@ -666,6 +676,7 @@ class Presentation:
             capture=None if position.earlier is None else self._captures_by_page.get(position.earlier),
             wait=find_wait(self.session, position, self.player),
             recording=self._playback.visible,
+            story_start=self._story_start,
             repair_reason=self._preparation.repair_reason,
             findings=list_findings(self.session.state),
             confirmation=self.confirmations.current,

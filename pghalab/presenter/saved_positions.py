@@ -8,13 +8,14 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from pghalab.codec import from_json, to_json
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.lab.host.files import format_versioned, read_versioned, write_atomic
 from pghalab.presenter.playlist import Playlist
+from pghalab.presenter.polls import Polls
 from pghalab.presenter.position import Position
 
 NAME = "presentations.json"
@@ -32,9 +33,11 @@ class SavedPosition:
     """Seconds for which the presentation has run so far."""
     entered: float = 0.0
     """When the step's command was entered, as `time.time`; 0 if it was not."""
+    votes_by_step: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
+    estimates_by_step: Mapping[str, tuple[float, ...]] = field(default_factory=dict)
 
 
-def to_saved_position(position: Position, first: Step, elapsed: float) -> SavedPosition | None:
+def to_saved_position(position: Position, first: Step, elapsed: float, polls: Polls) -> SavedPosition | None:
     """Return where the next presentation continues: at the current step, or after it once its result was shown.
 
     Return None if that is the `first` step of the talk, or if no page is left.
@@ -44,7 +47,9 @@ def to_saved_position(position: Position, first: Step, elapsed: float) -> SavedP
     entered = time.time() if position.phase == "running" else 0.0
     if playlist.find_page(index) is None or (playlist.steps[index] is first and not entered):
         return None
-    return SavedPosition(playlist.steps[index].id, elapsed, entered)
+    return SavedPosition(
+        playlist.steps[index].id, elapsed, entered, dict(polls.votes_by_step), dict(polls.estimates_by_step)
+    )
 
 
 class SavedPositions:

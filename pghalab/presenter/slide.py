@@ -13,7 +13,7 @@ from pghalab.course.models import Lesson, Step
 from pghalab.course.predictions import has_figures
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import QuestionStep
-from pghalab.presenter.answers import is_answer_revealed
+from pghalab.presenter.answers import is_answer_revealed, list_experiments_ahead
 from pghalab.presenter.measurements import build_measurement
 from pghalab.presenter.pages import get_caption, is_typed
 from pghalab.presenter.playlist import Playlist
@@ -28,6 +28,7 @@ from pghalab.session.steps.story_visibility import is_failure_under_way
 
 ContentKind = Literal["title", "text", "question", "work", "result", "waiting", "recap", "end", "live"]
 """What fills the projector. `work` is a step's command until it has a result, and `live` is the cluster alone."""
+WITHHELD_GOAL = GoalStatus("Test your prediction", reached=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,8 +170,11 @@ class Slide:
         capture = self.status.capture
         if self.position.earlier is not None and not switches.cluster and not switches.own_shell:
             return None if capture is None else ShownCluster(capture.cluster, capture.has_story)
-        cluster = hide_bootstrap_alarms(self.session.state.cluster)
+        cluster = self._read_cluster()
         return ShownCluster(cluster, is_failure_under_way(self.session.state, cluster))
+
+    def _read_cluster(self) -> ClusterState:
+        return replace(hide_bootstrap_alarms(self.session.state.cluster), story_start=self.status.story_start)
 
     def list_goals(self, step: Step) -> tuple[GoalStatus, ...]:
         """Return the goals of a step, and whether each is reached.
@@ -191,6 +195,19 @@ class Slide:
         elif step is position.step and (status.done or not position.has_run):
             status = StepStatus()
         return tuple(GoalStatus(self.session.state.text(goal.text), goal.reached) for goal in list_goals(step, status))
+
+    def list_shown_goals(self, step: Step) -> tuple[GoalStatus, ...]:
+        """Return the goals for the audience. A goal describes an outcome, so it must not give a prediction away.
+
+        The steps after a prediction withhold their goals until they run, and its experiment until they are reached.
+        """
+        goals = self.list_goals(step)
+        experiments = list_experiments_ahead(self.playlist, step)
+        has_run = step is self.step and self.phase in ("running", "result", "failed")
+        is_open = bool(experiments) and not step.kind.exercise and (step in experiments or not has_run)
+        if not is_open or all(goal.reached for goal in goals):
+            return goals
+        return (*(goal for goal in goals if goal.reached), WITHHELD_GOAL)
 
     def fill_command(self) -> StepCommand:
         """Return the page's command as it is being typed or was entered.
@@ -217,14 +234,14 @@ class Slide:
             return status.capture
         state = self.session.state
         step = self.step
-        cluster = hide_bootstrap_alarms(state.cluster)
+        cluster = self._read_cluster()
         is_left_out = step.id in status.player.left_out_steps
         return PageCapture(
             at=time.time(),
             cluster=replace(cluster, recorded=True),
             has_story=is_failure_under_way(state, cluster),
             command=self.fill_command(),
-            goals=self.list_goals(step),
+            goals=self.list_shown_goals(step),
             measurement=build_measurement(state, step, status.estimates_by_step, status.votes_by_step),
             run=None if is_left_out else self.session.task_runner.runs.get(step.id),
             transcript=status.player.transcripts.get(step.id, ()),

@@ -107,6 +107,8 @@ class PresentationStatus:
     wait: WaitStatus | None
     recording: StepRecording | None
     """The recording that replaces the running command's output."""
+    story_start: float
+    """When a step last disrupted a working cluster, as in `ClusterState`."""
     repair_reason: str
     """Why the cluster is being repaired, or was repaired, for the active step; empty without a repair."""
     findings: tuple[FindingStatus, ...]

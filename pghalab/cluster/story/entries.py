@@ -51,7 +51,7 @@ def list_entries(
     It begins at the time `since`, or else after the last gap of more than `MAX_PAUSE_SECONDS` between events. `own` has
     additional events from the caller, such as the user's actions, which are included whatever their time.
     """
-    events = sorted(filter(_is_in_story, cluster.events), key=lambda event: event.at)
+    events = sorted(_list_events(cluster), key=lambda event: event.at)
     if since is None and is_failing(cluster) and _has_single_leader(cluster) and not has_recent_entry(cluster):
         # The failure is too new for any decision, and those of an earlier one would seem to explain it.
         events = []
@@ -65,8 +65,17 @@ def has_recent_entry(cluster: ClusterState, seconds: float = MAX_PAUSE_SECONDS) 
 
     With the default, that means that the next event would still belong to the same story.
     """
-    now = max(reading.at for reading in cluster.readings.values())
-    return any(now - event.at <= seconds and _is_in_story(event) for event in reversed(cluster.events))
+    now = get_last_reading_time(cluster)
+    return any(now - event.at <= seconds for event in _list_events(cluster))
+
+
+def get_last_reading_time(cluster: ClusterState) -> float:
+    """Return the present time on the clock of the events, which in a recording is not the machine's."""
+    return max(reading.at for reading in cluster.readings.values())
+
+
+def _list_events(cluster: ClusterState) -> list[ClusterEvent]:
+    return [event for event in cluster.events if event.at >= cluster.story_start and _is_in_story(event)]
 
 
 def _has_single_leader(cluster: ClusterState) -> bool:

@@ -148,6 +148,10 @@ class PageFeed:
     def follow(self, status: PresentationStatus | None) -> None:
         """Show a presentation in this status, or for None the learner's console."""
         self._slide = None if status is None else Slide(self._session, status)
+        if status is not None:
+            # A resumed presentation has answers that no server has sent to this console.
+            self._votes = {**status.votes_by_step, **self._votes}
+            self._estimates = {**status.estimates_by_step, **self._estimates}
 
     async def serve_client(self, server: JsonLines) -> None:
         """Serve one `pghalab serve` until it disconnects; raises ValueError if it sends anything unexpected."""
@@ -307,7 +311,7 @@ class PageFeed:
         position = self._rank(lesson) * len(state.course.steps) + lesson.steps.index(step)
         is_presented = self._slide is not None
         entry = build_entry(state, step, run, command, running, hides_failures=is_presented, position=position)
-        if self._slide is not None and (goals := self._slide.list_goals(step)):
+        if self._slide is not None and (goals := self._slide.list_shown_goals(step)):
             entry = replace(entry, checks=tuple(goal_to_check(goal.text, reached=goal.reached) for goal in goals))
         if self._slide is not None and step_id in self._slide.status.player.left_out_steps:
             entry = replace(entry, output="", status=LEFT_OUT)

@@ -126,7 +126,7 @@ class WorkArea(Vertical):
         run = _find_run(work)
         if work.source == "card":
             self.query_one(AudienceCard).show(step, slide.fill_command(), run, work.recorded, _find_file(slide))
-        goals = slide.list_goals(step)
+        goals = slide.list_shown_goals(step)
         goals_view = self.query_one("#goals", StableStatic)
         goals_view.display = bool(goals) and not own_shell
         goals_view.set_text(render_goals(goals))
@@ -189,7 +189,7 @@ def count_work_rows(work: WorkAreaContent, width: int) -> StepRows:
 def _count_frame_rows(work: WorkAreaContent, width: int) -> int:
     """Return the rows of everything but the command and its output."""
     rows = _TITLE_ROWS + _RULE_ROWS + len(_draw_caption(work, width))
-    if goals := work.slide.list_goals(work.slide.step):
+    if goals := work.slide.list_shown_goals(work.slide.step):
         rows += render_goals(goals).get_height({}, width)
     else:
         rows += len(work.slide.step.checks) + 1

@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 import json
+import time
 
 import pytest
 
+from pghalab.cluster.story.entries import list_entries
 from pghalab.course.running import runner as runner_module
 from pghalab.presenter.saved_positions import NAME, SavedPosition, SavedPositions
+from pghalab.presenter.slide import WITHHELD_GOAL
 from pghalab.presenter.warnings import CONTINUED
+from pghalab.session.events import VotesCounted
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
+from tests.support.cluster import views
 from tests.support.course.lesson_files import write_lesson
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import SessionHarness
@@ -24,6 +29,23 @@ VICTIM_IS_WELL = "  - process: {on: [pgha2], name: etcd, running: false}\n"
 SPANNING = LESSON.replace("it is]}\n", f"it is]}}\n{VICTIM_IS_WELL}needed_until: start\n")
 """As in lesson 19, the failure ends the state that the step before it needs."""
 PLAIN = LESSON.replace("needed_until: solve\n", "")
+PREDICTION = """## Predict
+
+```yaml step
+id: predict
+kind: question
+answered_by: start
+question:
+  text: Will etcd start?
+  choices:
+    - {text: It will., right: true, explain: Nothing stops it.}
+    - {text: It will not., explain: Nothing stops it.}
+```
+
+"""
+PREDICTING = PLAIN.replace("## Start it", f"{PREDICTION}## Start it").replace(
+    '    otherwise: "{{old', '    goal: etcd has started\n    otherwise: "{{old'
+)
 
 
 class Stage:
@@ -129,6 +151,41 @@ async def test_healthy_lab_has_no_repair(stage):
     tester = await stage.present(PLAIN)
     assert stage.starts == [()] and not any(status.repair_reason for status in tester.statuses)
     assert tester.notes.warnings == ()
+
+
+async def test_votes_outlast_the_console(stage):
+    tester = await stage.present(PREDICTING)
+    await tester.go_to("predict")
+    tester.session.bus.publish(VotesCounted("predict", (3, 1)))
+    await tester.go_to("predict", "result")
+    tester = await stage.present(PREDICTING)
+    assert tester.presentation.position.step.id == "start"
+    assert tester.presentation.slide.capture().measurement.guesses[0].votes == (3, 1)
+    tester.presentation.press("restart")
+    assert tester.presentation.status.votes_by_step == {}
+
+
+async def test_goal_of_an_experiment_is_only_in_the_notes_until_it_is_reached(stage):
+    tester = await stage.enter_drill(PREDICTING)
+    assert tester.presentation.slide.capture().goals == (WITHHELD_GOAL,)
+    assert [goal.text for goal in tester.notes.goals] == ["etcd has started"]
+    stage.harness.lab.nodes["pgha2"].processes["etcd"] = "postgres"
+    tester.shell.finish()
+    await tester.wait_for("result")
+    assert [goal.text for goal in tester.presentation.slide.capture().goals] == ["etcd has started"]
+
+
+async def test_disruption_of_a_working_cluster_begins_a_new_story(stage):
+    tester = await stage.present(PLAIN)
+    await tester.go_to("start", "ready")
+    switchover = views.event("left the key, as requested", kind="decision", at=time.time() - 10)
+    stage.harness.feed(views.nodes(), views.etcd(), views.patroni(), switchover)
+    assert len(list_entries(tester.presentation.slide.find_cluster().cluster)) == 1
+    tester.presentation.press("next")
+    await tester.wait_for("running")
+    stage.harness.feed(views.event("is waiting", kind="decision", at=time.time()))
+    entries = list_entries(tester.presentation.slide.find_cluster().cluster)
+    assert [entry.event.text for entry in entries] == ["is waiting"]
 
 
 def test_place_of_an_earlier_release_opens(tmp_path):
