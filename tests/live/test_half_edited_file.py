@@ -1,4 +1,4 @@
-"""`goto` repairs the patroni.yaml that a learner has begun to adapt for pgha3."""
+"""`goto` repairs the patroni.yaml that a learner has begun to write for pgha3."""
 
 import asyncio
 

@@ -49,27 +49,24 @@ async def test_failure_in_another_style_gets_only_its_diagnosis(new_lab):
         assert await list_problems(runner) == ["patroni-ended"]
 
 
-async def test_practice_file_of_lesson_9_fails_over(new_lab):
-    await asyncio.to_thread(new_lab.pghalab, "run", "--to", "patroni-write-server")
+async def test_file_of_lesson_11_creates_a_cluster_that_fails_over(new_lab):
+    await asyncio.to_thread(new_lab.pghalab, "goto", "patroni-config")
     async with new_lab.open_runner() as runner:
-        start = "rm -rf /pgdata/17/data; setsid -f patroni ~/practice.yaml > ~/practice.log 2>&1 < /dev/null"
-        await run_on(runner, "pgha1", start)
-        await wait_for(runner, "ssh pgha1 grep -q waiting.for.leader.to.bootstrap practice.log")
-        await run_on(runner, "pgha1", "killall -w patroni")
-        command = runner.course.step("patroni-write-bootstrap").kind.target.command
-        assert len(re.search(r"<<END\n(.*)\nEND", command, re.DOTALL)[1].splitlines()) == 23
+        command = runner.course.step("replicas-write-bootstrap").kind.target.command
         for server in SERVERS:
-            own = re.sub(r"(name|connect_address): pgha1", rf"\1: {server}", command)
-            await run_on(runner, server, f"{own}\n{start}")
+            own = re.sub(r"(name|connect_address): pgha3", rf"\1: {server}", command)
+            await run_on(runner, server, f"{own}\nrm -rf /pgdata/17/data; sudo systemctl start patroni")
             await wait_for(runner, "curl -sf pgha1:8008/primary")
         await wait_for(runner, STREAMING)
         await run_on(runner, "pgha1", "killall -9 patroni postgres")
         await wait_for(runner, "curl -sf pgha2:8008/primary || curl -sf pgha3:8008/primary")
+        await run_on(runner, "pgha1", "sudo systemctl start patroni")
+        await wait_for(runner, STREAMING)
 
 
 async def test_reload_of_lesson_9_applies_a_tag(runner):
-    (command,) = re.findall(r"^    (patronictl reload .*)", runner.course.step("patroni-read-tags").prose, re.MULTILINE)
-    await runner.check(["patroni-prepared"])
+    (command,) = re.findall(r"`(patronictl reload .*?)`", runner.course.step("patroni-places").notes)
+    await runner.check(["leader-list"])
     await run_on(runner, "pgha1", "sed -i 's/nosync: false/nosync: true/' /pgha/config/patroni.yaml")
     await run_on(runner, "pgha1", f"echo y | {command}")
     await wait_for(runner, "curl -s pgha1:8008 | jq -e .tags.nosync")
@@ -88,7 +85,7 @@ async def test_lessons_work_with_equivalent_addresses(new_lab):
         assert [result for group in results.values() for result in group if result.known and not result.ok] == []
 
     await pghalab("goto", "etcd-start")
-    await rewrite([*SERVERS, "pgha4", "pgha5"], OTHER_ETCD, ["etcd-yaml-pgha1", "etcd-yaml-rest"])
+    await rewrite([*SERVERS, "pgha4", "pgha5"], OTHER_ETCD, ["etcd-yaml-pgha1", "etcd-yaml-rest", "etcd-write-pgha5"])
     await pghalab("goto", "leader")
     await rewrite(["pgha1"], OTHER_PATRONI, ["patroni-yaml-pgha1"])
     await pghalab("goto", "switchover")

@@ -140,9 +140,9 @@ async def test_learner_builds_the_cluster_and_gets_it_back(make_user, engine, tm
 
     for line, values in (("pghalab reset etcd-start", ()), ("pghalab reset LESSON", ("8",))):
         user.type(line, *values, status=1)
-    assert "etcd-member-list" in user.done(), "a reset needs a confirmation"
+    assert "etcd-status" in user.done(), "a reset needs a confirmation"
     user.type("pghalab reset [options] [LESSON]", "--yes", "etcd-start")
-    assert "etcd-yaml-rest" in user.done() and {"etcd-member-list", "leader-list"}.isdisjoint(user.done())
+    assert "etcd-yaml-rest" in user.done() and {"etcd-status", "leader-list"}.isdisjoint(user.done())
     assert user.shell("ls /pgha/config/etcd.yaml; pgrep -x etcd", 5) == "/pgha/config/etcd.yaml"
     user.delete("pghalab down -f")
     assert (user.containers(), user.volumes()) == ({}, [])
@@ -172,7 +172,7 @@ def build_cluster(user):
     assert user.count_streaming() == 2
     assert "missing" not in user.type("pghalab goto 12"), "the same lesson"
     user.type("pghalab goto 14")
-    assert "hba-accepted" not in user.done(), "a step that only prints is left out"
+    assert "hba-rules-before" not in user.done(), "a step that only prints is left out"
     for line, values, step in (
         ("pghalab goto 15", [], "failover-"),
         ("pghalab goto LESSON", ["switchover"], "switchover-"),

@@ -62,7 +62,7 @@ async def leader(lab):
 async def test_second_run_repeats_a_step_unless_its_guard_refuses(runner):
     for step in runner.course.lesson_of("switchover-pgha1").steps:
         assert (await run(runner, step)).outcome in SUCCESSFUL
-    for name, outcome in (("etcd-majority", "done"), ("hba-proof", "done"), ("patroni-empty", "refused")):
+    for name, outcome in (("etcd-status", "done"), ("hba-proof", "done"), ("patroni-empty", "refused")):
         ended = await run(runner, runner.course.step(name), again=True)
         assert ended.outcome == outcome, f"{name}: {ended.outcome}: {ended.reason}"
         assert runner.statuses[name].done, name

@@ -141,7 +141,7 @@ async def open_console(settings, engine):
     async with app.run_test(size=(120, 40)) as pilot:
         tester = ConsoleTester(app, pilot, settings, engine)
         await until(lambda: app.session.state.backend is not None, 60)
-        app.open_step("etcd-nodelist")
+        app.open_step("etcd-yaml-pgha1")
         await until(lambda: bool(app.screen.query(ShellArea)))
         tester.app.screen.focus_manager.set_shell(is_shown=True)
         for name in settings.node_names:

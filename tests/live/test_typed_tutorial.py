@@ -19,7 +19,7 @@ from tests.support.terminal.lesson_screen import is_done_in_shell
 from tests.support.terminal.shell_learner import ENTER, ShellLearner
 
 PAGES = [page for lesson in COURSE.lessons[:LAST_BUILDING_LESSON] for page in lesson.pages]
-NEED_VARIABLES = ("etcd-yaml-pgha1", "etcd-yaml-rest", "etcd-status")
+NEED_VARIABLES = ("etcd-yaml-pgha1", "etcd-yaml-rest", "etcd-start-rest", "etcd-status")
 LINE_BY_LINE = "line by line"
 AHEAD = "typed ahead"
 RESTARTED = "after a restart"

@@ -29,7 +29,7 @@ TEAMS = (
     ("Team Lisbon", "etcd-start-pgha3", 14),
     ("Team Malmö", "etcd-status", 9),
     ("Team Oslo", "patroni-yaml-pgha1", 1),
-    ("Team Paris", "patroni-write-bootstrap", 2),
+    ("Team Paris", "patroni-empty", 2),
     ("Team Rome", "leader-list", 0),
     ("Team Bern", "leader-log", 1),
 )
@@ -66,7 +66,7 @@ def build_board():
     }
     undone = tuple(
         IncompleteStep(name, f"{course.lesson_of(name).number} {course.step(name).title}")
-        for name in ("etcd-start-rest", "etcd-member-list")
+        for name in ("etcd-start-rest", "etcd-back")
     )
     teams[0] = replace(teams[0], help_since=NOW - 180)
     statuses[teams[2].lab] = replace(statuses[teams[2].lab], undone=undone)

@@ -8,13 +8,22 @@
 
 names-dns: {mistake: getent hosts pgha1, names: has not printed}
 folders-pgha1: {mistake: "chmod 700 /var/log/{etcd,patroni}", names: has not printed}
-etcd-sudo: {mistake: ["'echo su: $NODELIST'", '"echo su: $NODELIST"'], names: Use single quotes}
+folders-rest: {mistake: ['"', ""], names: has not printed}
 etcd-yaml-pgha1: {mistake: /etcdSetup.sh, names: etcd.yaml does not exist}
-etcd-yaml-read: {mistake: [.yaml, .yml], names: No such file}
-etcd-copy-correct:
-  mistake: sed -i -e 's/^name.*/name:\ pgha4/' -e 's/192.168.50.10/192.168.50.13/g' /tmp/etcd.yaml
-  names: must stay as they are
-  solution: sed -i 's,pgha1=http://192.168.50.13,pgha1=http://192.168.50.10,' /tmp/etcd.yaml
+etcd-write-pgha5:
+  mistake: |
+    ssh pgha1 grep cluster: /pgha/config/etcd.yaml > /pgha/config/etcd.yaml
+    cat >> /pgha/config/etcd.yaml <<END
+    name: pgha5
+    data-dir: /pgha/data/etcd
+    initial-cluster-token: pgha-token
+    listen-peer-urls: http://pgha5:2380
+    listen-client-urls: http://0.0.0.0:2379
+    initial-advertise-peer-urls: http://192.168.50.14:2380
+    advertise-client-urls: http://pgha5:2379
+    END
+  names: this node's IP address
+  solution: sed -i s/pgha5:2380/0.0.0.0:2380/ /pgha/config/etcd.yaml
 etcd-endpoints:
   mistake: [":2379", ":2380"]
   names: port 2380
@@ -27,10 +36,12 @@ etcd-start-pgha3:
   names: running in the foreground
   interrupt: true
   solution: setsid -f etcd --config-file /pgha/config/etcd.yaml >> /var/log/etcd/etcd-standalone.log 2>&1
+etcd-start-own: {mistake: ["sudo ", ""], names: Access denied}
+etcd-start-rest: {mistake: /etcdSetup.sh -y, names: has not been started since, solution: sudo systemctl restart etcd}
 etcd-status:
-  mistake: etcdctl endpoint status
+  mistake: etcdctl member list; etcdctl endpoint status
   names: has not printed
-  solution: etcdctl --endpoints=$ENDPOINTS endpoint status -w table
+  solution: etcdctl member list -w table; etcdctl --endpoints=$ENDPOINTS endpoint status -w table
 etcd-write:
   mistake: etcdctl put colour blue; hostname
   names: the value of a key
@@ -45,24 +56,7 @@ etcd-back:
   mistake: ssh pgha3 "nohup etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 &"
   names: pgha4
   solution: for n in pgha4 pgha5; do ssh $n sudo systemctl start etcd; done
-patroni-write-member:
-  mistake: |
-    echo '{scope: mine, name: pgha1, restapi: {listen: "0.0.0.0:8008"}, etcd3: {hosts: "pgha4:2379"}}' > ~/practice.yaml
-  names: "Patroni's validator: restapi.connect_address"
-  solution: |
-    sed -i 's/8008"/&, connect_address: "192.168.50.10:8008"/' ~/practice.yaml
-patroni-write-server:
-  mistake: |
-    sed -i 's|}$|, postgresql: {listen: "localhost:5432", connect_address: "pgha1:5432", data_dir: /pgdata/17/data, authentication: {superuser: {username: postgres, password: one}, replication: {username: repl, password: two}}}}|' ~/practice.yaml
-  names: which the other nodes cannot reach
-  solution: sed -i 's/localhost/localhost,pgha1/' ~/practice.yaml
-patroni-write-bootstrap:
-  mistake: |
-    sed -i 's|}$|, bootstrap: {dcs: {ttl: 40}, pg_hba: [host all repl samenet md5]}}|' ~/practice.yaml
-  names: no pg_hba rule lets repl replicate
-  solution: sed -i 's/host all/host replication/' ~/practice.yaml
 patroni-roles-copy: {mistake: cp /createRoles.sh /pgha/, names: does not exist, undo: rm /pgha/createRoles.sh}
-patroni-prepared: {mistake: "cut -d: -f1-4 ~/.pgpass", names: has not printed}
 patroni-empty: {mistake: rm /pgdata/17/data/*, names: is not empty, solution: rm -rf /pgdata/17/data/*}
 leader-start: {mistake: [patroni.yaml, patroni.yml], names: file name}
 leader-roles: {mistake: psql -c \du, names: syntax error}
@@ -71,16 +65,28 @@ replicas-pgha2-empty:
   names: PostgreSQL needs 700
   solution: ssh pgha2 "chmod 700 /pgdata/17/data"
 replicas-pgha2-config: {mistake: ssh pgha2 /patroniSetup.sh, names: createRoles.sh does not exist}
-replicas-pgha3:
+replicas-pgha3-empty: {mistake: cp -p /createRoles.sh /pgha/config/, names: is not empty}
+replicas-write-member:
   mistake: |
-    scp pgha1:/pgha/config/patroni.yaml /pgha/config/
-    sed -i '/^name/s/pgha1/pgha3/; /8008/s/pgha1/pgha3/' /pgha/config/patroni.yaml
-  names: Not every line
+    echo '{scope: pgha_patroni_cluster, namespace: /pgha/, name: pgha3, restapi: {listen: "0.0.0.0:8008"}, etcd3: {hosts: "pgha4:2379"}}' > /pgha/config/patroni.yaml
+  names: "Patroni's validator: restapi.connect_address"
   solution: |
-    sed -i 's/pgha1:5432/pgha3:5432/' /pgha/config/patroni.yaml
-    cp /createRoles.sh /pgha/config
-    rm -r $PGDATA
-    sudo systemctl start patroni
+    sed -i 's/8008"/&, connect_address: "192.168.50.12:8008"/' /pgha/config/patroni.yaml
+replicas-write-server:
+  mistake: |
+    sed -i 's|}$|, postgresql: {listen: "localhost,pgha3:5432", connect_address: "pgha3:5432", data_dir: /pgdata/17/data, authentication: {superuser: {username: postgres, password: "mine"}, replication: {username: replicator, password: "mine"}}}}|' /pgha/config/patroni.yaml
+  names: is not the one in ~/.pgpass
+  solution: sed -i "s/mine/$(head -1 ~/.pgpass | cut -d':' -f5)/g" /pgha/config/patroni.yaml; chmod 600 /pgha/config/patroni.yaml
+replicas-write-bootstrap:
+  mistake: |
+    sed -i 's|}$|, bootstrap: {dcs: {ttl: 40, postgresql: {use_pg_rewind: on}}, pg_hba: [host all all samenet md5]}}|' /pgha/config/patroni.yaml
+  names: no pg_hba rule lets replicator replicate
+  solution: sed -i 's/host all all samenet md5/&, host replication all samenet md5/' /pgha/config/patroni.yaml
+replicas-start-own:
+  mistake: ["sudo ", ""]
+  names: Access denied
+  solution: nohup patroni /pgha/config/patroni.yaml > /var/log/patroni/patroni.out 2>&1 &
+replicas-pgha3: {mistake: /patroniSetup.sh, names: has not been started with that file, solution: sudo systemctl restart patroni}
 hba-edit:
   mistake: [host all bubba, host all buba]
   names: bubba
@@ -96,16 +102,6 @@ replication-look-again:
   mistake: ["{{replica}}", "{{leader}}"]
   names: only a replica returns
   solution: ssh pgha3 "psql -c 'select datname, pg_is_in_recovery() from pg_database'"
-replication-row:
-  mistake: psql foobar -c "create table notes (note text)"
-  names: no row from notes
-  solution: psql foobar -c "insert into notes values ('mine')"
-replication-prove:
-  mistake: psql -h {{leader}} foobar -c "table notes"
-  names: reports a read of the row
-  solution: |
-    psql -h pgha2 foobar -c "table notes"
-    ssh pgha3 "psql foobar -c 'select * from notes'"
 replication-refused: {mistake: ["{{replica}}", "{{leader}}"], names: has not printed}
 replication-senders: {mistake: patronictl list, names: has not printed}
 
