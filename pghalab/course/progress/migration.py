@@ -23,6 +23,7 @@ def load_progress(folder: Path, course: Course, *, read_only: bool = False) -> P
 def migrate_steps(progress: Progress, course: Course) -> None:
     """Make `course` the open course of the progress, and move the records of former steps to the current ones."""
     progress.course = course.definition.id
+    saved_last = progress.last
     for step in course.steps:
         earlier = [progress.record(alias) for alias in step.aliases if progress.has_record(alias)]
         if step.kind.acts:
@@ -35,21 +36,25 @@ def migrate_steps(progress: Progress, course: Course) -> None:
     if progress.stored_version == 1:
         _mark_ready_made_cluster(progress, course)
     keep_finished_lessons(progress, course)
-    if (last := _find_position(progress, course)) != progress.last:
+    if (last := _find_position(progress, course, saved_last)) != progress.last:
         progress.last = last
     progress.stored_version = VERSION
 
 
-def _find_position(progress: Progress, course: Course) -> str:
-    """Return the id of the step at which the user continues, so that an update does not carry them past a command."""
-    last = course.to_current_id(progress.last)
+def _find_position(progress: Progress, course: Course, saved: str) -> str:
+    """Return the current id for the step at which the user was, or that of a command which they would now miss.
+
+    In a lesson that builds the cluster, a replaced step may have moved behind commands that the user has not run. And
+    a step may have been split, so that it needs an added one.
+    """
+    last = course.to_current_id(saved)
     step = next((step for step in course.steps if step.id == last), None)
-    if step is None:
+    if step is None or course.lesson_of(last).end:
         return last
     steps = course.lesson_of(last).steps
     required = [other for other in steps[: steps.index(step)] if other.kind.acts and not other.optional]
     missing = [other for other in required if not (progress.record(other.id).done or progress.record(other.id).skipped)]
-    if last == progress.last:
+    if last == saved:
         missing = [other for other in missing if other.added and other.id in step.needs]
     return missing[0].id if missing else last
 

@@ -4,7 +4,7 @@ from pghalab.cluster.models import NodeHealth
 from tests.support.course.shipped import shipped_course
 
 STEPS = {step.id: step for step in shipped_course().steps}
-STATUS = STEPS["etcd-status"].expect
+STATUS = "".join(line for line in STEPS["etcd-status"].expect.splitlines(keepends=True) if line[0] in "+|")
 
 
 def node(name, **state):

@@ -8,7 +8,6 @@
 
 names-dns: {mistake: getent hosts pgha1, names: has not printed}
 folders-pgha1: {mistake: "chmod 700 /var/log/{etcd,patroni}", names: has not printed}
-folders-rest: {mistake: ['"', ""], names: has not printed}
 etcd-yaml-pgha1: {mistake: /etcdSetup.sh, names: etcd.yaml does not exist}
 etcd-write-pgha5:
   mistake: |

@@ -314,12 +314,16 @@ FAULTY_LOGS = {"failover-rewind", "two-log", "inherited-reason", "why-logs", "wh
 """The steps that print a log of a failure."""
 
 
+def remove_keys_and_tables(output):
+    return re.sub(r"(?m)^(/pgha/|[+|]).*\n", "", output)
+
+
 def list_healthy_logs():
     logs = {"new replica": (RECORDINGS / "start-logs/ok/patroni.log").read_text(encoding="utf-8")}
     for step in shipped_course().steps:
         if re.search(r"\d (?:INFO|LOG): ", step.expect) and step.id not in FAULTY_LOGS:
-            logs[step.id] = step.expect
-            logs[f"{step.id}, recorded"] = shipped_recording().steps[step.id].output
+            logs[step.id] = remove_keys_and_tables(step.expect)
+            logs[f"{step.id}, recorded"] = remove_keys_and_tables(shipped_recording().steps[step.id].output)
     return logs
 
 

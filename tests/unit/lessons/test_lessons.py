@@ -34,6 +34,8 @@ LIST = "patronictl -c /pgha/config/patroni.yaml list"
 LETTER_BY_LETTER = [
     "/etcdSetup.sh -y",
     "echo $NODELIST",
+    "echo $PGDATA",
+    "cat /var/log/patroni/patroni.log",
     ETCD,
     f'ssh pgha2 "{ETCD}"',
     "etcdctl member list",
@@ -96,7 +98,8 @@ def test_steps_have_hints_and_lessons_have_notes(course):
 
 def test_prose_fits_a_small_screen(course):
     for step in (step for step in steps(course) if not step.answers):
-        for text in (step.prose, step.after):
+        # The listing of patroni.yaml is whole, so it scrolls.
+        for text in (re.sub(r"(?s)```yaml\nnamespace:.*", "", step.prose), step.after):
             lines = [line for line in text.splitlines() if line.strip() and not line.startswith("```")]
             assert len(lines) <= 19, step.id
             assert all(len(line) <= 90 for line in lines), step.id
@@ -110,10 +113,9 @@ def test_commands_of_the_tutorial_are_unchanged(course):
 def test_only_some_steps_are_judged_by_their_output_alone(course):
     alone = {step.id for step in course.steps if {check.name for check in step.checks} == {"output"}}
     assert alone == {
-        "deploy-versions", "etcd-nodelist", "etcd-sudo", "leader-list", "leader-log", "leader-keys",
-        "replicas-pgha2-streaming", "replicas-list-final", "hba-rules-before", "hba-show-config",
+        "deploy-versions", "leader-list", "leader-log", "replicas-list-final", "hba-rules-before", "hba-show-config",
         "replication-look", "replication-look-again", "replication-refused", "replication-senders",
-        "back-processes", "back-ports", "patroni-prepared", "alone-test", "alone-files",
+        "back-processes", "back-ports", "alone-test", "alone-files",
     }  # fmt: skip
 
 
@@ -122,12 +124,12 @@ def test_deleting_data_needs_a_guard(course):
     assert len(deleting) > 8
     for step in deleting:
         command = step.kind.target.command
-        if step.id == "replicas-pgha3":
+        if step.id == "replicas-pgha3-empty":
             checks = [condition.check for condition in step.only_if if condition.words == "rm -rf"]
             assert [check.params.get("name") or check.params["path"] for check in checks] == [
-                "/pgdata/17/data/patroni.dynamic.json",
                 "postgres",
                 "patroni",
+                "/pgdata/17/data/patroni.dynamic.json",
             ]
         elif not step.guard:
             # The last step of a lesson may delete what that lesson created, on the nodes outside the lab's cluster.
@@ -143,14 +145,6 @@ def test_tutorial_deletes_only_an_unused_data_directory(course, step_id):
     marks = [check for check in step.guard if check.params.get("path", "").endswith("/patroni.dynamic.json")]
     assert marks and all(check.params["absent"] for check in marks)
     assert step.checks[0].name == "emptied", "must hold while the data is being made"
-
-
-def test_lines_of_pgha3_are_checked_but_not_given_away(course):
-    step = course.step("replicas-pgha3")
-    (check,) = (check for check in step.checks if "name" in check.params.get("values", ()))
-    assert set(check.params["values"]) == {"name", "restapi.connect_address", "postgresql.connect_address"}
-    assert check.otherwise
-    assert not re.search("name|address", " ".join([step.prose, check.goal, check.otherwise, *step.hints[:2]]))
 
 
 def test_etcd_member_is_deleted_only_if_its_neighbours_run(course):
@@ -209,15 +203,18 @@ def test_first_command_comes_within_ten_steps(course):
     assert any(page.kind.target.command for page in pages[:10])
 
 
-@pytest.mark.parametrize(("route", "minutes"), [("build", 108), ("evening", 91), ("inherit", 128), ("teach", 72)])
+@pytest.mark.parametrize(("route", "minutes"), [("build", 98), ("evening", 91), ("inherit", 128), ("teach", 72)])
 def test_route_keeps_its_time(course, route, minutes):
     assert sum(lesson.minutes for lesson in course.find_route(route)) <= minutes
 
 
 def test_tutorial_stays_short(course):
     tutorial = course.lessons[:13]
-    assert sum(len(lesson.steps) for lesson in tutorial) <= 96
-    assert sum(lesson.minutes for lesson in tutorial) <= 68
+    assert sum(len(lesson.steps) for lesson in tutorial) <= 72
+    assert sum(lesson.minutes for lesson in tutorial) <= 58
+    before_postgres = course.lessons[:9]
+    assert sum(len(lesson.pages) for lesson in before_postgres) <= 40
+    assert sum(lesson.minutes for lesson in before_postgres) <= 34
     assert not any(isinstance(step.kind, WaitStep) for lesson in tutorial for step in lesson.steps)
 
 
@@ -225,7 +222,7 @@ def test_preparation_runs_only_the_exercises_that_the_cluster_needs(course):
     exercises = [step for lesson in course.lessons[:13] for step in lesson.steps if step.kind.exercise]
     building = find_building_steps(course, course.first_failure)
     assert len(exercises) >= 5
-    assert [step.id for step in exercises if step in building] == ["etcd-start-pgha3", "replicas-pgha3"]
+    assert [step.id for step in exercises if step in building] == ["etcd-write-pgha5", "etcd-start-pgha3"]
 
 
 def test_later_lessons_have_exercises(course):
@@ -243,26 +240,12 @@ def test_each_exercise_is_tried_in_two_ways(course):
     assert [name for name in exercises if "solution" not in attempts.get(name, {})] == []
 
 
-def list_keys(text):
-    return set(re.findall(r"^[ +]*(?:- )?([\w-]+)(?::(?!\d)|$)", text, re.MULTILINE))
-
-
-def test_each_key_of_patroni_yaml_is_written_or_explained(course):
-    script = (LESSONS_FOLDER.parent / "image" / "rootfs" / "patroniSetup.sh").read_text(encoding="utf-8")
-    template = script.partition('write_file "$PATRONI_CFG" 600 <<END\n')[2].partition("\nEND\n")[0]
-    texts = " ".join(f"{step.prose} {step.notes}" for step in course.lesson_of("patroni-plan").steps)
-    code = re.findall(r"`([^`]+)`", re.sub(r"```.*?```", "", texts, flags=re.DOTALL))
-    # The line about `log` explains these two.
-    assert list_keys(template) - set(re.findall(r"[\w-]+", " ".join(code))) <= {"dir", "level", "checkpoint", "tags"}
-
-
-def test_each_added_line_is_in_patroni_yaml(course):
+def test_listing_is_the_whole_file_of_the_script(course):
     lab = FakeLab()
-    lines = render_patroni_yaml(lab, lab.nodes["pgha1"]).splitlines()
-    pages = [step.prose for step in course.steps if step.id.startswith("patroni-read-")]
-    added = re.findall(r"^\+(.*)", "\n".join(pages).replace("{{auth_method}}", lab.auth_method), re.MULTILINE)
-    assert len(added) > 25
-    assert [line for line in added if line not in lines] == []
+    listing = re.search(r"(?s)```yaml\n(.*)```", course.step("patroni-read-identity").prose)[1]
+    listing = listing.replace("{{auth_method}}", lab.auth_method).replace("…", lab.password)
+    without_comments = re.sub(r"\s+#.*", "", listing)
+    assert without_comments == render_patroni_yaml(lab, lab.nodes["pgha1"])
 
 
 def test_task_on_the_nodes_has_the_words_of_its_page(course):
@@ -318,12 +301,6 @@ def test_answer_for_the_manager_has_the_lost_orders(course):
     assert "{{measured_loss}}" in course.step("why-report").after
 
 
-def test_patroni_yaml_is_validated_after_all_members_have_started(course):
-    # The validation connects to each member, and `goto` runs a step as soon as its needs are done.
-    starts = {"etcd-start-pgha1", "etcd-start-pgha2", "etcd-start-pgha3", "etcd-start-rest"}
-    assert starts <= set(course.step("patroni-yaml-pgha1").needs)
-
-
 @pytest.mark.parametrize(
     ("step_id", "printed"),
     [
@@ -338,15 +315,6 @@ async def test_output_of_a_failed_lab_step_does_not_pass(course, step_id, printe
     (check,) = (check for check in course.step(step_id).checks if check.name == "output")
     (result,) = await output(CheckContext(None, output=printed), check.params)
     assert not result.ok
-
-
-@pytest.mark.parametrize(
-    ("first_line", "passes"), [("sudo -E -u postgresu:", True), ("su: pgha1:192.168.50.10", False)]
-)
-async def test_output_of_su_may_follow_the_echo_of_the_next_command(course, first_line, passes):
-    (check,) = course.step("etcd-sudo").checks
-    results = await output(CheckContext(None, output=f"{first_line}\nsudo: pgha1:192.168.50.10\n"), check.params)
-    assert all(result.ok for result in results) is passes
 
 
 def test_proof_that_the_configuration_has_no_pg_hba_is_not_folded(course):

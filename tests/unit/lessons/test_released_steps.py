@@ -53,7 +53,7 @@ def test_progress_moves_to_the_current_step_id(course, lab, tmp_path):
     assert runner.progress.last == "switchover-history"
     record = runner.progress.record("switchover-history")
     assert record.done and record.output == "printed"
-    assert runner.progress.record("folders-rest").output == folders * 4
+    assert runner.progress.record("folders-pgha1").output == folders * 4
     assert runner.statuses["quorum-question-room"].state == "done"
     assert runner.statuses["hba-question-password"].state == "todo", "the second choice is another one now"
     runner.progress.save()

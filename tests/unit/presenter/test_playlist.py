@@ -65,9 +65,9 @@ def test_optional_steps_are_left_out_with_their_time():
 @pytest.mark.parametrize(
     ("step", "minutes", "numbers"),
     [
-        ("etcd-nodelist", 0, []),
-        ("etcd-nodelist", 2, [13]),
-        ("etcd-nodelist", 18, [9, 13]),
+        ("etcd-question-format", 0, []),
+        ("etcd-question-format", 2, [13]),
+        ("etcd-question-format", 18, [9, 13]),
         ("replication-look", 8, [15]),
         ("replication-look", 60, [14, 15]),
         ("failover-kill", 5, []),

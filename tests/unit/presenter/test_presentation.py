@@ -918,7 +918,10 @@ def test_lessons_are_chosen_by_id_or_number():
     with pytest.raises(LabError, match="no step `70`") as error:
         create_playlist(course, ["7", "70"])
     assert "7 etcd-config" in str(error.value)
-    assert [lesson.number for lesson in playlist_from(course, course.step("etcd-nodelist")).lessons][:2] == [7, 8]
+    assert [lesson.number for lesson in playlist_from(course, course.step("etcd-question-format")).lessons][:2] == [
+        7,
+        8,
+    ]
     program = create_playlist(course, ["7", "9"])
     first = program.steps.index(program.lessons[1].steps[0])
     assert not program.is_consecutive(first) and program.is_consecutive(first + 1) and not program.is_consecutive(0)

@@ -28,7 +28,7 @@ from pghalab.session.undo import MAX_POINTS, UndoHistory
 from tests.support.fake_lab.clone_source import SOURCE, nodes
 from tests.support.paths import ROOT
 
-DONE = ("leader-start", "replicas-pgha3")
+DONE = ("leader-start", "replicas-pgha2-start")
 EARLY = ("etcd-yaml-rest",)
 NAMES = ("class-a1", "class-a2")
 

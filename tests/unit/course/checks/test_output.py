@@ -116,34 +116,28 @@ def course():
 
 
 @pytest.mark.parametrize("form", FORMS)
-async def test_member_list_is_accepted_in_every_format(lab, course, form):
-    assert await accepts(lab, course, "etcd-member-list", listed(form))
-    assert not await accepts(lab, course, "etcd-member-list", listed(form, unstarted="pgha4"))
-    assert await accepts(lab, course, "etcd-majority", listed(form, clientless=("pgha4", "pgha5")))
-    assert not await accepts(lab, course, "etcd-majority", listed(form, unstarted="pgha3"))
-    assert not await accepts(lab, course, "etcd-majority", listed(form, unstarted="pgha1"))
+async def test_members_and_their_status_are_accepted_in_every_format(lab, course, form):
+    statuses = status(form, 2379)
+    assert await accepts(lab, course, "etcd-status", f"{listed(form)}\n{statuses}")
+    assert not await accepts(lab, course, "etcd-status", f"{listed(form, unstarted='pgha4')}\n{statuses}")
 
 
 @pytest.mark.parametrize("form", FORMS)
-async def test_endpoint_status_is_accepted_in_every_format(lab, course, form):
-    step = "etcd-status"
-    port = 2379
-    assert await accepts(lab, course, step, status(form, port))
-    assert not await accepts(lab, course, step, status(form, port, ("pgha1", "pgha2", "pgha3", "pgha4")))
-    assert not await accepts(lab, course, step, health(form, port))
+async def test_member_list_does_not_replace_the_status_of_each_member(lab, course, form):
+    for printed in ("", status(form, 2379, ("pgha1", "pgha2", "pgha3", "pgha4")), health(form, 2379)):
+        assert not await accepts(lab, course, "etcd-status", f"{listed(form)}\n{printed}")
 
 
 @pytest.mark.parametrize(
     ("step", "printed"),
     [
-        ("etcd-sudo", "sudo: pgha1:192.168.50.10 pgha2:192.168.50.11\nsu:\n"),
         (
             "etcd-status",
-            "".join(f"http://192.168.50.{10 + at}:2379, 8e9e05c52164694d, 3.5.16, 20 kB\n" for at in range(5)),
+            "".join(f"started\nhttp://192.168.50.{10 + at}:2379, 8e9e05c52164694d, 3.5.16, 20 kB\n" for at in range(5)),
         ),
         (
             "hba-proof",
-            "Restart if the PostgreSQL version is less than provided []: \nSuccess: restart on member pgha2\n",
+            " Host | pgha2\nRestart if the PostgreSQL version is less than []: \nSuccess: restart on member pgha2\n",
         ),
         ("switchover-pgha2", 'Are you sure? [y/N]: y\n2026-11-25 13:50:25.6 Successfully switched over to "pgha2"\n'),
         ("switchover-pgha2", '2026-11-25 13:50:25.6 Successfully failed over to "pgha1"\n'),
@@ -163,6 +157,7 @@ MEMBERS = [
 ]
 VERSIONS = "pgBackRest 2.55.1\npatroni 4.1.5\netcd Version: 3.5.16\npostgres (PostgreSQL) 17.12\n"
 SETTINGS = '{"ttl": 30, "loop_wait": 10, "postgresql": {"use_pg_rewind": true}}'
+KEY = "/pgha/pgha_patroni_cluster/members/pgha1\n"
 LEADER = "| pgha2  | pgha2 | Leader  | running   |  5 |\n"
 REFUSED = "ERROR:  cannot execute INSERT in a read-only transaction\n"
 COMMIT = "tx:       1376, lsn: 0/07010A28, prev 0/070109F0, desc: COMMIT 2026-12-21 06:38:50.135439 UTC"
@@ -174,9 +169,8 @@ PORTS = '{\n  "health": "true"\n}\n{\n  "role": "primary"\n}\nlocalhost:5432 - a
     [
         ("deploy-versions", VERSIONS, VERSIONS.replace("patroni 4.1.5", "")),
         ("folders-pgha1", LONG_LIST, LONG_LIST.replace("rwx------", "rwxr-xr-x")),
-        ("folders-rest", LONG_LIST * 4, LONG_LIST * 3),
         ("leader-list", json.dumps(MEMBERS), json.dumps(MEMBERS[:1])),
-        ("leader-log", "trying to bootstrap a new cluster\nrunning post_bootstrap\n", "waiting on etcd\n"),
+        ("leader-log", f"trying to bootstrap a new cluster\nrunning post_bootstrap\n{KEY}", f"waiting on etcd\n{KEY}"),
         ("replicas-list-final", json.dumps(MEMBERS), json.dumps(MEMBERS[:2])),
         (
             "hba-rules-before",

@@ -9,12 +9,13 @@ from tests.support.course.checks import failed, run_check
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.files import put_file
 
-PATH = "/var/lib/postgresql/practice.yaml"
+PATH = "/pgha/config/patroni.yaml"
 VALIDATE = "patroni --validate-config"
 
 
 def read_solution(step_id):
-    return re.search(r"<<END\n(.*\n)END", shipped_course().step(step_id).kind.target.command, re.DOTALL)[1]
+    text = re.search(r"<<END\n(.*\n)END", shipped_course().step(step_id).kind.target.command, re.DOTALL)[1]
+    return re.sub(r"(name|connect_address): pgha3", r"\1: pgha1", text)
 
 
 async def check(lab, sources, text, errors="", **params):
@@ -37,23 +38,50 @@ async def check(lab, sources, text, errors="", **params):
         ("0.0.0.0:8008", "0.0.0.0:8080", "but connect_address has port 8008"),
         ("pgha2:2379", "pgha2:2380", "etcd's clients use 2379"),
         ("/pgdata/17/data", "/pgdata/data", "not /pgdata/17/data"),
-        ("      password: <another one>\n", "", "replication has no password"),
+        ("      password: |-\n        $password\n", "", "superuser has no password"),
         ("replication replicator", "replication ROLE", "no pg_hba rule lets replicator replicate from pgha2"),
         ("host replication", "host all", "no pg_hba rule lets replicator replicate from pgha2"),
         ("scram-sha-256", "trust", "must ask for the password"),
-        ("- host", "host", "must be a list"),
-        ("  listen: 0.0.0.0:8008", "\tlisten: 0.0.0.0:8008", "line 4 is not valid YAML"),
+        ("  pg_hba:\n", "  pg_hba: >\n", "must be a list"),
+        ("host all postgres", "host all bubba", "no pg_hba rule lets postgres log in for pg_rewind from pgha2"),
+        ("  listen: 0.0.0.0:8008", "\tlisten: 0.0.0.0:8008", "line 5 is not valid YAML"),
     ],
 )
 async def test_file_is_judged_by_its_meaning(lab, sources, old, new, problem):
-    text = read_solution("patroni-write-bootstrap")
+    text = read_solution("replicas-write-bootstrap")
     assert old in text
     finding = await check(lab, sources, text.replace(old, new, 1))
     assert problem in finding if problem else finding == ""
 
 
+@pytest.mark.parametrize(
+    ("old", "new", "address"),
+    [
+        ("0.0.0.0:5432", "192.168.50.10:5432", "192.168.50.10"),
+        ("  pg_hba:\n    -", "    postgresql:\n      pg_hba:\n      -", "127.0.0.1"),
+    ],
+)
+async def test_patroni_needs_a_rule_for_its_own_login(lab, sources, old, new, address):
+    rules = "bootstrap:\n  dcs:\n    ttl: 30\n  pg_hba:\n    - host replication all samenet md5\n"
+    text = read_solution("replicas-write-server") + rules
+    assert await check(lab, sources, text) == ""
+    finding = await check(lab, sources, text.replace(old, new))
+    assert finding == f"no pg_hba rule lets Patroni log in as postgres from {address}"
+
+
+async def test_member_needs_the_logins_of_the_lab(lab, sources):
+    async def check_logins(text):
+        return await check(lab, sources, text, sections=["postgresql"], lab_logins=True)
+
+    text = read_solution("replicas-write-server")
+    assert "superuser.password is not the one in ~/.pgpass" in await check_logins(text)
+    text = text.replace("$password", lab.password)
+    assert await check_logins(text) == ""
+    assert "replication.username is not replicator" in await check_logins(text.replace("replicator", "repl"))
+
+
 async def test_validator_is_quoted_only_for_the_sections_of_the_stage(lab, sources):
-    text = read_solution("patroni-write-member")
+    text = read_solution("replicas-write-member")
     errors = "postgresql  is not defined.\n"
     assert await check(lab, sources, text, errors, sections=["scope", "name", "restapi", "etcd3"]) == ""
     finding = await check(lab, sources, text, errors, sections=["postgresql"])
@@ -61,11 +89,11 @@ async def test_validator_is_quoted_only_for_the_sections_of_the_stage(lab, sourc
 
 
 async def test_file_that_the_validator_accepts_needs_bootstrap(lab, sources):
-    assert await check(lab, sources, read_solution("patroni-write-server")) == "bootstrap is missing or empty"
+    assert await check(lab, sources, read_solution("replicas-write-server")) == "bootstrap is missing or empty"
 
 
 async def test_validator_runs_again_only_for_a_changed_file(lab, sources):
-    text = read_solution("patroni-write-bootstrap")
+    text = read_solution("replicas-write-bootstrap")
     for version in (text, text, f"{text}\n"):
         await check(lab, sources, version)
     assert sum(VALIDATE in command for command in lab.nodes["pgha1"].ran) == 2

@@ -335,10 +335,10 @@ def test_step_nodes_come_from_checks(lab, sources):
     facts = ClusterProbe(lab, sources)
     found = {
         name: [node.name for node in find_step_nodes(course.step(name), facts, LabNames())]
-        for name in ("etcd-start-pgha2", "etcd-member-list", "replicas-pgha2-start", "replication-create")
+        for name in ("etcd-start-pgha2", "etcd-status", "replicas-pgha2-start", "replication-create")
     }
     assert found["etcd-start-pgha2"] == ["pgha2"] and found["replicas-pgha2-start"] == ["pgha2"]
-    assert found["replication-create"] == ["pgha1", "pgha2", "pgha3"] and found["etcd-member-list"] == ["pgha1"]
+    assert found["replication-create"] == ["pgha1", "pgha2", "pgha3"] and found["etcd-status"] == ["pgha1"]
 
 
 PROFILE = "regular file|postgres|644\n0\n"

@@ -7,7 +7,7 @@ from pghalab.course.diagnostics.quoting import find_wrong_quotes
 from tests.support.course.shipped import shipped_course
 
 COURSE = shipped_course()
-SWITCH = COURSE.step("etcd-sudo").kind.target.command
+SWITCH = "su - postgres -c 'echo $NODELIST'"
 START = COURSE.step("etcd-start-pgha2").kind.target.command
 
 

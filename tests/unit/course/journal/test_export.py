@@ -61,9 +61,9 @@ def test_command_record_has_its_results(journal, clock):
     journal.append(StepStarted("etcd-status", "A step that was done already"))
     journal.append(StepEnded("etcd-status", "already", 0.1))
     clock.now += 60
-    command = COURSE.step("etcd-member-list").kind.target.command
-    typed(journal, "etcd-member-list", command, StepStateChanged("etcd-member-list", "done", (check("listed"),)))
-    journal.append(OutputCompared("etcd-member-list", False, "1 line differs", ("expected `a`, printed `b`",)))
+    command = COURSE.step("etcd-write").kind.target.command
+    typed(journal, "etcd-write", command, StepStateChanged("etcd-write", "done", (check("listed"),)))
+    journal.append(OutputCompared("etcd-write", False, "1 line differs", ("expected `a`, printed `b`",)))
     journal.append(Answered("etcd-question-format", 1, True))
     journal.append(LabCommandRan("Restart", False, 4.0))
     first, already, second = (entry for entry in select(journal).entries if isinstance(entry, Run))
@@ -445,7 +445,8 @@ def test_presentation_of_the_release(journal):
     text = runbook(journal)
     assert "✗" not in text and text.count("✓") == 10
     assert re.findall("### (.*)", text) == [
-        "Start the other two members",
+        "Start etcd on pgha4",
+        "Run the script on pgha5",
         "Stop two members",
         "Your turn: bring them back",
     ]

@@ -104,7 +104,7 @@ def test_recorded_outputs_are_as_expected():
         assert summarize(comparison).startswith("as expected"), (step, describe_differences(comparison))
 
 
-@pytest.mark.parametrize("step", ["etcd-status", "etcd-member-list", "folders-rest", "leader-roles"])
+@pytest.mark.parametrize("step", ["etcd-status", "etcd-yaml-rest", "leader-roles"])
 def test_missing_and_extra_lines_do_not_fit(step):
     lines = PRINTED[step].rstrip("\n").split("\n")
     rules = STEPS[step].match

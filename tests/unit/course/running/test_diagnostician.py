@@ -97,8 +97,17 @@ async def test_step_gets_the_doctors_diagnosis_without_what_its_lesson_causes(ma
     assert [diagnosis.name for diagnosis in await runner.diagnose("start")] == expected
 
 
-@pytest.mark.parametrize("exercise", ["replicas-pgha3", "faults-3-repair"])
-async def test_exercise_hides_the_difference_until_its_last_hint(make, lab, exercise):
+async def test_hand_written_file_is_not_compared_with_that_of_the_script(make, lab):
+    edit_patroni_yaml(lab, "pgha3", "INFO", "DEBUG")
+    runner = make()
+    runner.show_step("replicas-start-own")
+    assert not (await runner.diagnose_lab(reveals=True)).drifts
+    runner.progress.mark_done("replicas-pgha3")
+    assert (await runner.diagnose_lab()).drifts
+
+
+async def test_exercise_hides_the_difference_until_its_last_hint(make, lab):
+    exercise = "faults-3-repair"
     edit_patroni_yaml(lab, "pgha3", "pgha3:8008", "pgha3:8009")
     runner = make()
     runner.show_step(exercise)

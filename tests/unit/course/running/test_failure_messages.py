@@ -52,9 +52,9 @@ async def test_error_of_pgbouncer_follows_the_lessons_sentence(explain_step, lab
 
 
 async def test_invalid_yaml_shows_its_line_and_blames_no_value(explain_step, lab):
-    edit_patroni_yaml(lab, "pgha3", "  connect_address: pgha3:8008", "   connect_address: pgha3:8008")
-    assert {text for text in await explain_step("replicas-pgha3") if "createRoles" not in text} == {
-        "pgha3: /pgha/config/patroni.yaml is not valid YAML: line 11: mapping values are not allowed here"
+    edit_patroni_yaml(lab, "pgha2", "  connect_address: pgha2:8008", "   connect_address: pgha2:8008")
+    assert {text for text in await explain_step("replicas-pgha2-config") if "createRoles" not in text} == {
+        "pgha2: /pgha/config/patroni.yaml is not valid YAML: line 11: mapping values are not allowed here"
     }
 
 

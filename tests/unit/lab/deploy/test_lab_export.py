@@ -167,7 +167,7 @@ def test_printed_export_creates_no_key(tmp_path, monkeypatch):
 
 
 def test_docker_run_of_the_lesson_has_the_options_of_a_real_node():
-    shown = re.search(r"docker run -d (.*?)\n\n", shipped_course().step("deploy-up").prose, re.DOTALL)[1]
+    shown = re.search(r"docker run -d (.*)", shipped_course().step("deploy-up").prose, re.DOTALL)[1]
     *options, image = shown.replace("\\", "").split()
     script = lab_export.to_shell_script(plan(nodes=5))
     first_node = script.partition("docker create")[2].partition("docker create")[0]

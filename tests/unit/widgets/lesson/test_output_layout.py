@@ -148,8 +148,6 @@ RESULT_ROWS = 14
 """At 80x24, a page has 18 rows. Its title, its goal and the gaps take four of them."""
 BACKGROUND = {"switchover-pgha2": "**Patroni does not check", "failover-measure": "The longest outage that"}
 """Where a long explanation continues with something other than the output."""
-KEY_LISTS = "patroni-read-"
-"""Each line of these explanations names its key, so it can be read without the output."""
 
 
 def test_named_lines_and_their_explanation_fit_a_small_page():
@@ -166,6 +164,6 @@ def test_named_lines_and_their_explanation_fit_a_small_page():
             text = step.after.partition(BACKGROUND[step.id])[0] if step.id in BACKGROUND else step.after
             with console.capture() as capture:
                 console.print(Markdown(text))
-            output_rows = 0 if step.id.startswith(KEY_LISTS) else len(rows) - first
+            output_rows = len(rows) - first
             heights[step.id] = output_rows + len(capture.get().strip().splitlines())
     assert {step: height for step, height in heights.items() if height > RESULT_ROWS} == {}
