@@ -142,7 +142,9 @@ def _paginate(
             column_rows = max(MIN_COLUMN_ROWS, rows - 1)
             sizes[-1] -= 1
         page_count = math.ceil(_count_columns(sizes, column_rows) / count)
-        choices.append((page_count, count, column_rows, sizes, blocks))
+        # Wrapped lines in two columns are only worth it if the whole file can then be seen at once.
+        if count == 1 or page_count == 1 or all(len(block) == 1 for block in blocks):
+            choices.append((page_count, count, column_rows, sizes, blocks))
     page_count, count, column_rows, sizes, blocks = min(choices, key=lambda choice: choice[:2])
     columns = _divide(lines, sizes, column_rows, page_count * count)
     pages = []
@@ -229,11 +231,12 @@ def _divide(lines: Sequence[_Line], sizes: Sequence[int], height: int, count: in
 def _rank_break(lines: Sequence[_Line], index: int) -> tuple[bool, int]:
     """Return a key that is lowest for the best line to begin a column with.
 
-    A comment stays with the line below it, and the last line is not left alone.
+    A comment and a section's key stay with the line below them, and the last line is not left alone.
     """
     is_empty = not lines[index].text.plain.strip()
-    follows_comment = lines[index - 1].text.plain.lstrip().startswith("#")
-    return is_empty or follows_comment or index == len(lines) - 1, lines[index].indent
+    previous = lines[index - 1]
+    follows_heading = previous.text.plain.lstrip().startswith("#") or previous.indent < lines[index].indent
+    return is_empty or follows_heading or index == len(lines) - 1, lines[index].indent
 
 
 def _join_columns(columns: Sequence[Sequence[Content]]) -> list[Content]:
