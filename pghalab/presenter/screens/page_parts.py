@@ -75,10 +75,7 @@ def build_page(slide: Slide, remark: str, *, with_correction: bool) -> list[Widg
             return _build_title(slide.playlist, slide.state)
         case "question":
             assert isinstance(step.kind, QuestionStep)
-            parts = [*build_text(slide.playlist, step, slide.state, remark), AudienceQuestion(step.kind, slide.state)]
-            if slide.shows_answer and (after := split_text(step).after.strip()):
-                parts.append(LessonText(slide.state.text(after), classes="asked"))
-            return parts
+            return [*build_text(slide.playlist, step, slide.state, remark), AudienceQuestion(step.kind, slide.state)]
         case "result":
             return _build_result(slide, with_correction=with_correction)
         case "waiting":
