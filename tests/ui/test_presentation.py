@@ -144,7 +144,7 @@ async def test_shell_is_awaited_while_its_node_is_connected(console, monkeypatch
 
 
 async def test_presenter_types_in_a_shell_of_their_own(console):
-    async with presentation(console, typing_speed=TypingSpeed(1.0, 0.0)) as tester:
+    async with presentation(console, typing_speed=TypingSpeed(0.25, 0.0)) as tester:
         await tester.skip_to("second-start")
         await tester.press("right")
         await tester.until(lambda: tester.presentation.player.is_typing)

@@ -111,7 +111,7 @@ async def test_going_back_shows_each_page_again(crash, tmp_path):
     paragraphs = "\n\n".join(f"Paragraph {number}." for number in range(20))
     change_lesson(tmp_path, {"The longest gap is the outage.": paragraphs})
     pages = [
-        ("Watch the map.", "killall patroni", "○ The old leader is dead"),
+        ("Watch the map.", "killall patroni", "○ Test your prediction"),
         ("killall patroni", "✓ The old leader is dead"),
         draw_number("27.2", 2),
         ("Paragraph 0.",),
