@@ -6,6 +6,8 @@ presenter has rehearsed the talk on the same lab.
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
+
 from pghalab.course.models import Step
 from pghalab.course.predictions import describe_experiment, find_experiment
 from pghalab.course.steps import QuestionStep
@@ -38,6 +40,11 @@ def describe_withheld_answer(position: Position, asked: Step) -> str:
     """Return the placeholder for the answer to a prediction; empty for other steps, and once it is revealed."""
     experiment = find_presented_experiment(position.playlist, asked)
     return "" if experiment is None or is_answer_revealed(position, asked) else describe_experiment(experiment)
+
+
+def has_result_to_show(position: Position, asked: Step, votes_by_step: Mapping[str, Sequence[int]]) -> bool:
+    """Return whether closing a question shows anything: its answer, or the votes for a prediction."""
+    return not describe_withheld_answer(position, asked) or any(votes_by_step.get(asked.id, ()))
 
 
 def list_experiments_ahead(playlist: Playlist, step: Step) -> list[Step]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pghalab.course.steps import QuestionStep, WaitStep
 from pghalab.presenter import transitions
-from pghalab.presenter.answers import describe_withheld_answer
+from pghalab.presenter.answers import describe_withheld_answer, has_result_to_show
 from pghalab.presenter.pages import is_report_only_setup_step, is_typed
 from pghalab.presenter.playlist import can_skip_run
 from pghalab.presenter.position import Position
@@ -53,6 +53,8 @@ def describe_next_action(slide: Slide) -> str:
 def _describe_beginning(slide: Slide) -> str:
     position = slide.position
     step = position.step
+    if not has_result_to_show(position, step, slide.status.votes_by_step):
+        return "next step; the answer waits for the experiment"
     if describe_withheld_answer(position, step):
         return "close the vote; the answer waits for the experiment"
     if not step.kind.acts:

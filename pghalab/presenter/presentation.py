@@ -20,6 +20,7 @@ from pghalab.course.progress.lesson_progress import uses_nodes
 from pghalab.course.steps import QuestionStep
 from pghalab.lab.types import LabError, Report
 from pghalab.presenter import transitions
+from pghalab.presenter.answers import has_result_to_show
 from pghalab.presenter.confirmation import Confirmation, Confirmations
 from pghalab.presenter.countdown import Countdown, plan_phase
 from pghalab.presenter.findings import find_mistakes, list_findings
@@ -414,6 +415,8 @@ class Presentation:
             else:
                 progress.answer(step.id, step.kind.right)
             self._move(transitions.enter(position, "result"))
+            if not has_result_to_show(position, step, self._polls.votes_by_step):
+                self._advance(begins=True)
 
     def _enter_phase(self, phase: Phase, problem: str) -> None:
         self._move(transitions.update_active(self.position, lambda active: transitions.enter(active, phase, problem)))

@@ -94,7 +94,7 @@ async def pasted(tester, node, user, command):
     await shell.close()
 
 
-STARTS_ETCD = ("etcd-start-pgha1", "etcd-start-pgha2", "etcd-start-pgha3", "etcd-start-pgha4", "etcd-start-rest")
+STARTS_ETCD = ("etcd-start-pgha1", "etcd-start-pgha2", "etcd-start-pgha3", "etcd-start-fourth", "etcd-start-rest")
 """`goto` runs these steps side by side, so the journal has them in any order. Their goals need each other."""
 BUILDS_ETCD = {"etcd-endpoints", "etcd-yaml-pgha1", "etcd-yaml-rest", "etcd-write-pgha5", *STARTS_ETCD}
 """The steps without which there is no etcd cluster."""

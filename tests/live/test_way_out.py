@@ -17,7 +17,7 @@ from tests.support.waiting import until
 ETCD_DATA = "/pgha/data/etcd"
 WRECKS = (
     Wreck("etcd-yaml-rest", "pgha3", "chown -R root:root /pgha && chmod 700 /pgha/config", "root"),
-    Wreck("etcd-start-pgha4", "pgha4", "scp -q pgha1:/pgha/config/etcd.yaml /pgha/config/"),
+    Wreck("etcd-start-fourth", "pgha4", "scp -q pgha1:/pgha/config/etcd.yaml /pgha/config/"),
     Wreck("patroni-yaml-pgha1", "pgha1", "rm -rf /pgha/config/* /pgha/data/*"),
     Wreck("leader-start", "pgha1", "chown -R root /var/log/patroni", "root"),
     Wreck("replicas-pgha2-start", "pgha1", f": > {PGDATA}/pg_hba.conf && psql -c 'select pg_reload_conf()'"),

@@ -163,9 +163,9 @@ def test_recording():
     assert len(recorded.steps) > 80
     current = migrate_recording(recorded, load_course())
     assert list(current.steps.values()) == sorted(current.steps.values(), key=lambda step: step.at)
-    # This step has replaced two others.
+    # This step has replaced four others.
     replica = current.steps["replicas-pgha3"]
-    earlier = [recorded.steps[f"replicas-pgha3-{part}"] for part in ("config", "start")]
+    earlier = [recorded.steps[f"replicas-pgha3-{part}"] for part in ("empty", "config", "start")]
     assert (replica.at, replica.ended) == (earlier[0].at, earlier[-1].ended)
     assert all(step.command in replica.command and step.output in replica.output for step in earlier)
 

@@ -64,7 +64,7 @@ replicas-pgha2-empty:
   names: PostgreSQL needs 700
   solution: ssh pgha2 "chmod 700 /pgdata/17/data"
 replicas-pgha2-config: {mistake: ssh pgha2 /patroniSetup.sh, names: createRoles.sh does not exist}
-replicas-pgha3-empty: {mistake: cp -p /createRoles.sh /pgha/config/, names: is not empty}
+replicas-pgha3-clear: {mistake: cp -p /createRoles.sh /pgha/config/, names: still has the database}
 replicas-write-member:
   mistake: |
     echo '{scope: pgha_patroni_cluster, namespace: /pgha/, name: pgha3, restapi: {listen: "0.0.0.0:8008"}, etcd3: {hosts: "pgha4:2379"}}' > /pgha/config/patroni.yaml

@@ -22,7 +22,7 @@ from pghalab.redact import MARK
 from tests.support.course.wrong_lines import WrongLine, list_wrong_lines
 
 RENDER = {"etcd": render_etcd_yaml, "patroni": render_patroni_yaml}
-ETCD_STEPS = ("etcd-start-pgha1", "etcd-start-pgha2", "etcd-start-pgha3", "etcd-start-pgha4", "etcd-start-own")
+ETCD_STEPS = ("etcd-start-pgha1", "etcd-start-pgha2", "etcd-start-pgha3", "etcd-start-fourth", "etcd-start-own")
 PATRONI_STEPS = ("leader-start", "leader-roles", "replicas-pgha2-start", "replicas-pgha3")
 HARM_SECONDS = 45
 """A cluster that is not healthy by then was harmed. A leader's key expires after 30 s."""

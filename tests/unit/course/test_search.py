@@ -315,7 +315,7 @@ FAULTY_LOGS = {"failover-rewind", "two-log", "inherited-reason", "why-logs", "wh
 
 
 def remove_keys_and_tables(output):
-    return re.sub(r"(?m)^(/pgha/|[+|]).*\n", "", output)
+    return re.sub(r"(?m)^(/pgha/|[+|]).*\n?", "", output)
 
 
 def list_healthy_logs():

@@ -124,7 +124,7 @@ def test_deleting_data_needs_a_guard(course):
     assert len(deleting) > 8
     for step in deleting:
         command = step.kind.target.command
-        if step.id == "replicas-pgha3-empty":
+        if step.id == "replicas-pgha3-clear":
             checks = [condition.check for condition in step.only_if if condition.words == "rm -rf"]
             assert [check.params.get("name") or check.params["path"] for check in checks] == [
                 "postgres",

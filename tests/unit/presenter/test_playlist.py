@@ -67,7 +67,7 @@ def test_optional_steps_are_left_out_with_their_time():
     [
         ("etcd-question-format", 0, []),
         ("etcd-question-format", 2, [13]),
-        ("etcd-question-format", 18, [9, 13]),
+        ("etcd-question-format", 18, [9, 11]),
         ("replication-look", 8, [15]),
         ("replication-look", 60, [14, 15]),
         ("failover-kill", 5, []),

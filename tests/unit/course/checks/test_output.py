@@ -102,10 +102,11 @@ def in_json(value, form):
 
 async def accepts(lab, course, step, printed):
     facts = ClusterProbe(lab)
-    (spec,) = [spec for spec in course.step(step).checks if spec.name == "output"]
+    specs = [spec for spec in course.step(step).checks if spec.name == "output"]
+    assert specs
     try:
-        (result,) = await output(CheckContext(facts, output=printed), spec.params)
-        return result.ok
+        groups = [await output(CheckContext(facts, output=printed), spec.params) for spec in specs]
+        return all(result.ok for group in groups for result in group)
     finally:
         await facts.aclose()
 

@@ -38,7 +38,7 @@ async def check(lab, sources, text, errors="", **params):
         ("0.0.0.0:8008", "0.0.0.0:8080", "but connect_address has port 8008"),
         ("pgha2:2379", "pgha2:2380", "etcd's clients use 2379"),
         ("/pgdata/17/data", "/pgdata/data", "not /pgdata/17/data"),
-        ("      password: |-\n        $password\n", "", "superuser has no password"),
+        ("      password: '$password'\n", "", "superuser has no password"),
         ("replication replicator", "replication ROLE", "no pg_hba rule lets replicator replicate from pgha2"),
         ("host replication", "host all", "no pg_hba rule lets replicator replicate from pgha2"),
         ("scram-sha-256", "trust", "must ask for the password"),

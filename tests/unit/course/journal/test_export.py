@@ -445,7 +445,6 @@ def test_presentation_of_the_release(journal):
     text = runbook(journal)
     assert "✗" not in text and text.count("✓") == 10
     assert re.findall("### (.*)", text) == [
-        "Start etcd on pgha4",
         "Run the script on pgha5",
         "Stop two members",
         "Your turn: bring them back",
