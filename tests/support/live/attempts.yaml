@@ -55,7 +55,7 @@ etcd-back:
   mistake: ssh pgha3 "nohup etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 &"
   names: pgha4
   solution: for n in pgha4 pgha5; do ssh $n sudo systemctl start etcd; done
-patroni-roles-copy: {mistake: cp /createRoles.sh /pgha/, names: does not exist, undo: rm /pgha/createRoles.sh}
+patroni-yaml-pgha1: {mistake: /patroniSetup.sh, names: createRoles.sh does not exist}
 patroni-empty: {mistake: rm /pgdata/17/data/*, names: is not empty, solution: rm -rf /pgdata/17/data/*}
 leader-start: {mistake: [patroni.yaml, patroni.yml], names: file name}
 leader-roles: {mistake: psql -c \du, names: syntax error}
@@ -96,12 +96,12 @@ hba-reports:
   names: admits clients outside
   solution: |
     patronictl show-config | sed '/ reports /d; s/ bubba / bubba,reports /' | patronictl edit-config --replace - --force -q
+replication-look: {mistake: ["{{replica}}", "{{leader}}"], names: only a replica returns}
 replication-create: {mistake: ["{{leader}}", "{{replica}}"], names: read-only transaction}
 replication-look-again:
   mistake: ["{{replica}}", "{{leader}}"]
   names: only a replica returns
   solution: ssh pgha3 "psql -c 'select datname, pg_is_in_recovery() from pg_database'"
-replication-refused: {mistake: ["{{replica}}", "{{leader}}"], names: has not printed}
 replication-senders: {mistake: patronictl list, names: has not printed}
 
 switchover-replicas:

@@ -114,7 +114,7 @@ def test_only_some_steps_are_judged_by_their_output_alone(course):
     alone = {step.id for step in course.steps if {check.name for check in step.checks} == {"output"}}
     assert alone == {
         "deploy-versions", "leader-list", "leader-log", "replicas-list-final", "hba-rules-before", "hba-show-config",
-        "replication-look", "replication-look-again", "replication-refused", "replication-senders",
+        "replication-look", "replication-look-again", "replication-senders",
         "back-processes", "back-ports", "alone-test", "alone-files",
     }  # fmt: skip
 
