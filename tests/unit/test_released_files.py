@@ -14,10 +14,11 @@ from pghalab.course.journal import Journal
 from pghalab.course.journal.cluster_history import ClusterTimeline
 from pghalab.course.journal.reader import read_journal
 from pghalab.course.parsing.loader import load_course
-from pghalab.course.progress.course_progress import lesson_state
-from pghalab.course.progress.migration import migrate_position
+from pghalab.course.progress.course_progress import exclude_prepared_steps, lesson_state
+from pghalab.course.progress.migration import load_progress, migrate_position
 from pghalab.course.progress.progress import Progress
 from pghalab.course.recording import migrate_recording, read_recording
+from pghalab.course.running.preconditions import find_building_steps, is_built
 from pghalab.lab.settings import load_settings
 from pghalab.lab.snapshots.store import SnapshotInfo
 from pghalab.presenter.settings import load as load_demo_settings
@@ -97,6 +98,33 @@ async def test_finished_course_opens_as_finished(tmp_path, lab, sources, release
         assert all(Progress.load(progress.path).record(step) == progress.record(step) for step in progress.done()[::20])
     finally:
         await session.close()
+
+
+@pytest.mark.parametrize("number", [7, 8, 9, 10, 11, 12, 13])
+@pytest.mark.parametrize("is_prepared", [False, True])
+def test_tutorial_of_0_9_0_continues_from_each_step(tmp_path, number, is_prepared):
+    """Each line of the text file has the steps of one lesson of that release. With `is_prepared`, `goto` ran them."""
+    folder = RECORDINGS / "released-progress"
+    saved = json.loads(gzip.decompress((folder / "0eeb58a6.json.gz").read_bytes()))
+    lessons = [line.split() for line in (folder / "0eeb58a6-tutorial.txt").read_text().splitlines()]
+    earlier = [step for lesson in lessons[: number - 1] for step in lesson]
+    course = shipped_course()
+    lesson = course.lessons[number - 1]
+    for index, last in enumerate(lessons[number - 1]):
+        records = {step: saved["steps"][step] | {"prepared": is_prepared} for step in earlier}
+        records |= {step: saved["steps"][step] for step in lessons[number - 1][:index]}
+        (tmp_path / "progress.json").write_text(json.dumps(saved | {"last": last, "steps": records}))
+        progress = load_progress(tmp_path, course, read_only=True)
+        states = {step.id: "done" if progress.record(step.id).done else "todo" for step in course.steps}
+        own = exclude_prepared_steps(course, states, progress.prepared())
+        skipped = {step.id for step in course.steps if progress.record(step.id).skipped}
+        finished = [other.number for other in course.lessons if lesson_state(other, own, skipped)[0] == "done"]
+        assert [other for other in finished if other < number] == ([] if is_prepared else list(range(1, number))), last
+        if number > 8:
+            assert is_built(progress, find_building_steps(course, lesson)), last
+        passed = lesson.steps[: lesson.steps.index(course.step(progress.last))]
+        required = [step.id for step in passed if step.kind.acts and not step.optional and not step.reads_output]
+        assert [step for step in required if states[step] != "done" and step not in skipped] == [], last
 
 
 def test_journal(state):

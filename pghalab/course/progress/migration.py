@@ -6,6 +6,7 @@ After these functions, progress has only the ids of the current course.
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import takewhile
 from pathlib import Path
 
 from pghalab.course.models import Course, Lesson, Step
@@ -23,7 +24,7 @@ def load_progress(folder: Path, course: Course, *, read_only: bool = False) -> P
 def migrate_steps(progress: Progress, course: Course) -> None:
     """Make `course` the open course of the progress, and move the records of former steps to the current ones."""
     progress.course = course.definition.id
-    saved_last = progress.last
+    last = course.to_current_id(progress.last)
     for step in course.steps:
         earlier = [progress.record(alias) for alias in step.aliases if progress.has_record(alias)]
         if step.kind.acts:
@@ -36,27 +37,26 @@ def migrate_steps(progress: Progress, course: Course) -> None:
     if progress.stored_version == 1:
         _mark_ready_made_cluster(progress, course)
     keep_finished_lessons(progress, course)
-    if (last := _find_position(progress, course, saved_last)) != progress.last:
+    if progress.stored_version == 1:
+        last = _find_first_missing(progress, course, last)
+    if last != progress.last:
         progress.last = last
     progress.stored_version = VERSION
 
 
-def _find_position(progress: Progress, course: Course, saved: str) -> str:
-    """Return the current id for the step at which the user was, or that of a command which they would now miss.
+def _find_first_missing(progress: Progress, course: Course, last: str) -> str:
+    """Return the first command before the step `last` that the user has not run, or else `last`.
 
-    In a lesson that builds the cluster, a replaced step may have moved behind commands that the user has not run. And
-    a step may have been split, so that it needs an added one.
+    Since version 1, the lessons that build the cluster have changed the order of their steps.
     """
-    last = course.to_current_id(saved)
-    step = next((step for step in course.steps if step.id == last), None)
-    if step is None or course.lesson_of(last).end:
+    if not any(step.id == last for step in course.steps) or course.lesson_of(last).end:
         return last
-    steps = course.lesson_of(last).steps
-    required = [other for other in steps[: steps.index(step)] if other.kind.acts and not other.optional]
-    missing = [other for other in required if not (progress.record(other.id).done or progress.record(other.id).skipped)]
-    if last == saved:
-        missing = [other for other in missing if other.added and other.id in step.needs]
-    return missing[0].id if missing else last
+    for step in takewhile(lambda step: step.id != last, course.lesson_of(last).steps):
+        record = progress.record(step.id)
+        is_required = step.kind.acts and not step.optional and not step.reads_output
+        if is_required and not record.done and not record.skipped:
+            return step.id
+    return last
 
 
 def migrate_position(position: CoursePosition, course: Course) -> CoursePosition:

@@ -19,9 +19,9 @@ def test_lesson_is_found_by_number_and_id(name):
 
 
 def test_step_id_selects_its_lesson():
-    assert find_lesson_or_step(COURSE, "patroni-roles-copy") is COURSE.step("patroni-roles-copy")
-    assert find_lesson(COURSE, "patroni-roles-copy").number == 9
-    assert [lesson.number for lesson in create_playlist(COURSE, ["patroni-roles-copy", "08"]).lessons] == [8, 9]
+    assert find_lesson_or_step(COURSE, "patroni-empty") is COURSE.step("patroni-empty")
+    assert find_lesson(COURSE, "patroni-empty").number == 9
+    assert [lesson.number for lesson in create_playlist(COURSE, ["patroni-empty", "08"]).lessons] == [8, 9]
 
 
 @pytest.mark.parametrize(

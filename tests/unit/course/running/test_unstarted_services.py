@@ -40,7 +40,7 @@ def remove_servers(lab, sources, names):
 
 @pytest.mark.parametrize(
     ("missing", "first", "kept"),
-    [(SERVERS, "patroni-roles-copy", "etcd-start-rest"), (SERVERS[1:], "replicas-pgha2-empty", "leader-start")],
+    [(SERVERS, "patroni-yaml-pgha1", "etcd-start-rest"), (SERVERS[1:], "replicas-pgha2-empty", "leader-start")],
 )
 @on_virtual_clock
 async def test_servers_that_only_the_progress_has_are_built(runner, lab, sources, missing, first, kept):
