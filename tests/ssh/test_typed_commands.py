@@ -143,6 +143,8 @@ async def test_command_outside_the_history_is_unknown(keys):
 
 
 async def test_long_commands_and_several_lines(keys):
+    # Until readline shows its prompt, the terminal is in canonical mode, which cuts a line at 4095 characters.
+    await keys.until(lambda: b"> " in keys.shown)
     assert (await keys.enter(": " + "y" * 4500)).command == (": " + "y" * 4500)[:4096]
     keys.press("for i in 1 2\rdo echo $i\rdone\r")
     await keys.until(lambda: len(keys.ended) == 2 and keys.at_prompt)

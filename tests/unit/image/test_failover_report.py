@@ -1,6 +1,7 @@
 """failover-report, with logs that were recorded in a lab, 22 hand-written cases, and a log for each of its rules."""
 
 import ast
+import gc
 import gzip
 import os
 import pty
@@ -49,11 +50,19 @@ def cases(tmp_path_factory):
     return unpack("failover-cases.tar.xz", tmp_path_factory.mktemp("cases")) / "cases"
 
 
+@pytest.fixture
+def no_garbage():
+    """In Python 3.11.2, `ast.parse` fails if it triggers a collection whose finalizer logs a traceback."""
+    gc.collect()
+
+
+@pytest.mark.usefixtures("no_garbage")
 def test_program_is_built_from_the_current_source():
     expected = runpy.run_path(str(BUILDER))["build"]()
     assert PROGRAM.read_text(encoding="utf-8") == expected, "Run: python scripts/build_failover_report.py"
 
 
+@pytest.mark.usefixtures("no_garbage")
 def test_program_has_the_syntax_of_python_3_6():
     tree = ast.parse(PROGRAM.read_text(encoding="utf-8"), feature_version=(3, 6))
     modules = {node.module for node in tree.body if isinstance(node, ast.ImportFrom)}

@@ -11,6 +11,7 @@ from tests.support.course.shipped import shipped_course
 MEMBERS = "| pgha2  | pgha2 | Leader  | running   |  2 |\n| pgha4  | pgha4 | Replica | streaming |  2 |\n"
 MEMBER_KEY = "/pgha/pgha_patroni_cluster/members/pgha1\n"
 READ_ONLY = 'connection to server at "pgha3" (192.168.50.12), port 5432 failed: session is read-only\n'
+REFUSED = "ERROR:  cannot execute INSERT in a read-only transaction"
 NO_SPACE = 'ERROR:  could not extend file "base/5/16418": No space left on device\n'
 ORDER = "19:40:11 stored an order on pgha2\n"
 SOCKET = "ESTAB 0      43     192.168.50.13:57788 192.168.50.11:"
@@ -19,7 +20,7 @@ THIRD_ROW = ENDED + " pgha2 | t\n       | f\n(3 rows)\n\nWARNING:  PID 2363 is n
 
 RIGHT = [
     ("etcd-write", "OK\ncolour\nblue"),
-    ("replication-look", "postgres|t\ntemplate0|t"),
+    ("replication-look", "postgres|t\ntemplate0|t\n" + REFUSED),
     ("replication-look-again", " foobar | UTF8\n template0 | UTF8\n in_hot_standby\n----\n on"),
     ("replication-senders", "replicator|pgha2|streaming\nreplicator|pgha3|streaming"),
     ("failover-list", 'pgha2\n[{"Member": "pgha2", "Role": "Leader", "State": "running"}]'),
@@ -55,7 +56,7 @@ WRONG = [
     ("etcd-write", "OK\n"),
     ("leader-roles", "    - host all bubba 192.168.50.0/24 md5\n  username: postgres\n  username: replicator"),
     ("hba-rules-before", "    - host all bubba,replicator 192.168.50.0/24 md5"),
-    ("replication-look", " postgres\n template0\n pg_is_in_recovery\n----\n f"),
+    ("replication-look", " postgres\n template0\n pg_is_in_recovery\n----\n f\n" + REFUSED),
     ("replication-look-again", " 5 | postgres | f | t\n 6 | foobar | f | t\n 4 | template0 | t | f"),
     ("replication-senders", MEMBERS + "| pgha3  | pgha3 | Replica | streaming |  2 |"),
     ("answers-reconnect", ENDED + "(1 row)"),
@@ -79,8 +80,10 @@ WRONG = [
 
 
 def passes(step_id, printed):
-    (check,) = (check for check in shipped_course().step(step_id).checks if check.name == "output")
-    return is_printed(fill_params(check.params, {"hanging_leader": "pgha1", "former_leader": "pgha1"}), printed)
+    checks = [check for check in shipped_course().step(step_id).checks if check.name == "output"]
+    assert checks
+    values = {"hanging_leader": "pgha1", "former_leader": "pgha1"}
+    return all(is_printed(fill_params(check.params, values), printed) for check in checks)
 
 
 @pytest.mark.parametrize(("step_id", "printed"), RIGHT)
