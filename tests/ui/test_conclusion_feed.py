@@ -23,13 +23,10 @@ async def test_page_gets_the_answer_with_the_experiment(create_experiment_consol
         feed = PageFeed(tester.presentation.session)
         feed.follow(tester.presentation.status)
         await tester.wait_for("text", "own/predict")
-        assert tester.presentation.notes.does.startswith("close the vote")
-        await tester.press("pagedown")
-        await tester.wait_for("result")
-        assert json.dumps(WITHHELD) in read_stream(feed)
-        assert not tester.presentation.notes.question.revealed
+        assert tester.presentation.notes.does.startswith("next step"), "there are no votes to show"
         await tester.press("pagedown")
         await tester.wait_for("ready", "own/measure")
+        assert json.dumps(WITHHELD) in read_stream(feed)
         assert ANSWER not in read_stream(feed) and feed._entries["own/predict"].question.right is None
         await tester.press("pagedown")
         await tester.wait_for("result", "own/measure")

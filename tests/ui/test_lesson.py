@@ -612,10 +612,10 @@ async def test_page_names_the_new_leader_after_an_unplanned_failover(folder):
     async with console.app.run_test(size=(120, 40)) as pilot:
         await opened(console, pilot)
         console.feed(views.patroni(leader="pgha1"))
-        await at_step(console, pilot, "replication-create")
-        await until(pilot, lambda: "Create foobar on pgha1" in painted(pilot))
+        await at_step(console, pilot, "replication-look")
+        await until(pilot, lambda: "List the databases of pgha2" in painted(pilot))
         console.feed(views.patroni(leader="pgha2"))
-        await until(pilot, lambda: "Create foobar on pgha2" in painted(pilot))
+        await until(pilot, lambda: "List the databases of pgha1" in painted(pilot))
         assert "pgha2 has taken over from pgha1." in painted(pilot)
 
 
