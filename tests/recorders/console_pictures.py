@@ -58,6 +58,8 @@ async def take_console(lab):
         await enter_command(app, pilot, "patronictl list")
         await until(lambda: app.screen.step_view.has_typed, MAX_WAIT_SECONDS)
         await open_kill_step(app)
+        app.screen.reveal("patroni")
+        app.screen.reveal("etcd")
         await see(app, "Kill the leader", "| Leader ", seconds=MAX_WAIT_SECONDS)
         await settle(app)
         screen = export_screen(app, lab)
