@@ -606,6 +606,23 @@ async def test_enter_prepares_a_lesson_that_cannot_begin_yet(folder):
         assert "switchover-replicas" not in [run.step for run in console.runner.ran]
 
 
+async def test_first_failure_shows_a_table_only_on_its_key(folder):
+    console = Console(folder, lessons=LESSONS_FOLDER)
+    cluster_of_three(console.lab, console.sources)
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await opened(console, pilot)
+        console.feed(views.patroni(leader="pgha1"))
+        await at_step(console, pilot, "first-cluster")
+        pane = console.app.screen.query_one("#patroni")
+        await until(pilot, lambda: not pane.display)
+        await at_step(console, pilot, "replication-look")
+        await until(pilot, lambda: pane.display)
+        await at_step(console, pilot, "first-cluster")
+        await until(pilot, lambda: not pane.display)
+        await pilot.press("6")
+        await until(pilot, lambda: pane.display)
+
+
 async def test_page_names_the_new_leader_after_an_unplanned_failover(folder):
     console = Console(folder, lessons=LESSONS_FOLDER)
     cluster_of_three(console.lab, console.sources)

@@ -225,6 +225,11 @@ def test_preparation_runs_only_the_exercises_that_the_cluster_needs(course):
     assert [step.id for step in exercises if step in building] == ["etcd-write-pgha5", "etcd-start-pgha3"]
 
 
+def test_progress_does_not_say_that_it_is_the_learners_turn(course):
+    assert course.step("etcd-start-pgha3").task == "Complete the quorum"
+    assert course.step("etcd-start-pgha2").task == course.step("etcd-start-pgha2").title
+
+
 def test_later_lessons_have_exercises(course):
     without = [lesson.number for lesson in course.lessons[13:] if not any(step.kind.exercise for step in lesson.steps)]
     assert without == [36]
