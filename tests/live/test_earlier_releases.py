@@ -93,7 +93,7 @@ def test_lab_and_snapshot_of_the_last_release_continue_on_new_nodes(course, tmp_
 
     build_with_release(course, tmp_path / "release", LAST_RELEASE)
     path = lab_folder(course.name) / "progress.json"
-    done = set(Progress.load(path).done())
+    done = set(map(load_course().to_current_id, Progress.load(path).done()))
     course.run_on(1, "psql -Xc 'create table kept as select generate_series(1, 1000)'")
     course.run_on(0, "echo mine > ~/notes; echo dump > /tmp/dump")
     assert not has_current_programs()
