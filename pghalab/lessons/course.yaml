@@ -22,7 +22,7 @@ routes:
   inherit:
     title: I inherit a cluster
     summary: What to check, and what to do at night
-    lessons: [first-failure, failover, inherited-cluster, why-it-failed-over, etcd-loss, backup, maintenance, short-answers]
+    lessons: [inherited-cluster, switchover, clients, why-it-failed-over, lag, hanging, rewind-fails, backup]
     night: gocardless
   teach:
     title: I teach on Monday

@@ -1,4 +1,4 @@
-"""The advice of lessons 31, 34 and 39, read from their texts and followed where it could lose rows."""
+"""The advice of lessons 38, 40 and 34, read from their texts and followed where it could lose rows."""
 
 from __future__ import annotations
 
@@ -138,7 +138,7 @@ async def configure(reader, server, lines):
 
 @pytest.mark.soak
 async def test_diverged_old_leader_wins_the_next_election(reader):
-    """That is why lesson 39 does not leave it running."""
+    """That is why lesson 34 does not leave it running."""
     await reader.take("rewind-diverge")
     leader = await reader.run("pgha4", "etcdctl get --print-value-only /pgha/pgha_patroni_cluster/leader")
     assert await reader.run(f"pgha{leader[-1]}", COUNT) == "1050"

@@ -90,7 +90,7 @@ async def test_lessons_work_with_equivalent_addresses(new_lab):
     await rewrite(["pgha1"], OTHER_PATRONI, ["patroni-yaml-pgha1"])
     await pghalab("goto", "switchover")
     await pghalab("doctor", "--lab")
-    # Lessons 16 and 27 write a new etcd.yaml, and lesson 25 changes the addresses in all of them.
+    # Lessons 16 and 29 write a new etcd.yaml, and lesson 25 changes the addresses in all of them.
     for lesson in ("more-servers", "etcd-loss", "faults", "member", "secure"):
         await pghalab("run", "--lesson", lesson)
     await pghalab("doctor", "--lab")

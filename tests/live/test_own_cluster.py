@@ -1,4 +1,4 @@
-"""Lesson 42: right builds pass its test, flawed ones fail with the true reason, and no cluster is lost."""
+"""Lesson 41: right builds pass its test, flawed ones fail with the true reason, and no cluster is lost."""
 
 import asyncio
 import re
@@ -27,7 +27,7 @@ def to_parameters(builds):
 
 @pytest.fixture
 async def empty_lab(make_settings, engine):
-    """A lab in which the learner has gone to lesson 42 without building the tutorial's cluster."""
+    """A lab in which the learner has gone to lesson 41 without building the tutorial's cluster."""
     settings = await make_settings(5)
     save_settings(settings)
     lab = CourseLab(settings, engine)

@@ -1,4 +1,4 @@
-"""Lesson 39's recipes save the rows of a diverged old leader on a production-like cluster."""
+"""Lesson 34's recipes save the rows of a diverged old leader on a production-like cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Lesson 40's limit on a production-like cluster, whose logical slot is below `slots`."""
+"""Lesson 35's limit on a production-like cluster, whose logical slot is below `slots`."""
 
 from __future__ import annotations
 

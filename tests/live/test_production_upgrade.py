@@ -1,4 +1,4 @@
-"""The major upgrade of lesson 29 and its way back, on a production-like cluster.
+"""The major upgrade of lesson 37 and its way back, on a production-like cluster.
 
 `pg_upgrade` refuses the data of the tutorial's cluster, so the lesson's own cluster `shop` gets the features.
 """

@@ -1,4 +1,4 @@
-"""The time limits of lessons 22 and 41 end a slow but healthy `COPY`, and the lessons' advice lets it finish."""
+"""The time limits of lessons 22 and 28 end a slow but healthy `COPY`, and the lessons' advice lets it finish."""
 
 from __future__ import annotations
 

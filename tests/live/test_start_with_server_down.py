@@ -90,7 +90,7 @@ async def _wait_for_failover(reader):
 
 
 async def _start_application(reader, leader):
-    """Lesson 41: the repaired client. `orders test` would cause a failure of its own."""
+    """Lesson 28: the repaired client. `orders test` would cause a failure of its own."""
     await reader.run("pgha4", _read_command("app-repair").replace("orders test", ""))
     start = "PGHOST=pgha1,pgha2,pgha3 setsid -f /opt/patroni/bin/python3 ~/orders.py > ~/orders.log 2>&1"
     await reader.run("pgha4", start)
@@ -106,13 +106,13 @@ async def _restart_services(reader, replica):
 
 
 async def _start_subscriber(reader, leader):
-    """Lesson 34."""
+    """Lesson 40."""
     for step in ("subscribers-start", "subscribers-create"):
         await _run_step(reader, step, leader=leader)
     await reader.wait("pgha4", "psql -Atc 'select count(*) > 0 from writes' | grep -x t")
 
 
 async def _start_standby_cluster(reader):
-    """Lesson 31."""
+    """Lesson 38."""
     await _run_step(reader, "sites-standby")
     await reader.wait("pgha5", "curl -sf localhost:8008/standby-leader | grep streaming")

@@ -1,4 +1,4 @@
-"""The takeover of lesson 28 on a server with slots, an old replica and a password that `sed` would break."""
+"""The takeover of lesson 36 on a server with slots, an old replica and a password that `sed` would break."""
 
 from __future__ import annotations
 

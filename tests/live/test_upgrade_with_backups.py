@@ -1,4 +1,4 @@
-"""The upgrade of lesson 29 on a cluster with pgBackRest: without `stanza-upgrade`, no WAL is archived."""
+"""The upgrade of lesson 37 on a cluster with pgBackRest: without `stanza-upgrade`, no WAL is archived."""
 
 from __future__ import annotations
 

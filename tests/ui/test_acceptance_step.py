@@ -1,4 +1,4 @@
-"""The page of lesson 42's test."""
+"""The page of lesson 41's test."""
 
 from pghalab.course.parsing.discovery import LESSONS_FOLDER
 from pghalab.image.node_programs.acceptance.result import Finding, Outcome, Requirement, format_result

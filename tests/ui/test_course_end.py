@@ -91,7 +91,7 @@ async def test_finished_route_offers_its_further_lesson(folder, policy):
         await open_end(console, pilot, "build")
         text = shown(console)
         assert "You have finished the route “Build it yourself”" in text
-        assert "continue with lesson 42: “Build it alone”" in text
+        assert "continue with lesson 41: “Build it alone”" in text
         await pilot.press("o")
         await until(pilot, lambda: "Clear the nodes" in shown(console))
         assert console.app.session.state.find_follow_up().id == "alone"
@@ -103,4 +103,4 @@ async def test_unfinished_route_offers_no_further_lesson(folder):
         screen = await open_end(console, pilot, "build")
         await pilot.press("o")
         assert console.app.screen is screen
-        assert "lesson 42" not in shown(console)
+        assert "lesson 41" not in shown(console)

@@ -102,10 +102,10 @@ async def describe_changed_rows(probe: ClusterProbe, node: Node) -> str:
 
 
 _CONTINUE = (
-    "If it was the leader and another server has taken over, kill it as in lesson 38, before it accepts writes again. "
+    "If it was the leader and another server has taken over, kill it as in lesson 33, before it accepts writes again. "
     "Otherwise run this as root on {}: pkill -CONT -x postgres"
 )
-_FIND_WAIT = "Check the load and the disk of {}, then ask again. Lesson 38 shows what to do with a server that hangs."
+_FIND_WAIT = "Check the load and the disk of {}, then ask again. Lesson 33 shows what to do with a server that hangs."
 
 
 async def server_hangs(probe: ClusterProbe, node: Node) -> Symptom | None:

@@ -72,7 +72,7 @@ async def _fetch_member(probe: ClusterProbe, node: Node) -> Mapping[str, Any]:
     """Return the state that a node's Patroni has stored in etcd; empty if there is none.
 
     Requests to the REST API would fill the listen queue of a frozen Patroni. The other members would then log that its
-    machine is unreachable, which changes the evidence in lesson 33.
+    machine is unreachable, which changes the evidence in lesson 31.
     """
     keys = await _fetch_keys(probe)
     try:

@@ -1,4 +1,4 @@
-"""Build lesson 42's cluster in stages, and verify each stage with the tools of etcd, Patroni and PostgreSQL."""
+"""Build lesson 41's cluster in stages, and verify each stage with the tools of etcd, Patroni and PostgreSQL."""
 
 import asyncio
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Clusters as learners build them for lesson 42: right ones in different styles, and flawed ones.
+"""Clusters as learners build them for lesson 41: right ones in different styles, and flawed ones.
 
 The texts have the lessons' node names and addresses. `NODE` and `ADDRESS` stand for those of the node that gets the
 file, and `PASSWORD` for the lab's password.

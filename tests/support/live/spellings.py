@@ -1,4 +1,4 @@
-"""Equivalent ways to write and start a working cluster for lesson 42.
+"""Equivalent ways to write and start a working cluster for lesson 41.
 
 A *spelling* has one choice for each aspect, such as `pg_listen=own`. The texts use the placeholders of `own_builds`.
 """

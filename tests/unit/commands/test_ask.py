@@ -20,7 +20,7 @@ def test_best_answer_is_printed_without_an_engine_or_a_state_folder(tmp_path):
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=True, timeout=120)
     page, _, others = done.stdout.partition("See also, with `pghalab ask NAME`:")
     assert page.startswith("**Why does pg_wal fill the disk") and "This is only the closest answer" in page
-    assert "Practise: lesson 40" in page
+    assert "Practise: lesson 35" in page
     assert len(others.strip().splitlines()) == 4 and list(tmp_path.iterdir()) == []
 
 

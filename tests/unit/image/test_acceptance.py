@@ -1,4 +1,4 @@
-"""The parts of lesson 42's acceptance test that need no cluster."""
+"""The parts of lesson 41's acceptance test that need no cluster."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The reasons that lesson 42's acceptance test gives, and its verdicts on a slow machine."""
+"""The reasons that lesson 41's acceptance test gives, and its verdicts on a slow machine."""
 
 import subprocess
 import time

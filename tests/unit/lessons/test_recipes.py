@@ -12,18 +12,18 @@ FOLDERS = ("lessons", "lessons/answers", "nights", "config_export/templates")
 COPY_SETTINGS = ("-c archive_mode=off", "-c max_logical_replication_workers=0")
 KNOWN_COPIES = {
     "23-backup.md": 2,
-    "29-major-upgrade.md": 1,
+    "37-major-upgrade.md": 1,
     "restore-practice.md": 1,
-    "39-rewind-fails.md": 1,
+    "34-rewind-fails.md": 1,
     "06-power-cut.md": 2,
     "README.md": 1,
 }
 # Every other start counts as the start of a copy. Each entry is a file, and words of the command.
 ORIGINALS = (
-    ("28-existing-server.md", "-D /pgdata/17/shop "),
-    ("31-data-centres.md", "-l /tmp/site2.log"),
-    ("34-subscribers.md", "-D /pgha/data/reports "),
-    ("39-rewind-fails.md", "-c wal_keep_size=0"),
+    ("36-existing-server.md", "-D /pgdata/17/shop "),
+    ("38-data-centres.md", "-l /tmp/site2.log"),
+    ("40-subscribers.md", "-D /pgha/data/reports "),
+    ("34-rewind-fails.md", "-c wal_keep_size=0"),
 )
 ARGUMENTS = r"[^\n`;|&]*"
 START = re.compile(rf"\bpg_ctl\b{ARGUMENTS} (?:re)?start(?![\w.]){ARGUMENTS}")
@@ -73,7 +73,7 @@ def test_exception_covers_one_start(name, words):
     ],
 )
 def test_missing_setting_is_found(text):
-    (command,) = find_copy_starts("39-rewind-fails.md", text)
+    (command,) = find_copy_starts("34-rewind-fails.md", text)
     assert not is_isolated(command)
 
 

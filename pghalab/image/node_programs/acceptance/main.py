@@ -211,7 +211,7 @@ def main() -> int:
 
 def run_command(arguments: argparse.Namespace) -> int:
     if not Path(SWAP_STATE).exists():
-        raise SystemExit("acceptance: this is the tutorial's cluster. Run the first step of lesson 42.")
+        raise SystemExit("acceptance: this is the tutorial's cluster. Begin the lesson 'Build it alone'.")
     if arguments.command == "login":
         print(format_login(cluster.find_login(socket.gethostname())))
         return 0

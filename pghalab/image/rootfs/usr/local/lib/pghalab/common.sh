@@ -14,7 +14,7 @@ bad_usage() {
 }
 
 if [[ -e /pgha/.swap && ${0##*/} =~ ^(etcd|patroni)Setup\.sh$ ]]; then
-    fail "in lesson 42, you write this file yourself. The script works again after the lesson's last step."
+    fail "in 'Build it alone', you write this file yourself. The script works again after the lesson's last step."
 fi
 
 require_postgres() {
