@@ -48,7 +48,7 @@ NOTED_STEPS = 3
 ASKED = "Asked: "
 """The start of a paragraph in the notes with a question that audiences often ask, and its answer."""
 LAST_BUILDING_LESSON = 13
-SSH_LESSONS = (*range(1, LAST_BUILDING_LESSON + 1), 17, 42)
+SSH_LESSONS = (*range(1, LAST_BUILDING_LESSON + 1), 17, 41)
 """The lessons whose commands may use `ssh` and a loop, because they build, stop or start the whole cluster."""
 _ETCD_MEMBERS = 5
 _WAITS_FOR_ALL = re.compile(r"(?:^|[;&|])[ \t]*wait[ \t]*(?:$|[;&|])", re.MULTILINE)
