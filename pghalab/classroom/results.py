@@ -162,7 +162,7 @@ def _render_page(
         yield '<h2>The lessons</h2>\n<ul class="contents">\n'
         yield from (
             f"<li>{lesson.number} {_render_line(lesson.title)}</li>\n"
-            for lesson in course.lessons
+            for lesson in course.teaching_order
             if lesson.number in numbers
         )
         yield "</ul>\n"

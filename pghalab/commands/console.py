@@ -121,7 +121,7 @@ def _print_exit_message(app: PghalabApp, lab: str, demo_arguments: Sequence[str]
 
 def format_demo_command(course: Course, lessons: Sequence[Lesson], arguments: Sequence[str] = ()) -> str:
     """Return the command that presents these lessons, ready to paste; `arguments` are those that started them."""
-    if not arguments and len(lessons) < len(course.lessons):
+    if not arguments and tuple(lessons) != course.find_route(""):
         arguments = [lesson.id for lesson in lessons]
     return suggested_commands.complete_commands(shlex.join(["pghalab", "demo", *arguments]))
 

@@ -295,6 +295,7 @@ class Course:
     """All valid lessons in order, and the errors in the files that could not be loaded."""
 
     lessons: tuple[Lesson, ...]
+    """In the order in which they can run, each after those that it needs. Users see `teaching_order`."""
     problems: tuple[Problem, ...]
     definition: CourseDefinition = field(default_factory=CourseDefinition)
     answers: tuple[Answer, ...] = ()
@@ -350,7 +351,7 @@ class Course:
         titled = [(title, lessons) for title, lessons in lessons_by_part if lessons]
         if self.first_failure is not None:
             titled.insert(0, ("Start here", (self.first_failure,)))
-        return titled if len(titled) > 1 else [("", self.lessons)]
+        return titled if len(titled) > 1 else [("", self.teaching_order)]
 
     def with_stand_ins(self, before: Course) -> Course:
         """Return this reloaded course with a stand-in for each step that only its earlier version, `before`, had.
@@ -397,12 +398,12 @@ class Course:
 
     @cached_property
     def first_failure(self) -> Lesson | None:
-        """The introductory lesson, which shows a failure before the course proper; None if the course has none."""
+        """The introductory lesson, number 0, which shows a failure on the finished cluster; None if there is none."""
         return next((lesson for lesson in self.lessons if lesson.id == FIRST_FAILURE), None)
 
     @cached_property
     def teaching_order(self) -> tuple[Lesson, ...]:
-        """All lessons in the order in which they are displayed: `first_failure` comes first, whatever its number."""
+        """All lessons in the order in which they are read: `first_failure` comes first, although it runs later."""
         return tuple(sorted(self.lessons, key=lambda lesson: lesson is not self.first_failure))
 
     def find_route(self, name: str) -> tuple[Lesson, ...]:
@@ -420,8 +421,8 @@ class Course:
         return [] if ends is None else self.list_range(int(ends[1]), int(ends[2]))
 
     def list_range(self, first: int, last: int) -> list[Lesson]:
-        """Return the lessons with these numbers and those between them, in the order of the course."""
-        return [lesson for lesson in self.lessons if first <= lesson.number <= last]
+        """Return the lessons with these numbers and those between them, in the order in which they are read."""
+        return [lesson for lesson in self.teaching_order if first <= lesson.number <= last]
 
     def find_follow_up(self, route_name: str) -> Lesson | None:
         """Return the lesson that is offered at the end of a route; None if there is none."""

@@ -5,6 +5,7 @@ It also resolves the references to lessons and steps in `course.yaml` and in ans
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
@@ -16,7 +17,7 @@ from pghalab.lab.types import LabError
 
 def find_lesson_or_step(course: Course, name: str) -> Lesson | Step:
     """Return the lesson or the step with this name; raises LabError with similar names."""
-    number = name.lstrip("0")
+    number = re.sub(r"^0+(?=[0-9])", "", name)
     full_id = course.get_full_id(name)
     for lesson in course.lessons:
         if full_id == lesson.id or number in (str(lesson.number), f"{lesson.number}-{to_local_id(lesson.id)}"):
@@ -60,7 +61,7 @@ def find_lessons(course: Course, names: Sequence[str]) -> tuple[Lesson, ...]:
             else:
                 raise
     if not has_route:
-        lessons.sort(key=course.lessons.index)
+        lessons.sort(key=course.teaching_order.index)
     return tuple({lesson.id: lesson for lesson in lessons}.values())
 
 
@@ -138,7 +139,7 @@ def is_measuring_step(course: Course, step: Step) -> bool:
 
 
 def _unknown(course: Course, name: str) -> LabError:
-    lessons = {lesson.id: f"{lesson.number} {lesson.id}" for lesson in course.lessons}
+    lessons = {lesson.id: f"{lesson.number} {lesson.id}" for lesson in course.teaching_order}
     ids = [*lessons, *(step.id for step in course.steps)]
     if similar := find_similar(name, ids):
         fix = f"Similar names: {', '.join(lessons.get(similar_id, similar_id) for similar_id in similar)}"

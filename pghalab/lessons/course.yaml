@@ -7,6 +7,7 @@ parts:
   run: Run it
   diagnose: Diagnose it
   migrate: Migrate and recover
+  alone: On your own
 routes:
   build:
     title: Build it yourself

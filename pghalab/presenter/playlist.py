@@ -138,9 +138,10 @@ def create_playlist(
 ) -> Playlist:
     """Return the playlist of the named lessons, by default of all; raises LabError.
 
-    A name can also be a range of lessons, or a route.
+    A name can also be a range of lessons, or a route. The default leaves out lesson 0, which would build the cluster
+    before the lessons that show how.
     """
-    lessons = find_lessons(course, names) if names else course.lessons
+    lessons = find_lessons(course, names) if names else course.find_route("")
     if not lessons:
         raise LabError("No lesson could be read.", fix="Run pghalab lint to see the errors.", kind="bad-value")
     return Playlist(course, lessons, has_optional, slot_minutes)
@@ -148,8 +149,8 @@ def create_playlist(
 
 def playlist_from(course: Course, step: Step) -> Playlist:
     """Return the playlist from the lesson of a step to the end of the course."""
-    at = course.lessons.index(course.lesson_of(step.id))
-    return Playlist(course, course.lessons[at:])
+    at = course.teaching_order.index(course.lesson_of(step.id))
+    return Playlist(course, course.teaching_order[at:])
 
 
 def can_skip_run(step: Step, status: StepStatus) -> bool:

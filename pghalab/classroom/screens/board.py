@@ -259,7 +259,7 @@ class BoardScreen(Screen[None]):
                 self._do("lesson", numbers, lesson)
 
         question = f"Move {name} to the start of which lesson? Select it, or type its number. The labs are saved first."
-        self.app.push_screen(ChooseLessonByNumber(question, self._course.lessons), move)
+        self.app.push_screen(ChooseLessonByNumber(question, self._course.teaching_order), move)
 
     def action_restore(self, everyone: bool) -> None:
         """Bring back the state from before the last move, after confirmation."""

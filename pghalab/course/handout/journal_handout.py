@@ -22,7 +22,7 @@ def to_handout(export: JournalExport, answers: Iterable[AudienceAnswers] = (), n
     """
     source = JournalSource(export, answers)
     included = {lesson.id for lesson in (*export.begun_lessons, *export.read_lessons)}
-    lessons = [lesson for lesson in export.course.lessons if lesson.id in included]
+    lessons = [lesson for lesson in export.course.teaching_order if lesson.id in included]
     front: list[Block] = []
     if name:
         front.append(["p", ["strong", name]])

@@ -80,7 +80,7 @@ class JournalExport:
             or (isinstance(entry, Run) and entry.command and not entry.prepares)
         }
         begun = {lesson.id for step in steps if (lesson := self.lesson(step))}
-        return [lesson for lesson in self.course.lessons if lesson.id in begun]
+        return [lesson for lesson in self.course.teaching_order if lesson.id in begun]
 
     @property
     def events(self) -> list[ClusterEvent]:

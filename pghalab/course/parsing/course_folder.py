@@ -19,7 +19,7 @@ from pghalab.course.definition import (
     find_definition,
     read_definition,
 )
-from pghalab.course.models import Course, Lesson, Problem, Step
+from pghalab.course.models import FIRST_FAILURE, Course, Lesson, Problem, Step
 from pghalab.course.name_suggestions import suggest
 from pghalab.course.parsing.answer_file import MAX_ANSWERS, add_answers_to_steps, list_answer_files, load_answer
 from pghalab.course.parsing.discovery import LESSONS_FOLDER, find_chosen_course
@@ -100,6 +100,8 @@ def _read_folder(folder: Path, validate: Validator | None, *, is_draft: bool) ->
         problems.append(Problem(folder, 1, "no lessons found; name lesson files NN-name.md"))
     lessons = _load_lessons(paths, definition, problems, validate, is_draft=is_draft)
     if definition.id == BUILTIN:
+        # Lesson 0 needs the cluster that later lessons build.
+        lessons.sort(key=lambda lesson: lesson.id == FIRST_FAILURE)
         return _load_answers(folder, Course(tuple(lessons), tuple(problems), definition), is_draft=is_draft)
     base = _parse_folder(LESSONS_FOLDER, validate) if definition.extends else Course((), ())
     course = _add_to_base(base, lessons, problems, definition)
@@ -186,7 +188,8 @@ def _apply_definition(lesson: Lesson, definition: CourseDefinition, report: Repo
 def _add_to_base(base: Course, lessons: list[Lesson], problems: list[Problem], definition: CourseDefinition) -> Course:
     """Return the course `base` followed by `lessons`, whose ids get the extending course's id as a prefix."""
     kept = _arrange(base.lessons, definition, problems)
-    number = max((lesson.number for lesson in base.lessons), default=0)
+    # An author's file `00-name.md` gets the first free number.
+    number = max((lesson.number + 1 for lesson in base.lessons), default=0)
     base_ids = {lesson.id for lesson in kept} | {step.id for lesson in kept for step in lesson.steps}
     own_ids = {lesson.id for lesson in lessons} | {step.id for lesson in lessons for step in lesson.steps}
 

@@ -153,7 +153,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         """Ask for a lesson and go there."""
         slide = self.presentation.slide
         selected = slide.position.active.lesson if slide.position.is_detour else slide.lesson
-        dialog = ChooseLesson(slide.playlist.course.lessons, selected, self.console.session.state.text)
+        dialog = ChooseLesson(slide.playlist.course.teaching_order, selected, self.console.session.state.text)
         lesson_id = await self.app.push_screen_wait(dialog)
         if lesson_id is not None:
             self.presentation.jump(lesson_id)
