@@ -14,4 +14,5 @@ def assert_no_mistake_was_shown(mistyped_steps=()):
         print("shown:", *entry)
     if mistyped_steps:
         assert any(step in mistyped_steps for step, *_ in shown), "the console no longer logs its diagnoses"
-    assert [entry for entry in shown if entry[0] not in mistyped_steps and entry[2] != "server-busy"] == []
+    unexpected = [entry for entry in shown if entry[0] not in mistyped_steps and entry[2] != "server-busy"]
+    assert not unexpected, f"diagnoses on a correct path: {unexpected}"
