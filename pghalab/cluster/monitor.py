@@ -120,6 +120,11 @@ class Monitor:
         self._narrators: dict[str, Narrator] = {}
         self.pause(self._paused)
 
+    @property
+    def state(self) -> ClusterState:
+        """The last published state."""
+        return self._publisher.state
+
     async def run(self) -> None:
         """Monitor until cancelled; if the nodes or their cluster are replaced, start again from an empty state."""
         unsubscribe = self._lab.subscribe(self._lab_changed)
@@ -490,6 +495,7 @@ class Monitor:
                 self._patroni_changed()
                 await asyncio.sleep(LEASE_TICK_SECONDS)
         finally:
+            self._collectors.patroni.forget_lease()
             self._counts_down = False
 
     def _keys_received(self, keys: Mapping[str, str]) -> None:

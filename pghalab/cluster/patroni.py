@@ -518,7 +518,7 @@ class PatroniDcsReader:
         if before is not None and before.initialize == "" and self.dcs.initialize:
             self._bootstrap_until = time.monotonic() + MAX_BOOTSTRAP_END_SECONDS
         if before is None or before.leader != self.dcs.leader:
-            self._forget_lease()
+            self.forget_lease()
         return before, self.dcs
 
     def mark_lost(self, error: LabError) -> None:
@@ -565,7 +565,7 @@ class PatroniDcsReader:
         Return whether etcd answered.
         """
         if not self.is_leader_silent():
-            self._forget_lease()
+            self.forget_lease()
             return False
         now = time.monotonic()
         if now - self._lease_asked < LEASE_EVERY:
@@ -582,7 +582,8 @@ class PatroniDcsReader:
             return True
         return False
 
-    def _forget_lease(self) -> None:
+    def forget_lease(self) -> None:
+        """Drop the time at which the leader key expires, which its holder's next renewal outdates."""
         self._lease_ends = None
         self._lease_asked = float("-inf")
 

@@ -273,6 +273,22 @@ async def test_silent_leader_shows_the_rest_of_its_lease(monitored):
         await monitored.until(lambda: monitored.last("patroni").value.lease_left is None)
 
 
+async def test_second_silence_does_not_show_the_first_lease(monitored):
+    monitored.patroni["pgha1"] = ServiceNotRunning("Patroni is not running on pgha1")
+    monitored.lease = 0
+    async with monitored.watched() as monitor:
+        await monitored.until(lambda: monitored.last("patroni").value.lease_left == 0)
+        monitored.patroni["pgha1"] = TRUTH
+        await monitored.until(lambda: monitored.last("patroni").value.members[0].answers)
+        await asyncio.gather(*monitor._tasks)
+        earlier = len(monitored.updates)
+        monitored.lease = 17
+        monitored.patroni["pgha1"] = ServiceNotRunning("Patroni is not running on pgha1")
+        await monitored.until(lambda: monitored.last("patroni").value.lease_left)
+    readings = [reading for source, reading in monitored.updates[earlier:] if source == "patroni"]
+    assert 0 not in [reading.value.lease_left for reading in readings]
+
+
 async def test_last_answers_of_a_paused_leader_are_dropped(monitored):
     monitored.patroni["pgha1"] = TRUTH
     monitored.postgres["pgha1"] = ServerRole(True, "7")
