@@ -34,6 +34,8 @@ SHIPPED = Path(__file__).parents[1] / "recordings" / "course.gz"
 MAX_FILE_BYTES = 50_000_000
 """The most bytes of a recording, compressed or not."""
 MAX_LINES = 500_000
+SETTLE_SECONDS = 3.0
+"""Seconds after a lesson's last command that still belong to it: the monitor sees a change only at its next poll."""
 _RUN_LINE_START = b'{"event": "Played"'
 _MAX_TEXT_CHARACTERS = 200_000
 """The limit for the length of each string and list in a recording."""

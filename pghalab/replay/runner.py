@@ -32,7 +32,7 @@ from pghalab.course.journal.reader import History
 from pghalab.course.models import ClusterPrecondition, Course, Step, StepState
 from pghalab.course.progress.progress import Progress
 from pghalab.course.progress.step_status import StepStatus
-from pghalab.course.recording import CourseRecording, find_outdated_steps, is_current, migrate_recording
+from pghalab.course.recording import SETTLE_SECONDS, CourseRecording, find_outdated_steps, is_current, migrate_recording
 from pghalab.course.run import Run
 from pghalab.course.running.intended_faults import NO_FAULTS, IntendedFaults
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
@@ -46,8 +46,6 @@ from pghalab.replay.shell import MAX_SECONDS, split_output
 from pghalab.session.backend import Backend, Connect
 from pghalab.suggested_commands import REPLAY_LAB
 
-SETTLE_SECONDS = 3.0
-"""Seconds after a lesson's last command that still belong to it: the monitor sees a change only at its next poll."""
 _PRECISION_SECONDS = 0.001
 """The precision of the times in a recording, in seconds."""
 

@@ -5,6 +5,7 @@ from itertools import pairwise
 from pghalab.course.output_diff.compare import compare_step
 from pghalab.course.output_diff.models import summarize
 from pghalab.course.recording import command_pattern
+from tests.recorders.observation import list_member_states
 
 
 def find_faults(lesson, recorded):
@@ -26,5 +27,9 @@ def _find_fault(step, recorded):
         return "did not run its command"
     if step.checks and not (run.results and all(result.ok for result in run.results)):
         return "has not passed its checks"
+    # A learner's output may have any state, but the text describes the one in `expect`.
+    expected = list_member_states(step.expect)
+    if expected and (listed := list_member_states(run.output)) != expected:
+        return f"lists the members as {', '.join(listed)}"
     comparison = compare_step(step, run.output, recorded.names) if run.command else None
     return "" if comparison is None or comparison.fits else f"has an unexpected output: {summarize(comparison)}"

@@ -11,10 +11,9 @@ from dataclasses import dataclass, replace
 
 from pghalab.cluster.models import SOURCES
 from pghalab.course.journal.cluster_history import COMPLETE_EVERY, apply_diff, diff_values
-from pghalab.course.recording import RecordingHeader, read_recording, serialize_run, write_recording
+from pghalab.course.recording import SETTLE_SECONDS, RecordingHeader, read_recording, serialize_run, write_recording
 from pghalab.course.run import Run
 from pghalab.lab.settings import DEFAULT_IMAGE
-from pghalab.replay.runner import SETTLE_SECONDS
 from tests.recorders.lessons import IMAGE
 
 PAUSE = 0.5
@@ -94,16 +93,29 @@ def _cut(history, lesson):
     first = dict.fromkeys(SOURCES) | {
         entry["source"]: entry["seen"] for entry in history if "seen" in entry and entry["at"] <= start
     }
-    return [
+    own = [
         *({"at": lesson.begin, "source": source, "seen": seen} for source, seen in first.items()),
         *(entry for entry in history if start < entry["at"] < lesson.end - PAUSE),
     ]
+    return [_remove_earlier_writers(entry, start) for entry in own]
+
+
+def _remove_earlier_writers(entry, start):
+    """Return an entry of a history without the writers of earlier lessons, which the map shows for another minute."""
+    if not _has_writers(entry):
+        return entry
+    writers = [writer for writer in entry["seen"]["value"] if writer["started"] >= start]
+    return {**entry, "seen": {**entry["seen"], "value": writers}}
+
+
+def _has_writers(entry):
+    return entry.get("source") == "writes" and entry["seen"] and entry["seen"]["value"]
 
 
 def _move(entry, by):
     """Return an entry of a history at another time. Only the writers have times in their state, too."""
     moved = {**entry, "at": round(entry["at"] + by, 3)}
-    if entry.get("source") == "writes" and entry["seen"] and entry["seen"]["value"]:
+    if _has_writers(entry):
         writers = [
             writer | {key: round(writer[key] + by, 3) for key in ("started", "last") if writer[key]}
             for writer in entry["seen"]["value"]

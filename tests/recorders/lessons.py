@@ -8,8 +8,9 @@ from contextlib import closing
 
 from pghalab.commands.lab_context import open_lab_for_course
 from pghalab.course.events import explain
+from pghalab.course.handout.recorded_maps import shows_map
 from pghalab.course.journal.journal import record_cluster
-from pghalab.course.recording import read_recording
+from pghalab.course.recording import SETTLE_SECONDS, read_recording
 from pghalab.course.running import reporting
 from pghalab.course.running.runner import Runner
 from pghalab.course.steps import ActionStep
@@ -17,9 +18,9 @@ from pghalab.lab.docker.client import Engine
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.image.build import NO_CACHE
 from pghalab.lab.types import LabError
-from pghalab.replay.runner import SETTLE_SECONDS
 from tests.recorders.faults import find_faults
 from tests.recorders.labs import Labs, RecordingFailed, run_pghalab
+from tests.recorders.observation import wait_for_listed_states, wait_for_steady_map
 
 LABS = int(os.environ.get("PGHALAB_RECORD_LABS", "3"))
 """Labs at the same time. On a slow machine, they lengthen the outages that each other's lessons measure."""
@@ -102,9 +103,9 @@ class LessonRecorder:
             try:
                 async with self._labs.reserve(image=IMAGE) as name, open_lab_for_course(name) as lab:
                     runner = Runner.open(lab, state_dir(name), course=self._course)
-                    async with record_cluster(lab, runner.journal, runner.course, runner.progress):
+                    async with record_cluster(lab, runner.journal, runner.course, runner.progress) as monitor:
                         while waiting:
-                            await self._record_lesson(name, runner, waiting[0])
+                            await self._record_lesson(name, runner, monitor, waiting[0])
                             waiting = waiting[1:] or (jobs.pop(0) if jobs else [])
             except (RecordingFailed, LabError) as error:
                 if not waiting:
@@ -115,7 +116,7 @@ class LessonRecorder:
                 if self._failures[lesson.id] == ATTEMPTS:
                     waiting = waiting[1:]
 
-    async def _record_lesson(self, name, runner, lesson):
+    async def _record_lesson(self, name, runner, monitor, lesson):
         """Run a lesson and export it; raises RecordingFailed."""
         if lesson.own_cluster:
             # A learner arrives with the tutorial's cluster, although the lesson needs none.
@@ -125,7 +126,7 @@ class LessonRecorder:
         await asyncio.sleep(SETTLE_SECONDS)
         started = time.monotonic()
         for step in lesson.steps:
-            await run_step(runner, step)
+            await run_step(runner, monitor, step)
         seconds = time.monotonic() - started
         await asyncio.sleep(SETTLE_SECONDS)
         path = get_path(self._folder, lesson)
@@ -148,13 +149,16 @@ async def prepare(runner, lesson):
     raise RecordingFailed(f"cannot prepare the lab {runner.lab.name}: {describe_failure(reports)}")
 
 
-async def run_step(runner, step):
-    """Run a step of a prepared lesson; raises RecordingFailed."""
+async def run_step(runner, monitor, step):
+    """Run a step of a prepared lesson, and wait for its map if it has one; raises RecordingFailed."""
+    await wait_for_listed_states(runner, step)
     report = await reporting.run_step(runner, step, reporting.SilentReporter())
     if not report.ok:
         raise RecordingFailed(describe_failure([report]))
     if step.kind.is_setup and "writer start" in step.kind.target.command:
         await asyncio.sleep(READING_SECONDS)
+    if shows_map(step):
+        await wait_for_steady_map(monitor)
 
 
 def describe_failure(reports):

@@ -57,7 +57,7 @@ async def test_failed_lesson_is_repeated_on_a_new_lab(failures, failed, tmp_path
     async def run_nothing(*_):
         pass
 
-    async def record_lesson(self, name, runner, lesson):
+    async def record_lesson(self, name, runner, monitor, lesson):
         attempts.append((lesson.id, name))
         if lesson.id == "failover" and [tried for tried, _ in attempts].count("failover") <= failures:
             raise RecordingFailed("a step failed")
@@ -87,6 +87,26 @@ def test_steps_out_of_order_are_a_fault(shipped):
     early = replace(shipped.steps["first-measure"], at=shipped.steps["first-kill"].at - 60)
     mixed = replace(shipped, steps={**shipped.steps, "first-measure": early})
     assert find_faults(LESSONS["first-failure"], mixed) == ["`first-measure` ran before `first-kill` had ended"]
+
+
+def test_member_that_is_not_streaming_yet_is_a_fault(shipped):
+    run = shipped.steps["failover-list"]
+    early = replace(run, output=run.output.replace("streaming", "running  "))
+    mixed = replace(shipped, steps={**shipped.steps, run.step: early})
+    assert find_faults(LESSONS["failover"], mixed) == ["`failover-list` lists the members as running, running"]
+
+
+def test_lesson_has_only_its_own_writers(parts, tmp_path):
+    lesson = parts["failover"]
+    # Without the first command, the shop is older than the lesson.
+    late = tmp_path / "late.gz"
+    late.write_bytes(join_lessons(lesson.head, [replace(lesson, runs=lesson.runs[1:])]))
+
+    def has_writers(history):
+        return any(entry["seen"]["value"] for entry in history if entry.get("source") == "writes" and entry["seen"])
+
+    assert has_writers(lesson.history)
+    assert not has_writers(read_lessons(late, COURSE)["failover"].history[:20])
 
 
 def describe_clusters(recorded, lesson):

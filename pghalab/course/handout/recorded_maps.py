@@ -12,6 +12,7 @@ from pghalab.course.journal.cluster_history import ClusterTimeline
 from pghalab.course.models import Course, Step
 from pghalab.course.pane_mentions import find_mentioned_panes
 from pghalab.course.progress.concealment import has_hidden_cause
+from pghalab.course.recording import SETTLE_SECONDS
 from pghalab.course.run import Run
 from pghalab.course.steps import is_page
 
@@ -19,8 +20,6 @@ COLUMNS = 56
 """The width at which the map has its usual boxes."""
 OUTAGE_SECONDS = 8
 """How long writes must have been refused for a map of the outage. By then, every source has reported the failure."""
-MAX_DELAY_SECONDS = 20
-"""How long after the end of a step its map may be taken."""
 FAILOVER_STEP = "failover-kill"
 """The step whose outage stands for the widget `failover`."""
 
@@ -62,19 +61,18 @@ class RecordedMaps:
         if step.widget == "failover":
             return self.list_during(self._course.step(FAILOVER_STEP)) if FAILOVER_STEP in self._runs else []
         later = self._list_later_runs(step)
-        if not later or not _mentions_map(step):
+        if not later or not shows_map(step):
             return []
         return self._draw(later[0].at, "Recorded map")
 
     def _has_map(self, step: Step) -> bool:
-        """Return whether a step causes a failure to watch, or its text refers to the map."""
-        if step.id not in self._runs or not is_page(step):
+        """Return whether a step is recorded and shows a map, unless that would give away a hidden cause."""
+        if step.id not in self._runs or not shows_map(step):
             return False
         following = self._list_later_runs(step)[:1]
         lesson = self._course.lesson_of(step.id)
-        if step.kind.is_setup and any(has_hidden_cause(lesson, self._course.step(run.step)) for run in following):
-            return False
-        return _is_watched_failure(step) or _mentions_map(step)
+        hides_cause = any(has_hidden_cause(lesson, self._course.step(run.step)) for run in following)
+        return not (step.kind.is_setup and hides_cause)
 
     def _has_changed(self, since: float, until: float) -> bool:
         """Return whether the cluster had an event, or a node or an etcd member has another state."""
@@ -83,18 +81,12 @@ class RecordedMaps:
         return draw_summary(self._timeline.at(since), COLUMNS) != draw_summary(self._timeline.at(until), COLUMNS)
 
     def _find_result_time(self, step: Step) -> float:
-        """Return the time of a step's map: as late as possible before a later step changes the cluster.
+        """Return the time of a step's map, which is just before the next command.
 
-        The recording's steps follow each other at once, but the cluster's state is polled. So the state at the end of a
-        step often lacks its effect.
+        The cluster is polled, so the state at the end of a step often lacks its effect. The recorder waits for that.
         """
-        ended = self._runs[step.id].ended
-        at = ended
-        for run in self._list_later_runs(step):
-            if _changes_cluster(self._course.step(run.step)):
-                break
-            at = run.ended
-        return min(at, ended + MAX_DELAY_SECONDS)
+        later = self._list_later_runs(step)
+        return later[0].at if later else self._runs[step.id].ended + SETTLE_SECONDS
 
     def _list_later_runs(self, step: Step) -> list[Run]:
         steps = self._course.lesson_of(step.id).steps
@@ -112,16 +104,7 @@ class RecordedMaps:
         return [Listing("map", "\n".join(lines).strip("\n"), caption)]
 
 
-def _mentions_map(step: Step) -> bool:
-    return "map" in find_mentioned_panes(f"{step.prose}\n\n{step.after}")
-
-
-def _changes_cluster(step: Step) -> bool:
-    """Return whether a step may change what the map shows. Most steps that are judged by their output only read."""
-    if not step.reads_output or step.kind.exercise or step.kind.starts_patroni_on:
-        return True
-    return bool(step.keeps) or _is_watched_failure(step)
-
-
-def _is_watched_failure(step: Step) -> bool:
-    return step.disrupts and bool(step.watch)
+def shows_map(step: Step) -> bool:
+    """Return whether a page causes a failure to watch, or its text refers to the map."""
+    is_watched_failure = step.disrupts and bool(step.watch)
+    return is_page(step) and (is_watched_failure or "map" in find_mentioned_panes(f"{step.prose}\n\n{step.after}"))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import time
-from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -229,13 +229,13 @@ async def record_lab_command(journal: Journal, title: str, command: Awaitable[ob
 
 
 @asynccontextmanager
-async def record_cluster(lab: Lab, journal: Journal, course: Course, progress: Progress) -> AsyncGenerator[None, None]:
+async def record_cluster(lab: Lab, journal: Journal, course: Course, progress: Progress) -> AsyncIterator[Monitor]:
     """Monitor the cluster and add its changes to the journal until the context exits."""
     cluster = ClusterState(data_nodes=course.definition.data_nodes)
     monitor = Monitor(lab, journal.record, cluster, is_swapped=lambda: is_swapped(progress, course))
     task = asyncio.create_task(monitor.run(), name="watching for the journal")
     try:
-        yield
+        yield monitor
     finally:
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)
