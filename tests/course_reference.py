@@ -1,5 +1,7 @@
 """Write docs/course.md, and a page for each lesson into docs/course: `python -m tests.course_reference`."""
 
+import re
+
 from pghalab.course.handout.example_source import ExampleSource
 from pghalab.course.handout.walk import build_chapter
 from pghalab.course.steps import AS_POSTGRES
@@ -21,16 +23,18 @@ To do a lesson on a lab, open it on the home screen, or prepare the lab for it w
 also take a lesson's id. To print lessons, use [`pghalab handout`](presenting.md#print-the-lessons).
 
 The column *Tutorial* names the section of [Jorge Torralba's tutorial](tutorial.md) that a lesson follows."""
-START = """This lesson takes about {minutes}. Its outputs and [maps](../console.md#the-map) are recorded. To do it \
-yourself, [install pghalab](../install.md), prepare the lab, and open the console:
+START = """This lesson takes about {minutes}. Its outputs and [maps](../console.md#the-map) are recorded, so your \
+leader, times and ids can differ. To do it yourself, [install pghalab](../install.md), \
+prepare the lab, and open the console:
 
 ```sh
 pghalab goto {number}
 pghalab
 ```"""
 OWN_SHELLS = """Without the console, open a terminal for each node that a command names: `pghalab shell pgha1`. That \
-is a shell of root. For a command as postgres, first type `{switch}`. Where the console prepares an optional \
-exercise, do that yourself, or skip the exercise."""
+is a shell of root. For a command as postgres, first type `{switch}`. An optional exercise can need the \
+console, which prepares it."""
+CODE_OR_LESSON = re.compile(r"(`+).*?\1|\b[Ll]esson (\d+)\b", re.DOTALL)
 TUTORIAL_SECTIONS = {
     "welcome": "License and Credit; About this tutorial",
     "quorum": "Your etcd Quorum; The Correct etcd Quorum Sizing Rule",
@@ -126,15 +130,21 @@ def format_lesson(chapter, previous, following):
         GENERATED,
         write_heading(1, [f"{lesson.number} ", *chapter.title]),
         navigation,
-        write_blocks(chapter.intro),
+        link_lessons(write_blocks(chapter.intro)),
         START.format(minutes=format_count(lesson.minutes, "minute"), number=lesson.number),
         OWN_SHELLS.format(switch=AS_POSTGRES) if is_typeable(lesson) else "",
-        write_steps(chapter),
+        link_lessons(write_steps(chapter)),
         "---",
         navigation,
         f"{write_line(chapter.credit).removesuffix('.')}. This page is generated from [the lesson's source]({source}).",
     ]
     return join_blocks(blocks) + "\n"
+
+
+def link_lessons(markdown):
+    """Return Markdown in which each mention of a lesson is a link to its page."""
+    files = {str(lesson.number): lesson.path.name for lesson in shipped_course().lessons}
+    return CODE_OR_LESSON.sub(lambda match: f"[{match[0]}]({files[match[2]]})" if match[2] else match[0], markdown)
 
 
 def is_typeable(lesson):

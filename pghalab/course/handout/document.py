@@ -12,8 +12,6 @@ from pghalab.markdown import Tree
 
 Inline = Sequence[Tree]
 """The text, code and emphasis of one line."""
-SETUP_LABEL = "The console does this for you:"
-"""Precedes the title of a setup step that is not a page."""
 
 
 @dataclass(frozen=True, slots=True)

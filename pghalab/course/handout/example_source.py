@@ -107,10 +107,7 @@ class ExampleSource(Source):
         # In another course, the command would need that course's folder on the reader's machine.
         if isinstance(step.kind, ActionStep) and self.course.definition.id == BUILTIN:
             yield Listing("command", f"pghalab {step.kind.action}", "On your own machine")
-        elif step.kind.is_setup or isinstance(step.kind, ActionStep):
-            if is_page(step):
-                yield build_remark("The console runs this step for you.")
-        elif step.kind.target.command:
+        elif step.kind.target.command and not step.kind.is_setup:
             values = self._captured | self._find_members(step)
             caption = f"As {self.describe_shell(step)}{_explain_values(step, values)}"
             yield Listing("command", self._redact(self.fill_command(step, values)), caption)
@@ -119,7 +116,7 @@ class ExampleSource(Source):
         if not step.kind.target.command or not is_page(step):
             return
         if output := self._get_output(step.id):
-            caption = f"{self._name_origin(step.id)} output"
+            caption = f"{self._name_origin(step.id)} {'report of the lab' if step.kind.is_setup else 'output'}"
             if step.kind.fails:
                 caption += ", with the intended error"
             yield Listing("output", shorten_output(output, MAX_OUTPUT_LINES), caption)
@@ -165,4 +162,4 @@ def _explain_values(step: Step, values: Mapping[str, str]) -> str:
     """Return a remark on the values in a command that the reader has to replace; empty if it has none."""
     used = dict.fromkeys(PLACEHOLDER.findall(f"{step.kind.target.node} {step.kind.target.command}"))
     meanings = [f"{values[name]} is {describe_placeholder(name)}" for name in used if name in values]
-    return f" (here, {join_words(meanings)}; yours can differ)" if meanings else ""
+    return f" (here, {join_words(meanings)})" if meanings else ""

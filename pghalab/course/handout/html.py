@@ -8,7 +8,6 @@ from html import escape
 from pathlib import Path
 
 from pghalab.course.handout.document import (
-    SETUP_LABEL,
     Block,
     Chapter,
     Choices,
@@ -78,11 +77,10 @@ class _Writer:
         return _write_pages(f"lesson-{chapter.lesson.number}", header, "".join(parts)) + answers
 
     def _write_section(self, section: Section) -> str:
+        heading = ""
         if is_page(section.step):
             mark = _ANSWER_MARK if self._hides_spoilers and _list_spoilers(section) else ""
             heading = f"<h3>{_write_heading(section)}{mark}</h3>\n"
-        else:
-            heading = f'<p class="setup">{SETUP_LABEL} {_write_line(section.title)}</p>\n'
         notes = f'<div class="notes">\n{self.write_blocks(section.notes)}</div>\n' if section.notes else ""
         start = "<section>"
         if self._hides_spoilers and section.step.kind.exercise:

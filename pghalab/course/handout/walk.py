@@ -1,6 +1,7 @@
 """Turn a lesson into a chapter. Every handout, and each page of the course in the manual, is made of such chapters.
 
-Checks, hints and the scripts of setup steps are left out, and so are the paragraphs that only apply to the console.
+Checks, hints, the scripts of setup steps, and the setup steps without a page are left out. So are the paragraphs that
+only apply to the console.
 """
 
 from __future__ import annotations
@@ -62,12 +63,13 @@ class _LessonWalk:
         lesson = self._lesson
         # The text of the widget `failover` only describes its picture.
         steps = [step for step in self._steps if step.widget != "failover" or source.list_maps(step)]
+        sections = map(self._build_section, steps)
         return Chapter(
             lesson,
             self._number,
             source.parse_line(lesson.title),
             source.parse_prose(lesson.intro),
-            [self._build_section(step) for step in steps],
+            [section for section in sections if is_page(section.step) or section.blocks],
             self._build_summary(),
             source.parse_line(lesson.credit),
         )

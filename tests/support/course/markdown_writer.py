@@ -3,7 +3,7 @@
 import re
 import textwrap
 
-from pghalab.course.handout.document import SETUP_LABEL, Choices, Listing, Spoiler, get_letter
+from pghalab.course.handout.document import Choices, Listing, Spoiler, get_letter
 from pghalab.markdown import DIAGRAM
 
 INLINE_TAGS = {"strong": "**", "em": "*", "s": "~~"}
@@ -22,10 +22,7 @@ def write_steps(chapter):
 
 
 def write_section(section):
-    if section.number:
-        heading = write_heading(2, [f"{section.number} ", *section.title])
-    else:
-        heading = write_block(["p", ["em", f"{SETUP_LABEL} ", *section.title]])
+    heading = write_heading(2, [f"{section.number} ", *section.title]) if section.number else ""
     return join_blocks([heading, write_blocks(section.blocks)])
 
 

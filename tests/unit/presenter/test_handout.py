@@ -106,7 +106,7 @@ def test_each_command_has_its_recorded_values_node_and_user():
 def test_value_that_can_differ_is_explained():
     run = shipped_recording().steps["switchover-pgha2"]
     replica = re.search(r"--candidate (\w+)", run.command)[1]
-    assert f"here, {replica} is a replica; yours can differ" in participants("14")
+    assert f"here, {replica} is a replica)" in participants("14")
 
 
 def test_reader_is_warned_of_a_late_effect():
@@ -125,7 +125,8 @@ def test_pages_are_numbered_as_in_the_console():
     lesson = COURSE.lesson_of("failover-kill")
     numbers = re.findall('"number">(.*?)<', participants("15").partition("<h2>Answers")[0])
     assert numbers == [f"15.{page}" for page in range(1, len(lesson.pages) + 1)]
-    assert sum(not is_page(step) for step in lesson.steps) == participants("15").count('class="setup"')
+    hidden = [step.title for step in lesson.steps if not is_page(step)]
+    assert hidden and [title for title in hidden if title in participants("15")] == []
 
 
 def test_prediction_has_its_answer_if_the_experiment_is_left_out():
