@@ -360,11 +360,9 @@ own-alerts: {mistake: alert, names: command not found}
 own-replica: {mistake: ["sudo ", ""], names: PostgreSQL is still running}
 own-alarm: {mistake: alert, names: command not found}
 own-limit:
-  mistake: sudo systemctl start patroni
-  names: a limit of at most 8 GB
-  solution: |
-    until patronictl list | grep -c streaming | grep 2; do sleep 1; done
-    patronictl edit-config -s postgresql.parameters.max_slot_wal_keep_size=5000 --force
+  mistake: systemctl start patroni
+  names: Patroni is not running
+  solution: sudo systemctl restart patroni
 
 faults-1-repair:
   mistake: |
@@ -565,10 +563,8 @@ subscribers-drop:
   solution: psql "dbname=postgres replication=database" -c "DROP_REPLICATION_SLOT shop"
 subscribers-crash: {mistake: [patroni postgres, patronictl], names: no former leader is down}
 
-answers-priority:
-  mistake: ['"  failover', '"failover']
-  names: tags.failover_priority is not set
-  undo: sed -i /^failover/d /pgha/config/patroni.yaml
+answers-next: {mistake: [list, show-config], names: has not printed}
+answers-priority: {mistake: ["nofailover: false", "nofailover: true"], names: tags.failover_priority is not set}
 answers-kill: {mistake: [patroni postgres, patroni], names: PostgreSQL is still running}
 answers-return: {mistake: ["sudo ", ""], names: Patroni is not running}
 answers-reload: {mistake: ["\npatronictl reload pgha_patroni_cluster --force | grep Reload", ""], names: with the old password}
@@ -593,6 +589,7 @@ answers-duplicate: {mistake: ["'Chmel'", Chmel], names: only once}
 answers-reindex: {mistake: psql -c "reindex table names", names: could not create unique index}
 answers-delay: {mistake: ["|noloadbalance", ""], names: noloadbalance}
 answers-delayed-drop: {mistake: "pg_dump -t invoice", names: no matching tables}
+answers-chain: {mistake: [pg_stat_replication, pg_stat_wal_receiver], names: does not exist}
 answers-cascade:
   mistake: ['"  replicatefrom', '"replicatefrom']
   names: does not receive its WAL
