@@ -46,7 +46,7 @@ def find_lessons(index, query):
         ("how do I test my backup", "backup"),
         ("change shared_buffers without downtime", "maintenance"),
         ("two primaries at the same time", "two-servers"),
-        ("disk full because of replication slot", "faults"),
+        ("disk full because of replication slot", "lag"),
         ("renew an expired certificate", "secure"),
         ("reboot the leader for a kernel update", "maintenance"),
         ("load balancer", "clients"),
