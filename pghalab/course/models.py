@@ -301,6 +301,8 @@ class Course:
     answers: tuple[Answer, ...] = ()
     stand_ins: Mapping[str, str] = field(default_factory=dict)
     """For each step that an author has removed while a console may show it, the id of the step to show instead."""
+    numbers: Mapping[str, int] = field(default_factory=dict)
+    """The numbers for `{{number:ID}}` in its own files, by that id. Hidden and invalid lessons have one too."""
 
     @cached_property
     def own_lessons(self) -> tuple[Lesson, ...]:

@@ -14,7 +14,7 @@ from tests.support.live.subjects import ATTEMPTS, COURSE
 from tests.support.paths import ROOT
 from tests.support.terminal.typist import Typist
 
-LESSONS = [lesson for lesson in COURSE.lessons if lesson.number > LAST_BUILDING_LESSON]
+LESSONS = COURSE.lessons[LAST_BUILDING_LESSON:]
 NAMED_WITHIN = 60
 
 

@@ -51,7 +51,7 @@ def load_answer(path: Path, course: Course, report: ReportError = raise_error) -
     The callback `report` gets each recoverable error. If it does not raise, parsing continues without the invalid
     value. Raises LessonError, OSError or UnusableFile.
     """
-    lines = read_lines(path)
+    lines = read_lines(path, course.numbers)
     if not lines or lines[0].strip() != "---":
         return None
     if prefix := course.definition.node_prefix:

@@ -30,7 +30,9 @@ from pghalab.course.parsing.lesson_file import (
     list_lesson_files,
     load_lesson,
     read_lines,
+    read_numbers,
 )
+from pghalab.course.parsing.references import LessonNumbers
 from pghalab.course.step_lookup import find_practice_step
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.yaml_lines import LessonError, ReportError, raise_error
@@ -98,20 +100,26 @@ def _read_folder(folder: Path, validate: Validator | None, *, is_draft: bool) ->
     # A course that extends the built-in one may only change its title or its routes.
     if not paths and not problems and not definition.extends:
         problems.append(Problem(folder, 1, "no lessons found; name lesson files NN-name.md"))
-    lessons = _load_lessons(paths, definition, problems, validate, is_draft=is_draft)
-    if definition.id == BUILTIN:
+    is_builtin = definition.id == BUILTIN
+    base = _parse_folder(LESSONS_FOLDER, validate) if definition.extends and not is_builtin else Course((), ())
+    # An author's file `00-name.md` gets the first free number.
+    offset = max(base.numbers.values(), default=-1) + 1
+    numbers = {**base.numbers, **{name: number + offset for name, number in read_numbers(paths).items()}}
+    lessons = _load_lessons(paths, definition, numbers, problems, validate, is_draft=is_draft)
+    if is_builtin:
         # Lesson 0 needs the cluster that later lessons build.
         lessons.sort(key=lambda lesson: lesson.id == FIRST_FAILURE)
-        return _load_answers(folder, Course(tuple(lessons), tuple(problems), definition), is_draft=is_draft)
-    base = _parse_folder(LESSONS_FOLDER, validate) if definition.extends else Course((), ())
-    course = _add_to_base(base, lessons, problems, definition)
+        course = Course(tuple(lessons), tuple(problems), definition, numbers=numbers)
+        return _load_answers(folder, course, is_draft=is_draft)
+    course = _add_to_base(base, lessons, offset, problems, definition)
     kept = (answer for answer in base.answers if not answer.lesson or find_practice_step(course, answer))
-    return _load_answers(folder, replace(course, answers=tuple(kept)), is_draft=is_draft)
+    return _load_answers(folder, replace(course, answers=tuple(kept), numbers=numbers), is_draft=is_draft)
 
 
 def _load_lessons(
     paths: Iterable[Path],
     definition: CourseDefinition,
+    numbers: LessonNumbers,
     problems: list[Problem],
     validate: Validator | None,
     *,
@@ -127,7 +135,7 @@ def _load_lessons(
     for path in paths:
         report = _collect_errors(path, problems, definition) if is_draft else raise_error
         try:
-            lesson = _apply_definition(load_lesson(path, definition.node_prefix, report), definition, report)
+            lesson = _apply_definition(load_lesson(path, definition.node_prefix, report, numbers), definition, report)
             if validate is not None:
                 validate(lesson, definition)
             _reject_duplicate_ids(lesson, seen_lessons, seen_steps, report)
@@ -185,11 +193,11 @@ def _apply_definition(lesson: Lesson, definition: CourseDefinition, report: Repo
     return replace(lesson, part=part, credit=lesson.credit or default_credit)
 
 
-def _add_to_base(base: Course, lessons: list[Lesson], problems: list[Problem], definition: CourseDefinition) -> Course:
+def _add_to_base(
+    base: Course, lessons: list[Lesson], offset: int, problems: list[Problem], definition: CourseDefinition
+) -> Course:
     """Return the course `base` followed by `lessons`, whose ids get the extending course's id as a prefix."""
     kept = _arrange(base.lessons, definition, problems)
-    # An author's file `00-name.md` gets the first free number.
-    number = max((lesson.number + 1 for lesson in base.lessons), default=0)
     base_ids = {lesson.id for lesson in kept} | {step.id for lesson in kept for step in lesson.steps}
     own_ids = {lesson.id for lesson in lessons} | {step.id for lesson in lessons for step in lesson.steps}
 
@@ -199,7 +207,7 @@ def _add_to_base(base: Course, lessons: list[Lesson], problems: list[Problem], d
     parts = {definition.qualify(part): title for part, title in definition.parts.items()}
     parts = parts or {definition.qualify(""): definition.title}
     return Course(
-        (*kept, *(_qualify_lesson(lesson, definition, qualify, number) for lesson in lessons)),
+        (*kept, *(_qualify_lesson(lesson, definition, qualify, offset) for lesson in lessons)),
         (*base.problems, *problems),
         replace(
             definition,

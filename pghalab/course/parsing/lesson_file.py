@@ -6,7 +6,8 @@ A night is parsed as a lesson too. It ends with a debrief, a report that comment
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final, cast, get_args
@@ -25,6 +26,7 @@ from pghalab.course.models import (
 from pghalab.course.name_suggestions import suggest
 from pghalab.course.output_diff.rules import NONE, MatchRules, RuleError, read_rules
 from pghalab.course.parsing.lesson_sections import Section, split_sections
+from pghalab.course.parsing.references import LessonNumbers, fill_references
 from pghalab.course.parsing.step_durations import MAX_PAUSE_SECONDS
 from pghalab.course.patterns import PatternError, check_pattern
 from pghalab.course.steps import KINDS, ReadStep, UnreadStep, read_kind
@@ -50,7 +52,7 @@ from pghalab.course.yaml_lines import (
     parse_yaml,
     raise_error,
 )
-from pghalab.lab.host.files import read_text
+from pghalab.lab.host.files import UnusableFile, read_text
 from pghalab.text import join_words
 
 MAX_LESSONS: Final = 200
@@ -59,6 +61,8 @@ MAX_FILE_BYTES: Final = 1_000_000
 NUMBERED: Final = re.compile(r"(\d+)-")
 WEB_URL: Final = re.compile(r"https?://(?![/?#])[!-~]+")
 """Only printable ASCII, because the URL becomes a part of the escape sequence of a terminal hyperlink."""
+_ID_LINE: Final = re.compile(r"""^ *["']?id["']?\s*:\s*["']?([\w-]+)""", re.IGNORECASE | re.MULTILINE)
+"""The key `id` and its value. The first match in a lesson file is that of the front matter."""
 
 
 def list_lesson_files(folder: Path) -> list[Path]:
@@ -77,9 +81,19 @@ def read_number(path: Path) -> int:
     return int(number[1]) if number else 0
 
 
-def read_lines(path: Path) -> list[str]:
-    """Return the lines of a lesson file; raises OSError, UnusableFile."""
-    return normalize_spaces(read_text(path, MAX_FILE_BYTES)).splitlines()
+def read_numbers(paths: Iterable[Path]) -> dict[str, int]:
+    """Return the number of each lesson file by its id, even if the file has errors. Unreadable files are left out."""
+    numbers: dict[str, int] = {}
+    for path in paths:
+        with suppress(OSError, UnusableFile):
+            if id_line := _ID_LINE.search(read_text(path, MAX_FILE_BYTES)):
+                numbers.setdefault(id_line[1], read_number(path))
+    return numbers
+
+
+def read_lines(path: Path, numbers: LessonNumbers | None = None) -> list[str]:
+    """Return the lines of a lesson file, with `numbers` in its references to lessons; raises OSError, UnusableFile."""
+    return fill_references(normalize_spaces(read_text(path, MAX_FILE_BYTES)), numbers or {}).splitlines()
 
 
 DEFAULT_WITHIN_SECONDS = 15.0
@@ -147,13 +161,15 @@ def find_key_line(path: Path, key: str) -> int:
     return next((number for number, line in enumerate(lines, 1) if line.lower().startswith(f"{key}:")), 1)
 
 
-def load_lesson(path: Path, node_prefix: str = "", report: ReportError = raise_error) -> Lesson:
+def load_lesson(
+    path: Path, node_prefix: str = "", report: ReportError = raise_error, numbers: LessonNumbers | None = None
+) -> Lesson:
     """Parse a lesson file. `node_prefix` is the prefix of the node names in it, if that is not the standard one.
 
     The callback `report` gets each recoverable error, and raises it by default. If it does not raise, parsing continues
     without the invalid value, and the result is fit only for linting. Raises LessonError, OSError or UnusableFile.
     """
-    lines = read_lines(path)
+    lines = read_lines(path, numbers)
     if node_prefix:
         lines = use_lesson_prefix(lines, node_prefix)
     front, body_start = read_front_matter(lines, _LESSON_KEYS, report)

@@ -30,6 +30,7 @@ from pghalab.course.parsing.file_edit_lint import check_file_change
 from pghalab.course.parsing.lesson_file import find_key_line
 from pghalab.course.parsing.nights import load_nights
 from pghalab.course.parsing.page_lint import check_pages
+from pghalab.course.parsing.reference_lint import check_references
 from pghalab.course.parsing.script_detection import find_script_parts
 from pghalab.course.parsing.titles import read_titles
 from pghalab.course.patterns import PatternError, check_pattern
@@ -48,8 +49,8 @@ NOTED_STEPS = 3
 ASKED = "Asked: "
 """The start of a paragraph in the notes with a question that audiences often ask, and its answer."""
 LAST_BUILDING_LESSON = 13
-SSH_LESSONS = (*range(1, LAST_BUILDING_LESSON + 1), 17, 41)
-"""The lessons whose commands may use `ssh` and a loop, because they build, stop or start the whole cluster."""
+_WHOLE_CLUSTER_LESSONS = ("looking-back", "alone")
+"""The lessons after the build that stop, start or build the whole cluster."""
 _ETCD_MEMBERS = 5
 _WAITS_FOR_ALL = re.compile(r"(?:^|[;&|])[ \t]*wait[ \t]*(?:$|[;&|])", re.MULTILINE)
 _IN_CHECKS = ("node", "address")
@@ -72,6 +73,7 @@ def lint(course: Course) -> list[Problem]:
     problems += _check_node_files(course)
     problems += check_by_heart(course)
     problems += check_answers(course)
+    problems += check_references(course)
     ids = {step.id for step in course.steps}
     order: dict[str, int] = {}
     for number, step in enumerate(course.steps):
@@ -192,9 +194,14 @@ def find_blocking_errors(lesson: Lesson, definition: CourseDefinition) -> Iterat
             yield step.line_of("needed_until"), "`needed_until` needs `end` in the front matter, to start again"
 
 
+def may_use_ssh(lesson: Lesson) -> bool:
+    """Return whether a lesson's commands may use `ssh` and a loop, because it acts on the whole cluster."""
+    return 1 <= lesson.number <= LAST_BUILDING_LESSON or lesson.id in _WHOLE_CLUSTER_LESSONS
+
+
 def _check_plain_commands(lesson: Lesson) -> Iterator[tuple[int, str]]:
     """Check that the commands which the learner sees are single commands as a DBA would type them, not scripts."""
-    allows_ssh = lesson.number in SSH_LESSONS
+    allows_ssh = may_use_ssh(lesson)
     for step in lesson.steps:
         command = step.kind.target.command
         parts = list(find_script_parts(command, is_solution=step.kind.exercise, allows_ssh=allows_ssh))

@@ -12,7 +12,7 @@ def load_nights(course: Course) -> dict[str, Lesson]:
     """Return the nights that `pghalab night` lists for a course, by name."""
     if all(lesson.path.parent.resolve() == LESSONS_FOLDER for lesson in course.lessons):
         # Loading them as a course would read all built-in lessons again.
-        lessons = [load_lesson(path) for path in list_lesson_files(NIGHTS_FOLDER)]
+        lessons = [load_lesson(path, numbers=course.numbers) for path in list_lesson_files(NIGHTS_FOLDER)]
     else:
         lessons = [lesson for lesson in course.lessons if lesson.moments]
     return {to_local_id(lesson.id): lesson for lesson in lessons}

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pghalab.course.parsing.lint import SSH_LESSONS
+from pghalab.course.parsing.lint import may_use_ssh
 from pghalab.course.parsing.script_detection import LAB_PROGRAMS, find_script_parts
 from tests.support.course.shipped import shipped_course
 from tests.support.paths import ROOT
@@ -77,7 +77,7 @@ def test_tutorial_may_reach_other_nodes_with_plain_commands(command, parts):
 
 def test_no_lesson_shows_a_script():
     for lesson in shipped_course().lessons:
-        allows_ssh = lesson.number in SSH_LESSONS
+        allows_ssh = may_use_ssh(lesson)
         for step in lesson.steps:
             parts = find_script_parts(step.kind.target.command, is_solution=step.kind.exercise, allows_ssh=allows_ssh)
             assert step.kind.is_setup or not list(parts), step.id
