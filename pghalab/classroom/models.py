@@ -52,12 +52,12 @@ class ParticipantResult:
 
     number: int
     name: str
-    lessons: tuple[int, ...] = ()
-    """The numbers of the lessons whose steps with a command are all done."""
+    lessons: tuple[str | int, ...] = ()
+    """The ids of the lessons whose steps with a command are all done. Release 0.9.0 saved their numbers."""
     minutes: int = 0
     """The time between their commands and answers, without long pauses."""
-    begun: tuple[int, ...] = ()
-    """The numbers of the other lessons in which they ran a command or gave an answer."""
+    begun: tuple[str | int, ...] = ()
+    """The ids of the other lessons in which they ran a command or gave an answer."""
     alone: int = 0
     """The number of exercises that they solved without help."""
     with_hints: int = 0

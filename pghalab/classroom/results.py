@@ -13,6 +13,7 @@ from pathlib import Path
 from pghalab.classroom import store
 from pghalab.classroom.models import Classroom, Participant, ParticipantResult
 from pghalab.course.audience_answers import AudienceAnswers
+from pghalab.course.definition import BUILTIN
 from pghalab.course.handout.html import write_head
 from pghalab.course.journal.attempts import choose_attempts
 from pghalab.course.journal.export import JournalExport
@@ -35,6 +36,24 @@ _EXERCISES = ("Exercises solved alone", "With hints", "With the solution")
 """The column headings for the three numbers that `_count_exercises` returns."""
 _FORMULA = ("=", "+", "-", "@")
 """A spreadsheet evaluates a cell that begins with one of these as a formula, which allows CSV injection."""
+_MOVED_SINCE_0_9: Mapping[str | int, str] = {
+    27: "faults",
+    28: "existing-server",
+    29: "major-upgrade",
+    31: "data-centres",
+    32: "all-servers-lost",
+    33: "why-it-failed-over",
+    34: "subscribers",
+    35: "short-answers",
+    36: "first-failure",
+    37: "more-servers",
+    38: "hanging",
+    39: "rewind-fails",
+    40: "lag",
+    41: "application",
+    42: "alone",
+}
+"""The built-in lessons that had another number in release 0.9.0, by that number."""
 
 
 def measure_result(participant: Participant, export: JournalExport, progress: Progress) -> ParticipantResult:
@@ -56,8 +75,8 @@ def measure_result(participant: Participant, export: JournalExport, progress: Pr
                     done.add(step.id)
     gaps = [later - earlier for earlier, later in pairwise(sorted(times))]
     seconds = sum(gap for gap in gaps if gap < 60 * BREAK_MINUTES)
-    lessons = tuple(lesson.number for lesson in export.begun_lessons if _is_done(lesson, done))
-    begun = tuple(lesson.number for lesson in export.begun_lessons if lesson.number not in lessons)
+    lessons = tuple(lesson.id for lesson in export.begun_lessons if _is_done(lesson, done))
+    begun = tuple(lesson.id for lesson in export.begun_lessons if lesson.id not in lessons)
     solved = count_solved(progress, export.course.lessons)
     return ParticipantResult(
         number=participant.number,
@@ -92,22 +111,30 @@ def save_results(classroom: Classroom, course: Course, folder: Path, omitted: Ma
     results = [result for _, result in sorted(by_key.items()) if result.name]
     answers = store.load_answers()
     page = "".join(_render_page(classroom, course, results, omitted, answers.answers if answers is not None else ()))
-    for name, text in (("results.html", page), ("results.csv", _write_table(results, omitted))):
+    for name, text in (("results.html", page), ("results.csv", _write_table(course, results, omitted))):
         try:
             write_atomic(folder / name, text)
         except OSError as error:
             raise unusable_file(folder / name, error) from error
 
 
-def _write_table(results: Iterable[ParticipantResult], omitted: Mapping[str, str]) -> str:
+def _to_numbers(course: Course, saved: Iterable[str | int]) -> list[int]:
+    """Return the current numbers of the lessons in a saved result, in the order in which they are read."""
+    has_builtin_lessons = course.definition.id == BUILTIN or course.definition.extends
+    moved = _MOVED_SINCE_0_9 if has_builtin_lessons else {}
+    names = {moved.get(name, name) for name in saved}
+    return [lesson.number for lesson in course.teaching_order if lesson.id in names or lesson.number in names]
+
+
+def _write_table(course: Course, results: Iterable[ParticipantResult], omitted: Mapping[str, str]) -> str:
     """Return the participants as CSV. It begins with a byte order mark, so that spreadsheets recognise UTF-8."""
     table = io.StringIO()
     writer = csv.writer(table)
     headings = ("Lessons done", "Minutes", "Numbers of the lessons", "Numbers of the lessons begun", *_EXERCISES)
     writer.writerow(("Participant", *headings, "Omitted because"))
     for result in results:
-        done = " ".join(map(str, result.lessons))
-        begun = " ".join(map(str, result.begun))
+        done = " ".join(map(str, _to_numbers(course, result.lessons)))
+        begun = " ".join(map(str, _to_numbers(course, result.begun)))
         figures = (len(result.lessons), result.minutes, done, begun, *_count_exercises(result))
         writer.writerow((_escape_formula(result.name), *figures, ""))
     no_figures = [""] * len(headings)
@@ -140,7 +167,9 @@ def _render_page(
         f"<th>{'</th><th>'.join(_EXERCISES)}</th></tr>\n"
     )
     for result in results:
-        cells = escape(one_line(result.name)), _list_lessons(result.lessons), _list_lessons(result.begun)
+        done = _list_lessons(_to_numbers(course, result.lessons))
+        begun = _list_lessons(_to_numbers(course, result.begun))
+        cells = escape(one_line(result.name)), done, begun
         figures = map(str, (result.minutes, *_count_exercises(result)))
         yield f"<tr><td>{'</td><td>'.join((*cells, *figures))}</td></tr>\n"
     yield (
@@ -158,7 +187,7 @@ def _render_page(
         yield "<tr><th>Question</th><th>Wrong</th><th>Right answer</th></tr>\n"
         yield from rows
         yield "</table>\n"
-    if numbers := {number for result in results for number in (*result.lessons, *result.begun)}:
+    if numbers := _to_numbers(course, (name for result in results for name in (*result.lessons, *result.begun))):
         yield '<h2>The lessons</h2>\n<ul class="contents">\n'
         yield from (
             f"<li>{lesson.number} {_render_line(lesson.title)}</li>\n"

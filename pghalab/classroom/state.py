@@ -9,9 +9,23 @@ from typing import Any
 from pghalab.classroom import store
 from pghalab.classroom.board import collect_answers
 from pghalab.classroom.models import Classroom, Participant
-from pghalab.classroom.status.messages import ParticipantStatus
+from pghalab.classroom.status.messages import IncompleteStep, ParticipantStatus
 from pghalab.course.models import Course
 from pghalab.lab.types import LabError
+
+
+def _renumber(status: ParticipantStatus, course: Course) -> ParticipantStatus:
+    """Return a saved status with the current numbers of its lessons, because an upgrade may have moved them."""
+
+    def renumber_step(incomplete: IncompleteStep) -> IncompleteStep:
+        step = course.find_step(course.to_current_id(incomplete.step))
+        if step is None:
+            return incomplete
+        _, _, title = incomplete.title.partition(" ")
+        return replace(incomplete, title=f"{course.lesson_of(step.id).number} {title}")
+
+    number = next((lesson.number for lesson in course.lessons if lesson.id == status.lesson), status.number)
+    return replace(status, number=number, undone=tuple(map(renumber_step, status.undone)))
 
 
 class ClassState:
@@ -20,7 +34,7 @@ class ClassState:
     def __init__(self, classroom: Classroom, course: Course, clock: Callable[[], float]) -> None:
         """`clock` returns the time like `time.time`."""
         self.classroom = classroom
-        self.statuses = store.load_statuses()
+        self.statuses = {lab: _renumber(status, course) for lab, status in store.load_statuses().items()}
         """The last status of each participant, by lab. A restarted console is initialized from it."""
         # Statuses are saved at intervals, so after a kill the saved participants have the newer requests for help.
         for participant in classroom.participants:

@@ -43,7 +43,12 @@ def runs(begin=0.0, **changes):
 
 @pytest.mark.parametrize(
     ("first", "how", "done", "begun"),
-    [(0, {}, (8,), ()), (1, {}, (), (8,)), (0, {"outcome": "failed"}, (), (8,)), (0, {"prepares": True}, (), ())],
+    [
+        (0, {}, (LESSON.id,), ()),
+        (1, {}, (), (LESSON.id,)),
+        (0, {"outcome": "failed"}, (), (LESSON.id,)),
+        (0, {"prepares": True}, (), ()),
+    ],
 )
 def test_lesson_is_done_after_all_its_commands(journal, first, how, done, begun):
     for run in runs()[first:]:
@@ -55,7 +60,7 @@ def test_lesson_is_done_after_all_its_commands(journal, first, how, done, begun)
 def test_lesson_without_commands_is_done_after_its_questions(journal):
     lesson = COURSE.lessons[1]
     questions = [step.id for step in lesson.steps if isinstance(step.kind, QuestionStep)]
-    assert measure(journal, *(GivenAnswer(0.0, each, 0, True) for each in questions)).lessons == (lesson.number,)
+    assert measure(journal, *(GivenAnswer(0.0, each, 0, True) for each in questions)).lessons == (lesson.id,)
 
 
 def test_long_pauses_do_not_count(journal):
@@ -78,14 +83,22 @@ def test_exercises_are_counted_by_how_they_were_solved(tmp_path):
     assert (result.alone, result.with_hints, result.with_solution) == (3, 1, 1)
 
 
+def test_numbers_that_release_0_9_saved_name_the_same_lessons(tmp_path):
+    store.save_result(ParticipantResult(1, "Ada", (14, 27, 30, 36), 9, (42,)))
+    save_results(Classroom((ADA,), "welcome", 8080, "127.0.0.1", "join", "board"), COURSE, tmp_path, {})
+    assert "Ada,4,9,0 14 29 30,41," in (tmp_path / "results.csv").read_text()
+    page = (tmp_path / "results.html").read_text()
+    assert "<li>0 See a failover</li>" in page and "<li>41 Build it alone</li>" in page and "<li>27 " not in page
+
+
 def test_page_and_table_have_everyone_without_markup_and_formulas(tmp_path):
     names = ("Ada <b>", "=1+1", "", "@sum")
     people = tuple(Participant(number, f"class-a{number}", "code", name) for number, name in enumerate(names, 1))
     classroom = Classroom(people, "etcd-start", 8080, "127.0.0.1", "join", "board", started=1_800_000_000.0)
     # One has left early, and another has the number now.
     for result in (
-        ParticipantResult(1, "Ada <b>", (8, 9), 42, (), 3, 2, 1),
-        ParticipantResult(2, "Ben", (8,), 9, (14,)),
+        ParticipantResult(1, "Ada <b>", ("etcd-start", "patroni-config"), 42, (), 3, 2, 1),
+        ParticipantResult(2, "Ben", ("etcd-start",), 9, ("switchover",)),
     ):
         store.save_result(result)
     questions = [step for step in COURSE.steps if isinstance(step.kind, QuestionStep)][:3]

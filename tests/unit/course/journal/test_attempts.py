@@ -52,7 +52,7 @@ async def test_stray_command_finishes_nothing(harness):
     assert reports.commands == ["etcdctl member list", "start etcd"] and "patroni.pgpass" not in reports.handout
     assert re.findall("<strong>(Not [a-z]+)", reports.handout) == ["Not done", "Not run"]
     assert reports.handout.count("<p>After.</p>") == 2, "the explanations stay"
-    assert (reports.result.lessons, reports.result.begun) == ((), (1,))
+    assert (reports.result.lessons, reports.result.begun) == ((), ("one",))
     assert "None of these commands completed the step." in reports.runbook
 
 
@@ -66,7 +66,7 @@ async def test_stray_commands_around_the_real_one(harness, command):
     assert reports.commands == list(dict.fromkeys([command, "etcdctl member list"]))
     assert reports.outcomes == [("ls", ""), (command, "done"), ("ls", "")]
     assert "Not done" not in reports.handout and "None of these" not in reports.runbook
-    assert (reports.result.lessons, reports.result.begun) == ((1,), ())
+    assert (reports.result.lessons, reports.result.begun) == (("one",), ())
 
 
 async def test_stray_command_before_the_effect_appears(harness):
@@ -129,7 +129,7 @@ async def test_step_done_by_other_commands_credits_none_of_them(harness):
         assert tester.session.task_runner.runs["start"].command == "etcd &", "the console does not credit `ls`"
     reports = Reports(harness)
     assert "Done by hand" in reports.handout and reports.commands == ["etcd &", "start etcd"]
-    assert reports.outcomes == [("etcd &", ""), ("ls", ""), ("", "done")] and reports.result.lessons == (1,)
+    assert reports.outcomes == [("etcd &", ""), ("ls", ""), ("", "done")] and reports.result.lessons == ("one",)
 
 
 async def test_own_command_that_fails_its_checks_is_not_done(harness):
