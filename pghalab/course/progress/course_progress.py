@@ -62,13 +62,11 @@ def find_open_step(lesson: Lesson, states: States) -> Step:
 
 
 def describe_lesson_position(course: Course, route: str, lesson: Lesson) -> str:
-    """Return a lesson's position, such as `2nd of 17 lessons`, on the route or else in its part of the course.
+    """Return a lesson's position, such as `2nd of 17 lessons`, on the route or else in the whole course.
 
     The result is empty if the lesson is not on the route, or is the only one.
     """
     lessons = course.find_route(route)
-    if route not in course.definition.routes:
-        lessons = tuple(other for other in lessons if other.part == lesson.part)
     if lesson not in lessons or len(lessons) == 1:
         return ""
     return f"{format_ordinal(lessons.index(lesson) + 1)} of {len(lessons)} lessons"

@@ -132,6 +132,8 @@ def test_only_required_steps_are_left():
         ("build", "replicas", "11th of 17 lessons"),
         ("build", "failover", "15th of 17 lessons"),
         ("evening", "quorum", ""),
+        ("", "lag", "35th of 41 lessons"),
+        ("", "existing-server", "36th of 41 lessons"),
     ],
 )
 def test_place_of_a_lesson_is_counted_on_the_route(route, lesson, place):
