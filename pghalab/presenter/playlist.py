@@ -9,6 +9,7 @@ from functools import cached_property
 from pghalab.course.asides import split_text
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.parsing.step_durations import plan_times
+from pghalab.course.progress.lesson_progress import list_needed_lessons, uses_nodes
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.step_lookup import find_lessons
 from pghalab.course.steps import is_page
@@ -123,6 +124,11 @@ class Playlist:
             return False
         previous, current = (self.course.lesson_of(step.id) for step in self.steps[at - 1 : at + 1])
         return self.course.lessons.index(current) - self.course.lessons.index(previous) in (0, 1)
+
+    def builds_again_after(self, lesson: Lesson) -> bool:
+        """Return whether the next lesson on the nodes builds a cluster that `lesson` already needed, as in `0-15`."""
+        following = next(filter(uses_nodes, self.lessons[self.lessons.index(lesson) + 1 :]), None)
+        return following in list_needed_lessons(self.course, lesson)
 
     def including(self, step: Step) -> Playlist:
         """Return a playlist that has the lesson of a step. A new lesson follows the last one with a lower number."""

@@ -387,7 +387,12 @@ class Presentation:
         position = transitions.advance(old)
         if position.phase == "preparing":
             has_failed = old.opening is not None and old.opening.state == "failed"
-            first = self._offer_restart(old.playlist, old.playlist.lessons[0]) if has_failed else None
+            if has_failed:
+                first = self._offer_restart(old.playlist, old.playlist.lessons[0])
+            elif old.playlist.builds_again_after(old.lesson):
+                first = self._offer_restart(position.playlist, position.lesson)
+            else:
+                first = None
             self._prepare(position, first=first)
         elif position.phase == "ended" and self.switches.loop:
             self._restart_loop()

@@ -53,7 +53,7 @@ def to_saved_position(position: Position, first: Step, elapsed: float, polls: Po
 
 
 class SavedPositions:
-    """The saved position of each presentation, keyed by its list of lessons; changes are written at once."""
+    """The saved position of each presentation, keyed by its set of lessons; changes are written at once."""
 
     def __init__(self, folder: Path, course: Course) -> None:
         """`folder` is the lab's state folder."""
@@ -68,6 +68,8 @@ class SavedPositions:
         """Return where a playlist continues, if that step still exists. `last_step` is the step opened last."""
         saved = self.get(playlist.lessons)
         if saved is None or (step := playlist.course.find_step(saved.step)) is None:
+            return None
+        if playlist.course.lesson_of(step.id) not in playlist.lessons:
             return None
         is_presented = playlist.has_optional or not step.optional
         # After other work on the lab, the checks could pass for another reason.
@@ -86,7 +88,19 @@ class SavedPositions:
 
 
 def _key(lessons: Sequence[Lesson]) -> str:
-    return " ".join(lesson.id for lesson in lessons)
+    # The ids are sorted, because a release may change the order of the lessons.
+    return " ".join(sorted(lesson.id for lesson in lessons))
+
+
+def _migrate_key(key: str, course: Course) -> str:
+    """Return the current key of a talk. Release 0.9.0 listed its lessons in the order of the talk."""
+    ids = key.split()
+    if ids == sorted(ids):
+        return key
+    if set(ids) == {lesson.id for lesson in course.lessons}:
+        # A talk of the whole course had lesson 0 among its later lessons.
+        return _key(course.find_route(""))
+    return " ".join(sorted(ids))
 
 
 def _read(path: Path, course: Course) -> dict[str, SavedPosition]:
@@ -98,4 +112,7 @@ def _read(path: Path, course: Course) -> dict[str, SavedPosition]:
     except (OSError, ValueError) as error:
         _log.warning("%s cannot be used: %s", path, error)
         return {}
-    return {key: replace(saved, step=course.to_current_id(saved.step)) for key, saved in positions.items()}
+    return {
+        _migrate_key(key, course): replace(saved, step=course.to_current_id(saved.step))
+        for key, saved in positions.items()
+    }
