@@ -28,7 +28,7 @@ def test_json_has_the_answers_with_their_lessons(capsys):
     assert cli.main(["ask", "--json", "pg_rewind", "fails"]) == 0
     printed = json.loads(capsys.readouterr().out)
     best, _, _ = printed["answers"]
-    assert (best["question"], best["lesson"]) == ("What if pg_rewind fails?", 39)
+    assert (best["question"], best["lesson"]) == ("What if pg_rewind fails?", 34)
     assert "pghalab ask reinit" in best["text"] and (printed["exact"], printed["unknown_words"]) == (False, [])
 
 

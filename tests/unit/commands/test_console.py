@@ -44,4 +44,4 @@ def test_presentation_of_all_lessons_names_none():
 
 def test_presentation_from_the_console_is_continued_with_its_lessons():
     course = shipped_course()
-    assert format_demo_command(course, course.lessons[39:41]) == "pghalab demo lag application"
+    assert format_demo_command(course, course.list_range(34, 35)) == "pghalab demo rewind-fails lag"

@@ -232,7 +232,7 @@ def test_progress_does_not_say_that_it_is_the_learners_turn(course):
 
 def test_later_lessons_have_exercises(course):
     without = [lesson.number for lesson in course.lessons[13:] if not any(step.kind.exercise for step in lesson.steps)]
-    assert without == [36]
+    assert without == [0]
     assert sum(step.kind.exercise for step in course.steps) >= 30
 
 

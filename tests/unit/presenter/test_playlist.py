@@ -51,7 +51,7 @@ def test_lessons_and_steps_win_over_routes_and_ranges():
 
 def test_route_keeps_its_order_with_another_lesson():
     playlist = create_playlist(COURSE, ["evening"]).including(COURSE.lessons[15].steps[0])
-    assert list_numbers(playlist) == [36, 14, 15, 16, 18, 19, 23, 24]
+    assert list_numbers(playlist) == [0, 14, 15, 16, 18, 19, 23, 24]
 
 
 def test_optional_steps_are_left_out_with_their_time():

@@ -914,7 +914,7 @@ async def test_status_has_elapsed_and_planned_time(harness_with_shells):
 def test_lessons_are_chosen_by_id_or_number():
     course = shipped_course()
     assert [lesson.number for lesson in create_playlist(course, ["etcd-start", "7"]).lessons] == [7, 8]
-    assert create_playlist(course, []).lessons == course.lessons
+    assert create_playlist(course, []).lessons == course.teaching_order[1:]
     with pytest.raises(LabError, match="no step `70`") as error:
         create_playlist(course, ["7", "70"])
     assert "7 etcd-config" in str(error.value)
