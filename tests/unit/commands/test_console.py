@@ -39,7 +39,7 @@ def test_unfinished_presentation_is_continued_with_its_lab_course_and_options():
 
 def test_presentation_of_all_lessons_names_none():
     course = shipped_course()
-    assert format_demo_command(course, course.lessons) == "pghalab demo"
+    assert format_demo_command(course, course.find_route("")) == "pghalab demo"
 
 
 def test_presentation_from_the_console_is_continued_with_its_lessons():

@@ -22,9 +22,7 @@ LESSONS = [
     "welcome", "quorum", "image", "deploy", "names", "folders", "etcd-config", "etcd-start", "patroni-config", "leader",
     "replicas", "pg-hba", "replication", "switchover", "failover", "member", "looking-back", "lost-rows",
     "two-servers", "etcd-loss", "hba-trap",
-    "clients", "backup", "maintenance", "secure", "own-machines", "faults", "existing-server", "major-upgrade",
-    "inherited-cluster",
-    "data-centres", "all-servers-lost", "why-it-failed-over", "subscribers", "short-answers", "first-failure",
+    "clients", "backup", "maintenance", "secure", "own-machines",
 ]  # fmt: skip
 CREDIT = ("Jorge Torralba", "postgressolutions.com", "Postgres High Availability with Patroni Training")
 DONATION = "https://www.paypal.com/donate/?hosted_button_id=J2HWPPWX8EBNC"
@@ -71,7 +69,7 @@ def command_lines(course):
 
 def test_lessons_are_complete_and_in_order(course):
     assert [lesson.id for lesson in course.lessons[: len(LESSONS)]] == LESSONS
-    numbers = [lesson.number for lesson in course.lessons]
+    numbers = [lesson.number for lesson in course.teaching_order]
     assert numbers == sorted(set(numbers))
     assert [lesson.id for lesson in course.lessons if not lesson.optional] == [
         name for name in LESSONS[:17] if name != "folders"

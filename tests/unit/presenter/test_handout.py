@@ -117,7 +117,7 @@ def test_reader_is_warned_of_a_late_effect():
 
 def test_task_after_a_failure_names_no_node_and_has_no_map(tmp_path):
     assert "Solve this yourself, as postgres on pgha1." in own_copy(tmp_path, REPAIR)
-    shown, _, _ = split_copy(participants("27"))
+    shown, _, _ = split_copy(participants("faults"))
     assert "Solve this yourself." in shown and "as postgres on" not in shown and "Recorded map" not in shown
 
 

@@ -39,7 +39,7 @@ def test_course_extends_the_builtin_one(tmp_path):
     assert lint(course) == []
     assert course.lessons[:-1] == builtin.lessons
     own = course.lessons[-1]
-    number = builtin.lessons[-1].number + 1
+    number = len(builtin.lessons) + 1
     assert (own.id, own.number, own.needs, own.credit) == ("acme/rules", number, ("replication",), "Acme")
     assert [step.id for step in own.steps] == ["acme/rules-check", "acme/rules-read-on"]
     assert course.parts[-1] == ("Rules of Acme", (own,))

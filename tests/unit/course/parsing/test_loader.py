@@ -328,8 +328,8 @@ def test_missing_lesson_folder_is_reported(tmp_path):
 
 
 def test_titles_match_the_course():
-    listed = [(one.id, one.number, one.title, one.minutes, one.optional) for one in read_titles().lessons]
-    read = [(one.id, one.number, one.title, one.minutes, one.optional) for one in shipped_course().lessons]
+    listed = [(one.id, one.number, one.title, one.minutes, one.optional) for one in read_titles().teaching_order]
+    read = [(one.id, one.number, one.title, one.minutes, one.optional) for one in shipped_course().teaching_order]
     assert listed == read and len(listed) >= 17
 
 

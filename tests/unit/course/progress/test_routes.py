@@ -88,7 +88,9 @@ def test_first_failure_is_listed_until_the_user_begins_without_it():
 @pytest.mark.parametrize("read", [shipped_course, read_titles])
 def test_parts_begin_with_the_first_failure(read):
     parts = {title: [lesson.number for lesson in lessons] for title, lessons in read().parts}
-    assert list(parts) == ["Start here", "Build it", "Break it", "Run it", "Diagnose it", "Migrate and recover"]
+    assert list(parts) == [
+        "Start here", "Build it", "Break it", "Run it", "Diagnose it", "Migrate and recover", "On your own",
+    ]  # fmt: skip
     assert parts["Start here"] == [0] and parts["Run it"] == [22, 23, 24, 25, 26, 27, 28]
     assert sum(map(len, parts.values())) == len(COURSE.lessons)
 
