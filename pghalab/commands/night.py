@@ -179,6 +179,7 @@ def _print_json(names: LabNames, attempt: NightAttempt) -> None:
 
 def _print_debrief(names: LabNames, attempt: NightAttempt) -> None:
     say()
+    say(describe_verdict(attempt))
     say("\n".join(format_report(attempt)))
     say("\nYour night:")
     for entry in build_timeline(attempt, names.adapt_text):

@@ -33,12 +33,14 @@ class TimelineEntry:
 
 
 def describe_verdict(attempt: NightAttempt) -> str:
-    """Return the headline of the debrief."""
+    """Return the headline of the debrief. After a win, it says whether the win was clean, or that this is unknown."""
     if not attempt.safe:
         return "Not counted" if attempt.error else "You lost the night"
     if attempt.still_broken:
-        return "You got through the night, but something is still broken"
-    return "You got through the night, but not everything was checked" if attempt.unchecked else "You won the night"
+        return "You won the night, but it is not a clean win"
+    if attempt.unchecked:
+        return "You won the night, but a clean win could not be checked"
+    return "You won the night with a clean win"
 
 
 def describe_result(attempt: NightAttempt) -> str:

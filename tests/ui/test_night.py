@@ -128,7 +128,7 @@ async def test_player_wins_with_hints_and_tries_the_solution(player):
         await pilot.press("enter")
         await see(
             app,
-            "You won the night",
+            "You won the night with a clean win",
             "0 orders lost, 31 s without the shop, 2 hints",
             "✗ pgha4  patronictl list  error (status 1)",
             "↳ Here you could see who leads.",
@@ -199,7 +199,7 @@ async def test_headline_says_that_something_is_still_broken(player):
         await pilot.press("enter")
         await see(
             player.app,
-            "! You got through the night, but something is still broken · new best",
+            "! You won the night, but it is not a clean win · new best",
             "31 s without the shop, 1 still broken",
             "pgha3 is not streaming: Patroni is not running.",
         )

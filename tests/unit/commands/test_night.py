@@ -165,7 +165,8 @@ def screen(own_state, monkeypatch):
 def test_result_stays_in_the_terminal(screen, capsys):
     assert cli.main(["night", "gitlab"]) == 0
     printed = capsys.readouterr().out
-    assert printed == "You won the night (new best): 0 orders lost, 1 hint\nAgain: pghalab night gitlab\n"
+    verdict = "You won the night with a clean win (new best): 0 orders lost, 1 hint"
+    assert printed == f"{verdict}\nAgain: pghalab night gitlab\n"
     assert cli.main(["night", "gitlab", "--json", "--lab", "other"]) == 0
     printed = json.loads(capsys.readouterr().out)
     assert (printed["summary"], printed["still_broken"], printed["unchecked"]) == ("0 orders lost", [], [])

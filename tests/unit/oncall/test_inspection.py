@@ -49,7 +49,8 @@ async def test_stopped_replicas_spoil_the_win_at_once(game):
     attempt = await play(game, lambda: stop(game, "pgha2", "pgha3"), patience=3600.0)
     assert attempt.safe and not attempt.is_clean
     assert attempt.still_broken == [STOPPED.format("pgha2"), STOPPED.format("pgha3")]
-    assert "still broken" in describe_verdict(attempt) and describe_result(attempt) == "0 orders lost, 2 still broken"
+    assert "not a clean win" in describe_verdict(attempt)
+    assert describe_result(attempt) == "0 orders lost, 2 still broken"
 
 
 async def test_replica_that_does_not_come_back_is_listed(game):
@@ -121,7 +122,7 @@ async def test_server_without_an_answer_is_no_clean_win(game):
     attempt = await play(game, disconnect)
     assert attempt.safe and not attempt.is_clean and not attempt.still_broken
     assert [text.partition(":")[0] for text in attempt.unchecked] == ["whether pgha3 is streaming"]
-    assert "not everything was checked" in describe_verdict(attempt)
+    assert "a clean win could not be checked" in describe_verdict(attempt)
 
 
 async def test_replicas_that_copy_from_each_other_spoil_the_win(game, monkeypatch):
