@@ -3,8 +3,9 @@
 import pytest
 
 from pghalab.session.shells.screen_programs import LIST_PROCESSES
+from tests.support.cluster.map_states import load_state
 from tests.support.fake_lab.course import write_course
-from tests.support.ui.console import Console, at_step, notified, offered, until
+from tests.support.ui.console import Console, at_step, notified, offered, opened, until
 from tests.support.ui.night import read_screen, see
 from tests.support.ui.shell_pane import area, drawn, entered, leave
 
@@ -48,6 +49,21 @@ async def test_editor_gets_rows_until_it_ends(folder, size, rows):
         await until(pilot, lambda: "Vim" not in offered(console))
         if size[0] > 80:
             await until(pilot, lambda: terminal.sizes[-1][1] < rows)
+
+
+@pytest.mark.parametrize(
+    ("size", "watch", "rows"),
+    [((80, 24), "", 13), ((120, 40), "", 12), ((200, 50), "", 17), ((120, 40), "\nwatch: patroni", 8)],
+)
+async def test_second_cluster_takes_rows_of_the_shell_only_if_it_is_watched(console, size, watch, rows):
+    write_course(console.lessons, STEP + watch)
+    async with console.app.run_test(size=size) as pilot:
+        await opened(console, pilot)
+        console.feed(*load_state("second-site").readings.items())
+        await at_step(console, pilot, "some")
+        terminal = await entered(console, pilot)
+        await see(console.app, "★ …5" if size[0] == 80 else "site2: ★ pgha5")
+        await until(pilot, lambda: terminal.sizes[-1][1] == rows)
 
 
 async def test_unknown_program_gets_no_key(console):

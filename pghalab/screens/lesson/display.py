@@ -106,6 +106,7 @@ class DisplayController(LessonController):
             has_cluster=state.cluster.nodes.value is not None and screen.query_one(PaneColumn).first is not None,
             has_outline="outline" not in screen.console.pane_layout.hidden,
             cluster_rows=screen.query_one(PaneColumn).member_rows,
+            watches_cluster=bool(self._step.watch) or self._step.disrupts,
             diagram_columns=max((diagram.columns for diagram in self._list_diagrams()), default=0),
         )
 

@@ -63,6 +63,8 @@ class ScreenState:
     alert_rows: int = 0
     cluster_rows: int = 0
     """The rows of the map and of the members of Patroni and etcd."""
+    watches_cluster: bool = False
+    """The step watches a live pane, or causes a failure."""
     page_rows: int = 0
     """The rows of the whole page, with its title and the story."""
     used_shell_rows: int = 0
@@ -154,7 +156,10 @@ def count_free_rows(state: ScreenState) -> int:
     rows -= SHELL_TITLE_ROWS
     free = rows - (PROMPT_ROWS if is_explained and not state.has_typed_output else MIN_SHELL_ROWS)
     if not state.is_narrow:
-        free = min(free, max(MIN_CLUSTER_ROWS, state.cluster_rows, state.height * 3 // 5))
+        # A large cluster takes rows from the shell only if the user is meant to look at it. Otherwise, it scrolls.
+        is_in_view = state.watches_cluster or state.area == "live"
+        cluster_rows = state.cluster_rows if is_in_view else 0
+        free = min(free, max(MIN_CLUSTER_ROWS, cluster_rows, state.height * 3 // 5))
     # A shell with the focus keeps its size whatever the page needs, so that the prompt does not move.
     if state.area != "shell":
         free = max(free, min(state.page_rows, rows - PROMPT_ROWS - state.used_shell_rows))

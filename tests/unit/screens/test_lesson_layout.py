@@ -34,7 +34,7 @@ def test_panes_follow_the_width_and_the_focus(width, facts, visible):
 @pytest.mark.parametrize("size", [(80, 24), (100, 24), (120, 40), (200, 50)])
 @pytest.mark.parametrize("is_reading", [False, True])
 def test_shell_of_an_open_step_keeps_eight_rows(size, is_reading):
-    state = ScreenState(*size, **TYPING, is_reading=is_reading, alert_rows=2, cluster_rows=60)
+    state = ScreenState(*size, **TYPING, is_reading=is_reading, alert_rows=2, cluster_rows=60, watches_cluster=True)
     # The top line, two rows of alerts, the shell's title and the keys.
     assert state.height - count_free_rows(state) - 5 == 8
 
