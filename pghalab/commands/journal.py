@@ -10,10 +10,10 @@ from pghalab.commands.output_file import parse_output_path, write_output
 from pghalab.commands.parser import CommandParser
 from pghalab.course.journal import Journal
 from pghalab.course.journal.export import JournalExport, format_time, select_entries, to_json_export
-from pghalab.course.journal.failure_table import to_failure_table
+from pghalab.course.journal.failure_table import measure_failures, to_failure_table
 from pghalab.course.journal.journal import read_info
 from pghalab.course.journal.recordings import to_asciicast, to_recording
-from pghalab.course.journal.runbook import to_markdown
+from pghalab.course.journal.runbook import count_commands, to_markdown
 from pghalab.course.journal.sheet import to_sheet
 from pghalab.course.journal.storage import MAX_AGE_SECONDS, MAX_TOTAL_LOG_BYTES
 from pghalab.course.parsing.loader import load_course
@@ -24,7 +24,7 @@ from pghalab.lab.settings import load_settings
 from pghalab.lab.types import LabError
 from pghalab.out import say, say_error
 from pghalab.suggested_commands import complete_commands
-from pghalab.text import format_size
+from pghalab.text import format_count, format_size
 
 _WRITERS: dict[str, Callable[[JournalExport], Iterator[str | bytes]]] = {
     "md": to_markdown,
@@ -42,8 +42,8 @@ def add_arguments(parser: CommandParser) -> None:
         "Shows the journal's folder, size and age. `pghalab journal export` writes the commands, outputs and checks "
         "of the current nodes, without passwords, tokens and keys. The format `md` is a runbook, `html` is a handout "
         "with the lessons' texts, `cast` is for asciinema and `recording` is for `pghalab replay`. `failures` is a "
-        "table of the outage and the data loss that you have measured for each failure. `sheet` is one page to print, "
-        "with the commands of your lessons.",
+        "table of the outage and the data loss that you have measured for each failure. `sheet` is a cheat sheet to "
+        "print, with the commands of your lessons for your own cluster.",
         example="pghalab journal export --from etcd-config --to replicas runbook.md",
         exit_statuses={0: "success", 1: "failed, or the listed parts are missing"},
     )
@@ -119,8 +119,14 @@ def _export(arguments: argparse.Namespace) -> int:
             say(piece, end="")
         return 1 if selected.missing else 0
     write_output(path, pieces, 0o600)
-    if arguments.format == "sheet":
-        say(f"{path}: open it in a browser to print it")
-    else:
-        say(f"{path}: {len(selected.commands)} commands")
+    say(f"{path}: {_describe_file(selected, arguments.format or 'md')}")
     return 1 if selected.missing else 0
+
+
+def _describe_file(export: JournalExport, file_format: str) -> str:
+    if file_format in ("sheet", "html"):
+        return "open it in a browser to print it"
+    if file_format == "failures":
+        measured = sum(failure.is_measured for failure in measure_failures(export))
+        return format_count(measured, "measured failure")
+    return format_count(count_commands(export) if file_format == "md" else len(export.commands), "command")

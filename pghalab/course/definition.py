@@ -37,7 +37,7 @@ WIDGETS: Final = ("quorum-table", "failover")
 """The widgets that a course can declare."""
 ID = re.compile(r"[a-z0-9]+(-[a-z0-9]+)*")
 Sheet = Mapping[str, Mapping[str, str]]
-"""A cheat sheet: for each heading, it maps a purpose to a reference to a step's command."""
+"""A cheat sheet: for each heading, it maps a purpose to a reference to a step's command, or to `ask NAME`."""
 _PACKAGE = re.compile(r"[a-z0-9][a-z0-9+.-]+")
 
 
@@ -79,6 +79,8 @@ class Failure:
     """The id of the step that prints the failure's outage and lost rows, with the lab's program `writer report`."""
     setting: str
     """The setting or practice that changes the length of the outage or the number of lost rows."""
+    outage: str = ""
+    """For a step without `writer report`: a regular expression whose group finds the outage in its output."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -316,7 +318,7 @@ def _read_failures(block: LocatedMapping, key: str) -> tuple[Failure, ...]:
     if not isinstance(failures, dict):
         raise LessonError(block.line(key), f"`{key}` must have a name for each failure")
     for index, (name, failure) in enumerate(failures.items()):
-        fits = isinstance(failure, dict) and set(failure) == {"measured_by", "setting"}
+        fits = isinstance(failure, dict) and set(failure) - {"outage"} == {"measured_by", "setting"}
         if not fits or not all(isinstance(text, str) for text in failure.values()):
             raise LessonError(block.entry(key, index), f"the failure `{name}` needs `measured_by` and `setting`")
     return tuple(Failure(str(name), **failure) for name, failure in failures.items())

@@ -6,12 +6,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
+from itertools import groupby
 from typing import Final
 
 from pghalab.course.definition import Failure
-from pghalab.course.estimates import format_value
+from pghalab.course.estimates import format_value, parse_measurement
 from pghalab.course.figures import Figures
 from pghalab.course.models import Course, Lesson
 from pghalab.course.step_lookup import find_measuring_steps
@@ -63,8 +64,19 @@ def list_failures(course: Course, get_result: Callable[[str], tuple[Figures, str
         saved, output = get_result(step.id)
         figures = read_figures(saved, output or "")
         rescued = _take_last(_RESCUED.findall(output or ""))
-        failures.append(MeasuredFailure(failure, course.lesson_of(step.id), figures.outage, figures.lost, rescued))
+        outage = parse_measurement(failure.outage, output or "") if failure.outage else figures.outage
+        failures.append(MeasuredFailure(failure, course.lesson_of(step.id), outage, figures.lost, rescued))
     return failures
+
+
+def describe_unmeasured(failures: Iterable[MeasuredFailure]) -> str:
+    """Return one line that names the failures without a measurement, by lesson; empty if there are none."""
+    unmeasured = (measured for measured in failures if not measured.is_measured)
+    groups = []
+    for number, group in groupby(unmeasured, lambda measured: measured.lesson.number):
+        names = "; ".join(measured.failure.name for measured in group)
+        groups.append(f"{names} (lesson {number}).")
+    return f"Not measured yet: {' '.join(groups)}" if groups else ""
 
 
 def read_figures(saved: Figures, output: str) -> Figures:

@@ -69,6 +69,9 @@ questions:
   Does my application survive a failover?: application
   What does each failure cost, as a table for my boss?: back-table
 failures:
+  Your first failover:
+    measured_by: first-measure
+    setting: "`ttl`"
   A planned switchover:
     measured_by: switchover-measure
     setting: a client that finds the new leader by itself
@@ -81,7 +84,7 @@ failures:
   The leader is cut off, then crashes:
     measured_by: lost-count
     setting: "`synchronous_mode`"
-  The same in synchronous mode:
+  The leader is cut off, then crashes, in synchronous mode:
     measured_by: lost-count-sync
     setting: "`ttl`"
   A split brain, because only Patroni is killed:
@@ -96,21 +99,52 @@ failures:
   etcd is cut off, then wiped, in failsafe mode:
     measured_by: loss-count
     setting: "`failsafe_mode`, if the leader reaches every member"
+  A switchover, through HAProxy:
+    measured_by: clients-outages
+    outage: '^ *haproxy +\| +([\d:.]+)'
+    setting: HAProxy's `inter` and `fall`
+  A switchover, through PgBouncer:
+    measured_by: clients-outages
+    outage: '^ *pgbouncer +\| +([\d:.]+)'
+    setting: "`server_login_retry`"
+  A power cut of 45 s, through HAProxy:
+    measured_by: clients-power
+    outage: '^ *haproxy +\| +([\d:.]+)'
+    setting: "`ttl`"
+  A power cut of 45 s, if HAProxy keeps its sessions:
+    measured_by: clients-power
+    outage: '^ *no-shutdown +\| +([\d:.]+)'
+    setting: "`on-marked-down shutdown-sessions`"
+  A table is dropped:
+    measured_by: backup-count
+    setting: a backup with its WAL archive, and practice
+  A setting needs a restart:
+    measured_by: week-measure
+    setting: the replicas first, then a switchover
+  The leader crashes in maintenance mode:
+    measured_by: week-measure-pause
+    setting: "`patronictl resume` right after the work"
+  TLS is turned on:
+    measured_by: secure-measure
+    setting: one member at a time
   PostgreSQL hangs on the leader:
     measured_by: hang-count
     setting: a time limit in the client
   PostgreSQL does not stop for a switchover:
     measured_by: hang-count-switchover
     setting: how soon you end the program that it waits for
-  A table is dropped:
-    measured_by: backup-count
-    setting: a backup with its WAL archive, and practice
-  The leader crashes in maintenance mode:
-    measured_by: week-measure-pause
-    setting: "`patronictl resume` right after the work"
+  Patroni restarts a server that it has taken over:
+    measured_by: existing-measure
+    setting: the time that PostgreSQL needs to stop and start
+  A major upgrade:
+    measured_by: upgrade-measure
+    setting: "`pg_upgrade --link`, and a rehearsal"
   The first site is lost:
     measured_by: sites-takeover
     setting: the lag between the sites, and the time to decide
+  A planned return to the first site:
+    measured_by: sites-count
+    setting: the time between demotion and promotion
   All servers are lost:
     measured_by: lost-all-count
     setting: "`archive_timeout`, and the time to restore"
@@ -142,6 +176,13 @@ answer_names:
   /var/log/patroni/patroni.log: PATRONI_LOG
   $ENDPOINTS: ETCD1:2379,ETCD2:2379,ETCD3:2379
   -t writes: -t TABLE
+  -h pgha5 -p 5000: -h PROXY_HOST -p 5000
+  -h pgha5 -p 5001: -h PROXY_HOST -p 5001
+  -h pgha5 -p 6432: -h POOL_HOST -p 6432
+  user=replicator replication=true: user=REPLICATION_USER replication=true
+  -noout -in /pgha/certs/node.crt: -noout -in CERT_FILE
+  silent_replica: REPLICA
+  powerless_leader: OLD_LEADER_HOST
   failsafe_leader: SERVER
   hanging_leader: OLD_LEADER
   diverged_leader: OLD_LEADER
@@ -176,6 +217,7 @@ placeholders:
   PGPASS_FILE: "`pgpass` in patroni.yaml, by default ~/pgpass"
   PG_LOG: the newest file in PostgreSQL's `log_directory`
   POOL_HOST: the address of PgBouncer
+  PROXY_HOST: the address of HAProxy
   REPLICA: the replica's name in `patronictl list`
   REPLICATION_USER: the role with which the replicas log in
   REVISION: the highest revision that the previous command prints
@@ -189,23 +231,77 @@ placeholders:
   UNLOGGED_TABLE: an unlogged table whose rows you need
   VALUE: the new value
 sheet:
-  Look:
-    Which server is the leader, and is each replica streaming?: "failover-list: patronictl"
+  Patroni:
+    Which server is the leader? Every patronictl needs this -c, or PATRONICTL_CONFIG_FILE: leader-list
+    Is each replica streaming, on the leader's timeline?: "failover-list: patronictl"
+    Which settings do all servers share?: "hba-show-config: patronictl … show-config"
     When did the leader change?: switchover-history
+    What is this server's role, even without etcd?: "back-ports: curl -s localhost:8008"
+    Which versions are installed?: deploy-versions
+  etcd:
+    Which member is the leader, and do all answer?: "etcd-status: etcdctl --write-out"
+    Does this member have a leader?: "quorum-read: etcdctl"
+    Find the ID of a member: member-list
+    Is the disk fast enough? Then the first count is at least 99 % of the second: own-disk
+  Replication:
+    Which replicas are connected, and are they synchronous?: replication-senders
     Is this server a primary? Then it prints f: "loss-list: psql"
-    Does this member of etcd have a leader?: "quorum-read: etcdctl"
-    Where is the configuration?: "inherited-unit: systemctl cat … patroni"
-    Which settings are in force?: "inherited-settings: patronictl … show-config"
-    Where is the WAL of a replica waiting?: lag-stages
+    May this new server replicate from the leader?: servers-login
+    "On the leader: where is the WAL of a replica waiting?": lag-stages
+    "On a replica: why has replay stopped?": lag-startup
     Which slot keeps WAL?: "lag-measure: psql"
-    Was an old leader rewound?: failover-rewind
-    Find the ID of an etcd member: member-list
+    "Before Patroni takes a server over: which logical slots exist?": "existing-slot: psql"
+    "On a replica: is the subscriber's slot synced, and no longer temporary?": subscribers-copy
+  Clients:
+    Do the names resolve?: "names-dns: getent … pgha3"
+    Which rules of pg_hba.conf apply, and has one an error?: hba-rules-before
+    Where do HAProxy's ports lead? The port for writes must print f, the one for reads t: clients-ports
+    Connect, although the first host is dead: "clients-timeout: psql"
+    Make PgBouncer read its changed file: "clients-pause: psql"
+    Does this certificate last another 30 days?: secure-expiry
+    "On a client: is a connection still waiting for the dead leader?": "app-sockets: ss"
+  Backups:
     Which backups are there?: "backup-daily: pgbackrest … info"
-    Does archiving work? Then it prints nothing: backup-check
+    When was WAL last archived, and when did that last fail?: "backup-daily: psql"
+    Does archiving work? Then it ends with status 0: backup-check
+  After a failure:
+    Why did this server give up the lead?: why-old-log
+    Was an old leader rewound?: failover-rewind
+    Why did pg_rewind fail?: rewind-log
+    Why is a replica refused?: "trap-repair: grep"
+    Do the processes hang? T is stopped, and a lasting D waits for the disk: "hang-processes: ps … postgres"
   Change:
-    Lose no confirmed row in a failover: "lost-sync: patronictl … =true"
-    Let commits wait if no replica is left: "lost-strict: patronictl … =true"
-    Keep the leader if etcd fails: "loss-failsafe: patronictl … =true"
+    Confirm commits on a replica too, which makes them slower: "lost-sync: patronictl … =true"
+    "With that mode: let commits wait if no replica is left": "lost-strict: patronictl … =true"
+    Keep the leader if etcd fails, as long as it reaches every member: "loss-failsafe: patronictl … =true"
+    End maintenance mode, in which there is no failover: week-resume
+  Procedures, with their checks:
+    Configure etcd: ask etcd-config
+    Set up a new cluster: ask build
+    Read patronictl list: ask list
+    Prevent a split brain: ask split-brain
+    Recover if etcd has lost its majority for good: ask etcd-majority
+    Configure HAProxy: ask haproxy
+    Configure PgBouncer: ask pgbouncer
+    Set up backups: ask backup
+    Turn on TLS: ask tls
+    Renew a certificate: ask renew-certificate
+    The daily check: ask daily-check
+    Set up alerts: ask alerts
+    Add a server: ask add-server
+    Remove a server: ask remove-server
+    Test an application: ask application
+    Find what is broken: ask troubleshooting
+    The checklist for a cluster that you did not build: ask inherited
+    Find the cause of a failover: ask why-failover
+    Choose the next leader: ask next-leader
+    Replace a leader that hangs: ask hanging
+    Rescue rows if pg_rewind fails: ask rewind
+    Take over an existing server: ask takeover
+    Upgrade from PostgreSQL 17 to 18: ask major-upgrade
+    Run two data centres: ask data-centres
+    Restore the whole cluster: ask restore-cluster
+    Keep subscribers through a failover: ask subscribers
 index:
   welcome: [how long the course takes, which lessons to skip, where a beginner starts]
   image: [Dockerfile, the packages to install for PostgreSQL with Patroni and etcd, docker build fails]

@@ -224,8 +224,7 @@ class CourseEndScreen(ConsoleScreen):
         given = [outcome for outcome in outcomes if outcome.estimate is not None]
         self.query(".predicted").set(display=bool(given))
         self.query_one("#predicted", Static).update(format_predictions(given, state.text))
-        failures = [failure for failure in state.failures if failure.is_measured]
-        self._show_part("failures", _describe_failures(failures) if failures else None)
+        self._show_part("failures", _describe_failures(state.failures))
         self._show_part("measured", _describe_measurements(course_summary))
 
     def action_night(self) -> None:
@@ -310,11 +309,19 @@ def _describe_lessons(course: Course, course_summary: Summary, listed: Sequence[
     return Content("\n").join(lines)
 
 
-def _describe_failures(failures: Sequence[MeasuredFailure]) -> Content:
+def _describe_failures(failures: Sequence[MeasuredFailure]) -> Content | None:
+    """Return a table of the measured failures, and the lessons of the others; None if none is measured."""
+    measured = [failure for failure in failures if failure.is_measured]
+    if not measured:
+        return None
     lines = [Content.assemble(("Outage".rjust(14), "bold"), ("Lost".rjust(14), "bold"), ("  Failure", "bold"))]
-    for failure in failures:
+    for failure in measured:
         name, _, outage, lost, _ = failure.format_cells()
         lines.append(plain(f"{outage:>14}{lost:>14}  {name}"))
+    # The names of all other failures would fill a small screen.
+    if numbers := sorted({failure.lesson.number for failure in failures if not failure.is_measured}):
+        word = "lesson" if len(numbers) == 1 else "lessons"
+        lines.append(plain(f"  More to measure: {word} {', '.join(map(str, numbers))}", QUIET))
     return Content("\n").join([Content.styled("What each failure cost", "bold"), *lines])
 
 

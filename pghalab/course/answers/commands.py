@@ -11,12 +11,15 @@ from collections.abc import Mapping
 from typing import Final
 
 from pghalab.course.command_lines import split_commands
-from pghalab.course.models import Course, Step
+from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.node_names import LESSON_PREFIX
+from pghalab.course.step_lookup import find_practice_lesson
 from pghalab.course.templating import PLACEHOLDER
 
 GAP: Final = "…"
 """The wildcard for any text, in a reference to a command and in a log message that an answer explains."""
+ASK: Final = "ask "
+"""The beginning of an entry of the cheat sheet that names an answer, and not a step."""
 _NODE: Final = re.compile(rf"\b{LESSON_PREFIX}(\d+)\b")
 
 
@@ -35,6 +38,19 @@ def find_command(course: Course, reference: str) -> tuple[Step, str]:
     except KeyError:
         raise UnknownCommand(f"the course has no step `{name}`") from None
     return step, _select_command(name, step.kind.target.command, words)
+
+
+def find_sheet_command(course: Course, reference: str) -> tuple[Lesson, str]:
+    """Return the lesson and the command, with generic names, for an entry of the sheet; raises UnknownCommand."""
+    if not reference.startswith(ASK):
+        step, command = find_command(course, reference)
+        return course.lesson_of(step.id), replace_lab_values(command, course.definition.answer_names)
+    name = reference.removeprefix(ASK)
+    answer = course.find_answer(name)
+    lesson = None if answer is None else find_practice_lesson(course, answer)
+    if lesson is None:
+        raise UnknownCommand(f"the course has no answer `{name}` with a `lesson`")
+    return lesson, f"pghalab {reference}"
 
 
 def _select_command(name: str, text: str, words: str) -> str:

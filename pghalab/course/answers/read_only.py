@@ -12,7 +12,7 @@ from typing import Final
 
 _READERS: Final = re.compile(
     r"""
-    (?:df|diff|du|echo|grep|jq|ls|md5sum|pg_controldata|pg_isready|pg_lsclusters|ps|tail)(?:\ .*)?
+    (?:cat|df|diff|du|echo|grep|head|jq|ls|md5sum|pg_controldata|pg_isready|pg_lsclusters|ps|tail)(?:\ .*)?
     | apt-mark\ showhold
     | curl\ -ksS\ \S+ | curl\ -ks\ -o\ /dev/null\ -w\ \S+\ \S+
     | etcdctl\ (?:alarm\ list|endpoint\ health|endpoint\ status|get|member\ list)(?:\ .*)?
@@ -52,7 +52,7 @@ _SQL_FUNCTIONS: Final = frozenset(
 """The read-only functions, and the SQL keywords, that may stand before an opening parenthesis."""
 _QUERY: Final = re.compile(r"(?:select|show) (?!.*(?:;|\binto\b)).*|IDENTIFY_SYSTEM", re.DOTALL)
 _HARMLESS_REDIRECTION: Final = re.compile(r"2>&1|2?[<>] /dev/null")
-_SEPARATORS: Final = ("|", "&&", ";")
+_SEPARATORS: Final = ("|", "||", "&", "&&", ";")
 
 
 def is_read_only(commands: str) -> bool:

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from pghalab.course.audience_answers import AudienceAnswers
 from pghalab.course.estimates import format_value
-from pghalab.course.failures import HEADINGS, LIMITS
+from pghalab.course.failures import HEADINGS, LIMITS, describe_unmeasured
 from pghalab.course.handout.document import Block, Inline, build_remark, build_table
 from pghalab.course.handout.html import to_html_file
 from pghalab.course.handout.journal_source import JournalSource
@@ -58,6 +58,8 @@ def _summarize(source: JournalSource, lessons: Sequence[Lesson]) -> Iterator[Blo
         yield ["h2", "What each failure cost"]
         yield build_table(HEADINGS, [list(map(source.parse_line, failure.format_cells())) for failure in failures])
         yield build_remark(LIMITS)
+        if unmeasured := describe_unmeasured(source.list_failures()):
+            yield build_remark(unmeasured)
     if rules := [lesson.remember for lesson in lessons if lesson.remember]:
         yield ["h2", "What to remember"]
         yield ["ul", *(["li", *source.parse_line(rule)] for rule in rules)]

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 
 from pghalab.cluster.models import ClusterEvent
+from pghalab.course.answers.read_only import is_read_only, list_program_calls
 from pghalab.course.estimates import format_value
 from pghalab.course.journal.export import JournalExport, format_time, shorten_output
 from pghalab.course.journal.reader import GivenAnswer, GivenEstimate, LabCommandRun
@@ -29,8 +30,12 @@ def to_markdown(export: JournalExport) -> Iterator[str]:
     lesson = ""
     step = None
     shown_steps: set[str] = set()
+    lookups = _list_lookups(export)
+    moved = set(map(id, lookups))
     unfinished = _find_unfinished(export)
     for entry in export.entries:
+        if id(entry) in moved:
+            continue
         if isinstance(entry, ClusterEvent):
             mark = "" if entry.good else "**!** "
             yield f"{format_time(entry.at, '%H:%M:%S')} {mark}{escape_markdown(export.text(entry.text))}\n\n"
@@ -39,7 +44,7 @@ def to_markdown(export: JournalExport) -> Iterator[str]:
             description = _describe_lab_command(export.text(entry.title), entry.succeeded)
             yield f"{format_time(entry.at, '%H:%M:%S')} {description}\n\n"
             continue
-        if isinstance(entry, Run) and (entry.outcome == "already" or export.is_setup_step(entry)):
+        if isinstance(entry, Run) and _is_omitted(export, entry):
             continue
         title = export.lesson_title(entry.step) or "Outside the lessons"
         if title != lesson:
@@ -57,6 +62,46 @@ def to_markdown(export: JournalExport) -> Iterator[str]:
             yield from _render_answer(export, entry)
         if isinstance(entry, Run) and unfinished.get(entry.step) is entry:
             yield "**None of these commands completed the step.**\n\n"
+    if lookups:
+        yield "## Other commands\n\nYou also typed these. They only read, and are not the command of a step.\n\n"
+    for run in lookups:
+        yield from _render_command(export, run)
+
+
+def count_commands(export: JournalExport) -> int:
+    """Return the number of commands in the runbook."""
+    return sum(not _is_omitted(export, run) for run in export.commands)
+
+
+def _is_omitted(export: JournalExport, run: Run) -> bool:
+    return run.outcome == "already" or export.is_setup_step(run)
+
+
+def _list_lookups(export: JournalExport) -> list[Run]:
+    """Return the read-only commands that the user typed beside a step's own, once that step needs no more work.
+
+    They go to the end, so that they do not bury the steps. Any other command keeps its place, since it may be needed to
+    rebuild the cluster.
+    """
+    done = {attempt.step for attempt in export.attempts if attempt.done}
+    of_steps = {id(run) for attempt in export.attempts for run in attempt.runs}
+    lookups = []
+    for run in export.commands:
+        step = export.step(run.step)
+        if step is None or (step.kind.acts and step.id not in done):
+            continue
+        if run.typed and not run.outcome and id(run) not in of_steps and _only_reads(run.command.removeprefix("sudo ")):
+            lookups.append(run)
+    return lookups
+
+
+def _only_reads(command: str) -> bool:
+    try:
+        # A line that only sets a variable starts no program, but later commands may need it.
+        return any(list_program_calls(command)) and is_read_only(command)
+    except ValueError:
+        # A quote is not closed.
+        return False
 
 
 def _find_unfinished(export: JournalExport) -> dict[str, Run]:
@@ -79,7 +124,6 @@ def _describe_lab_command(title: str, succeeded: bool) -> str:
 
 
 def _render_header(export: JournalExport) -> Iterator[str]:
-    commands = [run for run in export.commands if not export.is_setup_step(run)]
     yield f"# Runbook of lab {escape_markdown(export.lab)}\n\n"
     if not export.entries:
         yield "The journal is empty.\n"
@@ -88,7 +132,7 @@ def _render_header(export: JournalExport) -> Iterator[str]:
     last = export.entries[-1].at
     is_same_day = format_time(first, "%Y-%m-%d") == format_time(last, "%Y-%m-%d")
     until = format_time(last, "%H:%M:%S") if is_same_day else format_time(last)
-    count = format_count(len(commands), "command")
+    count = format_count(count_commands(export), "command")
     yield f"From {format_time(first)} to {until} ({format_time(last, '%Z')}): {count}.\n\n"
     versions = export.versions
     if versions is not None:
@@ -145,8 +189,9 @@ def _render_command(export: JournalExport, run: Run) -> Iterator[str]:
         yield " ".join(sentences) + "\n\n"
     if run.results:
         yield "Checks:\n\n"
-        for result in run.results:
-            yield f"- {escape_markdown(export.describe_check(result))}\n"
+        # Several checks of one file read the same if they pass.
+        for line in dict.fromkeys(map(export.describe_check, run.results)):
+            yield f"- {escape_markdown(line)}\n"
         yield "\n"
 
 

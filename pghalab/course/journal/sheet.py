@@ -1,17 +1,17 @@
-"""Export a one-page cheat sheet in HTML: the commands of the lessons that the user has begun, grouped by purpose."""
+"""Export a cheat sheet in HTML: the commands of the lessons that the user has begun, grouped by purpose."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
+from dataclasses import dataclass
 from html import escape
 
-from pghalab.course.answers.commands import UnknownCommand, find_command, replace_lab_values
+from pghalab.course.answers.commands import ASK, UnknownCommand, find_sheet_command
 from pghalab.course.command_lines import split_commands
 from pghalab.course.definition import to_local_id
 from pghalab.course.journal.export import JournalExport
 from pghalab.course.models import Course, Lesson
-from pghalab.course.step_lookup import find_practice_lesson
 from pghalab.lab.types import LabError
 from pghalab.text import clean
 
@@ -22,7 +22,9 @@ body { max-width: 60rem; margin: 2rem auto; padding: 0 1rem; font: 1rem/1.3 syst
 main { columns: 2 22rem; column-gap: 2em }
 h1 { margin: 0; font-size: 1.7em }
 h2 { margin: 0 0 .2em; font-size: 1.15em; border-bottom: 1px solid }
-section { padding-top: 1em; break-inside: avoid }
+section { padding-top: 1em }
+h2 { break-after: avoid }
+dl div { break-inside: avoid }
 p, dl, dd { margin: 0 }
 dt { margin-top: .45em }
 small { color: #555 }
@@ -33,6 +35,15 @@ dd span { white-space: nowrap }
 """
 
 
+@dataclass(frozen=True, slots=True)
+class SheetEntry:
+    """A command of the sheet, with generic names in place of the lab's values."""
+
+    purpose: str
+    lesson: Lesson
+    command: str
+
+
 def to_sheet(export: JournalExport) -> Iterator[str]:
     """Return the parts of the HTML file; raises LabError if the user's lessons have no command for it."""
     return iter([format_sheet(export.course, export.begun_lessons)])
@@ -40,13 +51,11 @@ def to_sheet(export: JournalExport) -> Iterator[str]:
 
 def format_sheet(course: Course, lessons: Collection[Lesson]) -> str:
     """Return the HTML of the sheet for some lessons; raises LabError if they have no command for it."""
-    groups = [(heading, "".join(_format_entries(course, heading, lessons))) for heading in course.definition.sheet]
-    groups.append((PROCEDURES, "".join(_format_procedures(course, lessons))))
-    sections = [
-        f"<section><h2>{_to_html(heading)}</h2><dl>\n{entries}</dl></section>\n"
-        for heading, entries in groups
-        if entries
-    ]
+    ids = {lesson.id for lesson in lessons}
+    sections = []
+    for heading, entries in list_entries(course).items():
+        if body := "".join(_format_entry(entry) for entry in entries if entry.lesson.id in ids):
+            sections.append(f"<section><h2>{_to_html(heading)}</h2><dl>\n{body}</dl></section>\n")
     if not sections:
         fix = "Take a lesson first. A course lists these commands under `sheet` in its course.yaml."
         raise LabError("The lessons in the journal have no command for the sheet.", fix=fix)
@@ -60,30 +69,34 @@ def format_sheet(course: Course, lessons: Collection[Lesson]) -> str:
     )
 
 
-def _format_entries(course: Course, heading: str, lessons: Collection[Lesson]) -> Iterator[str]:
-    ids = {lesson.id for lesson in lessons}
-    for purpose, reference in course.definition.sheet[heading].items():
+def list_entries(course: Course) -> dict[str, list[SheetEntry]]:
+    """Return the entries of the whole course by heading: those of `course.yaml`, and one for each procedure.
+
+    A procedure is listed as its `pghalab ask` command. Its own commands are not safe without its checks, which do not
+    fit on the sheet.
+    """
+    sheet = {heading: dict(references) for heading, references in course.definition.sheet.items()}
+    listed = {reference for references in sheet.values() for reference in references.values()}
+    procedures = sheet.setdefault(PROCEDURES, {})
+    for answer in course.answers:
+        reference = f"{ASK}{to_local_id(answer.id)}"
+        if answer.is_procedure and reference not in listed:
+            procedures[answer.question] = reference
+    entries = {heading: list(_resolve(course, references)) for heading, references in sheet.items()}
+    entries[PROCEDURES] = sorted(entries.pop(PROCEDURES), key=lambda entry: entry.lesson.number)
+    return entries
+
+
+def _resolve(course: Course, references: Mapping[str, str]) -> Iterator[SheetEntry]:
+    for purpose, reference in references.items():
         # `pghalab lint` reports it.
         with suppress(UnknownCommand):
-            step, command = find_command(course, reference)
-            lesson = course.lesson_of(step.id)
-            if lesson.id in ids:
-                command = replace_lab_values(command, course.definition.answer_names)
-                yield f"<dt>{_to_html(purpose)} <small>lesson {lesson.number}</small></dt>"
-                yield from map(_format_command, split_commands(command))
+            yield SheetEntry(purpose, *find_sheet_command(course, reference))
 
 
-def _format_procedures(course: Course, lessons: Collection[Lesson]) -> Iterator[str]:
-    """Yield the `pghalab ask` command that shows each procedure.
-
-    The procedure's commands are not listed: they are not safe without its checks, which do not fit on the sheet.
-    """
-    ids = {lesson.id for lesson in lessons}
-    for answer in course.answers:
-        lesson = find_practice_lesson(course, answer)
-        if answer.is_procedure and lesson is not None and lesson.id in ids:
-            yield f"<dt>{_to_html(answer.question)} <small>lesson {lesson.number}</small></dt>"
-            yield _format_command(f"pghalab ask {to_local_id(answer.id)}")
+def _format_entry(entry: SheetEntry) -> str:
+    commands = "".join(map(_format_command, split_commands(entry.command)))
+    return f"<div><dt>{_to_html(entry.purpose)} <small>lesson {entry.lesson.number}</small></dt>{commands}</div>"
 
 
 def _format_command(command: str) -> str:

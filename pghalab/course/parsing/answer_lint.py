@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from pghalab.course.answers.commands import UnknownCommand, find_command, replace_lab_values
+from pghalab.course.answers.commands import UnknownCommand, find_sheet_command, replace_lab_values
 from pghalab.course.command_lines import split_commands
 from pghalab.course.definition import get_course_id, to_local_id
 from pghalab.course.models import Answer, Course, Problem
@@ -145,6 +145,6 @@ def _check_sheet(course: Course) -> Iterator[Problem]:
     for commands in definition.sheet.values():
         for reference in commands.values():
             try:
-                find_command(course, reference)
+                find_sheet_command(course, reference)
             except UnknownCommand as error:
                 yield Problem(definition.path, definition.lines.get("sheet", 1), f"`sheet`: {error}")

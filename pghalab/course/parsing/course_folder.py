@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
+from pghalab.course.answers.commands import ASK
 from pghalab.course.definition import (
     BUILTIN,
     FILE_NAME,
@@ -199,6 +200,7 @@ def _add_to_base(
     """Return the course `base` followed by `lessons`, whose ids get the extending course's id as a prefix."""
     kept = _arrange(base.lessons, definition, problems)
     base_ids = {lesson.id for lesson in kept} | {step.id for lesson in kept for step in lesson.steps}
+    base_answers = {f"{ASK}{answer.id}" for answer in base.answers if answer.lesson in base_ids}
     own_ids = {lesson.id for lesson in lessons} | {step.id for lesson in lessons for step in lesson.steps}
 
     def qualify(name: str) -> str:
@@ -215,7 +217,7 @@ def _add_to_base(
             routes={**_keep_routes(base.definition.routes, base_ids), **definition.routes},
             by_heart={**base.definition.by_heart, **definition.by_heart},
             answer_names={**base.definition.answer_names, **definition.answer_names},
-            sheet=_merge_sheets(base.definition.sheet, definition.sheet, base_ids),
+            sheet=_merge_sheets(base.definition.sheet, definition.sheet, base_ids | base_answers),
             synonyms=(*base.definition.synonyms, *definition.synonyms),
             index={
                 **{place: phrases for place, phrases in base.definition.index.items() if place in base_ids},
@@ -237,10 +239,10 @@ def _add_to_base(
     )
 
 
-def _merge_sheets(base: Sheet, own: Sheet, steps: Container[str]) -> Sheet:
-    """Merge two cheat sheets by heading. Of the built-in one, only the commands of the step ids in `steps` remain."""
+def _merge_sheets(base: Sheet, own: Sheet, sources: Container[str]) -> Sheet:
+    """Merge two cheat sheets by heading. Of the built-in one, only the step ids and `ask NAME` in `sources` remain."""
     kept = {
-        heading: {purpose: command for purpose, command in commands.items() if command.partition(":")[0] in steps}
+        heading: {purpose: command for purpose, command in commands.items() if command.partition(":")[0] in sources}
         for heading, commands in base.items()
     }
     return {heading: {**kept.get(heading, {}), **own.get(heading, {})} for heading in (*base, *own)}

@@ -149,7 +149,11 @@ def _check_definition_references(course: Course) -> Iterator[Problem]:
                 yield Problem(definition.path, definition.lines.get(key, 1), f"`{key}`: {error}")
     steps = find_measuring_steps(course)
     for failure in definition.failures:
-        if failure not in steps or not re.search("longest gap|lost rows", steps[failure].expect):
+        expect = steps[failure].expect if failure in steps else ""
+        if failure.outage and parse_measurement(failure.outage, expect) is None:
+            message = f"`failures`: `outage` finds no number in the `expect` of a step `{failure.measured_by}`"
+            yield Problem(definition.path, definition.lines.get("failures", 1), message)
+        elif not failure.outage and not re.search("longest gap|lost rows", expect):
             message = f"`failures`: `{failure.measured_by}` is not a step that prints the lines of `writer report`"
             yield Problem(definition.path, definition.lines.get("failures", 1), message)
     step_ids = {step.id for lesson in course.lessons for step in lesson.steps}

@@ -169,6 +169,23 @@ def test_extending_course_keeps_the_answers_and_commands_of_its_lessons(tmp_path
     assert course.find_answer("rewind") and course.find_answer("audit") and not course.find_answer("wal-full")
     sheet = format_sheet(course, course.lessons)
     assert "Is the &lt;audit&gt; on?" in sheet and "When did the leader" in sheet and "Which slot" not in sheet
+    assert "Configure HAProxy" in sheet
+
+
+def test_sheet_drops_the_answers_of_a_hidden_lesson(tmp_path):
+    course = load(tmp_path, definition=f"{DEFINITION}extends: builtin\nhide: [hanging]\n")
+    assert lint(course) == [] and "a leader that hangs" not in format_sheet(course, course.lessons)
+
+
+def test_sheet_with_an_unknown_answer_is_reported(tmp_path):
+    (problem,) = lint(load(tmp_path, definition=f"{DEFINITION}sheet: {{Look: {{Why?: ask nothing}}}}\n"))
+    assert problem.message == "`sheet`: the course has no answer `nothing` with a `lesson`"
+
+
+def test_outage_pattern_without_a_number_is_reported(tmp_path):
+    failures = "failures: {A crash: {measured_by: check, setting: ttl, outage: 'gap (.+)'}}\n"
+    (problem,) = lint(load(tmp_path, definition=DEFINITION + failures))
+    assert problem.message == "`failures`: `outage` finds no number in the `expect` of a step `check`"
 
 
 def test_sheet_with_an_unknown_step_is_reported(tmp_path):

@@ -510,3 +510,28 @@ def test_lines_without_a_status_count_as_done(journal):
     journal.append(CommandEnded("", CommandResult("exited", None, 0.1)))
     [act] = select(journal).commands
     assert act.succeeded
+
+
+def test_runbook_moves_only_lookups_to_the_end(journal):
+    changes = ("ls || rm x", "cat a > b", "PGHOST=pgha2", "echo 'open")
+    for command in ("sudo systemctl status patroni", *changes, "cat /etc/hosts"):
+        typed(journal, "switchover-history", command)
+    typed(journal, "switchover-history", "patronictl history", StepStateChanged("switchover-history", "done"))
+    steps, _, others = "".join(to_markdown(select(journal))).partition("## Other commands")
+    assert re.findall(r"```sh\n(.*)", steps) == [*changes, "patronictl history"]
+    assert re.findall(r"```sh\n(.*)", others) == ["sudo systemctl status patroni", "cat /etc/hosts"]
+
+
+def test_runbook_has_identical_checks_once(journal):
+    ran(journal, START.id, "start etcd", checks=(check("correct"),) * 11 + (check("other"),))
+    assert "".join(to_markdown(select(journal))).count("- ✓") == 2
+
+
+def test_command_reports_the_count_of_the_runbook(tmp_path, capsys):
+    save_settings(default_settings("pgha"))
+    journal = Journal(lab_folder("pgha") / "journal")
+    ran(journal, "failover-measure", COURSE.step("failover-measure").kind.target.command)
+    ran(journal, START.id, "start etcd")
+    path = tmp_path / "runbook.md"
+    assert cli.main(["journal", "export", str(path)]) == 0
+    assert capsys.readouterr().out.endswith(": 1 command\n") and "): 1 command." in path.read_text()

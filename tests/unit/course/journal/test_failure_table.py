@@ -22,11 +22,21 @@ def read_table(journal):
     return {name: cells for name, *cells in rows}
 
 
-def test_table_has_own_figures_and_marks_the_missing_ones(journal):
+def test_table_has_own_figures_and_names_the_rest_in_one_line(journal):
     ran(journal, "lost-count", "writer report", REPORT)
     table = read_table(journal)
     assert table["The leader is cut off, then crashes"] == ["18", "25.4 s", "794 rows", "`synchronous_mode`"]
-    assert table["The same in synchronous mode"][1:3] == ["not measured", "not measured"]
+    assert len(table) == 3, "the heading, the rule and one failure"
+    rest = "".join(to_failure_table(select(journal))).splitlines()[-1]
+    assert rest.startswith("Not measured yet: ") and "then crashes, in synchronous mode (lesson 18)." in rest
+    assert "then crashes;" not in rest
+
+
+def test_outages_of_the_clients_are_read_from_their_table(journal):
+    ran(journal, "clients-outages", "psql", " haproxy   | 00:00:05.79304\n pgbouncer | 00:00:15.469846")
+    ran(journal, "clients-power", "psql", " haproxy     | 00:00:30.13625\n no-shutdown | 00:01:04.602851")
+    outages = [cells[1] for cells in read_table(journal).values() if cells[0] == "22"]
+    assert outages == ["5.8 s", "15.5 s", "30.1 s", "64.6 s"]
 
 
 def test_only_a_run_that_completed_its_step_counts(journal):
@@ -35,7 +45,7 @@ def test_only_a_run_that_completed_its_step_counts(journal):
     ran(journal, "failover-measure", "writer report", REPORT, outcome="failed")
     table = read_table(journal)
     assert table["The leader is cut off, then crashes"][1] == "25.4 s"
-    assert table["The leader crashes"][1] == "not measured"
+    assert "The leader crashes" not in table
 
 
 def test_figures_do_not_depend_on_the_words_of_the_report(journal):
@@ -61,8 +71,7 @@ def test_failure_that_pghalab_has_caused_is_not_measured(journal):
     ran(journal, "failover-measure", "writer report", REPORT, prepares=True)
     ran(journal, "lost-crash", "crash", prepares=True)
     ran(journal, "lost-count", "writer report", REPORT)
-    table = read_table(journal)
-    assert table["The leader crashes"][1] == table["The leader is cut off, then crashes"][1] == "not measured"
+    assert read_table(journal) == {}
     assert "25.4 s</" not in "".join(to_handout(select(journal)))
 
 
@@ -70,7 +79,7 @@ def test_handout_has_the_measured_failures_in_front(journal):
     ran(journal, "failover-measure", "writer report", REPORT)
     front = "".join(to_handout(select(journal))).partition('<ul class="contents">')[0]
     assert "<td>The leader crashes</td><td>15</td><td>25.4 s</td><td>794 rows</td><td><code>ttl</code></td>" in front
-    assert "not measured" not in front
+    assert "not measured" not in front and front.count("Not measured yet: ") == 1
 
 
 def test_recorded_course_measures_every_failure():
