@@ -600,7 +600,6 @@ first-kill: {mistake: [patroni postgres, patronictl], names: No replica has take
 app-write: {mistake: ["\n    except", "\n  except"], names: Python cannot read}
 app-switchover: {mistake: "patronictl switchover --candidate {{leader}} --force", names: is already the leader}
 app-log: {mistake: [orders.log, orders.py], names: has not printed}
-app-silence: {mistake: [orders.log, order.log], names: No such file}
 app-sockets: {mistake: [-tno, -tn], names: has not printed, solution: "ss -top dst {{powerless_leader}}"}
 app-repair:
   mistake: sed -i 's/read-write/& connect_timeout=2 options=-cstatement_timeout=2s/' ~/orders.py; orders test

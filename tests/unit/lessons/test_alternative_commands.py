@@ -13,7 +13,6 @@ MEMBER_KEY = "/pgha/pgha_patroni_cluster/members/pgha1\n"
 READ_ONLY = 'connection to server at "pgha3" (192.168.50.12), port 5432 failed: session is read-only\n'
 REFUSED = "ERROR:  cannot execute INSERT in a read-only transaction"
 NO_SPACE = 'ERROR:  could not extend file "base/5/16418": No space left on device\n'
-ORDER = "19:40:11 stored an order on pgha2\n"
 SOCKET = "ESTAB 0      43     192.168.50.13:57788 192.168.50.11:"
 ENDED = " application_name | pg_terminate_backend\n------------------+----------------------\n pgha3            | t\n"
 THIRD_ROW = ENDED + " pgha2 | t\n       | f\n(3 rows)\n\nWARNING:  PID 2363 is not a PostgreSQL backend process"
@@ -48,7 +47,6 @@ RIGHT = [
     ("lag-startup", "wait_event_type  | Lock\nwait_event       | relation"),
     ("lag-measure", " search    | test_decoding | logical   |      5 | postgres | f         | f"),
     ("lag-checkpoint", "CHECKPOINT\n wal_status \n------------\n lost"),
-    ("app-silence", "Sun Dec 27 19:41:02 UTC 2026\n" + ORDER),
     ("app-sockets", SOCKET + '5432 users:(("python3",pid=812,fd=3)) timer:(on,51sec,8)'),
     ("app-sockets", SOCKET + "postgresql timer:(on,51sec,8)"),
 ]
@@ -75,7 +73,6 @@ WRONG = [
     ("rewind-log", "grep: /var/log/patroni.log: No such file or directory"),
     ("lag-stages", " state | application_name | to_send | to_write | to_replay\n(0 rows)"),
     ("lag-measure", "ignore_slots:\n- name: search"),
-    ("app-silence", ORDER + ORDER),
 ]
 
 
