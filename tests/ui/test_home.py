@@ -304,7 +304,7 @@ async def test_returning_user_sees_one_continue_and_folded_parts(folder):
     async with console.app.run_test(size=(120, 40)) as pilot:
         await opened(console, pilot)
         await until(pilot, lambda: continue_label(console).startswith("Continue Building the image ›"))
-        assert list_lines(console)[1].startswith("Build it ›") and list_lines(console)[1].endswith("2 of 18 done")
+        assert list_lines(console)[1].startswith("Build it ›") and list_lines(console)[1].endswith("2 of 17 done")
         assert not any("#" in line for line in list_lines(console))
         await pilot.press("j", "enter", "j", "j")
         quorum = shipped_course().lesson_of(list_step_ids("quorum")[0])
@@ -406,13 +406,13 @@ async def test_route_is_listed_in_its_order(folder):
         await pilot.press("escape", "r")
         await until(pilot, lambda: isinstance(console.app.screen, Choose))
         await pilot.press("down", "down", "down", "enter")
-        await until(pilot, lambda: continue_label(console).startswith("Continue See a failover"))
+        await until(pilot, lambda: continue_label(console).startswith("Continue A cluster that you did not"))
         keys = [option.id for option in console.app.screen.query_one(HomeList).options]
         assert keys[2 : len(route) + 3] == ["group:route", *(f"group:route {key}" for key in route)]
-        screen = await at_step(console, pilot, "failover-question")
+        screen = await at_step(console, pilot, list_step_ids("lag")[0])
         assert list_rows()[1 : len(route) + 1] == route
         screen.action_lesson(1)
-        await until(pilot, lambda: console.app.session.state.shown == "inherited-start")
+        await until(pilot, lambda: screen.lesson.id == "hanging")
 
 
 async def test_finished_route_leads_to_the_next_one(folder):

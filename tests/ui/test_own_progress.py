@@ -51,7 +51,7 @@ async def test_home_shows_only_the_lessons_of_the_route(folder):
         await pilot.press("down", "down", "enter")
         await until(pilot, lambda: continue_label(console).endswith("“One evening” is done"))
         assert list_counted(console) == dict.fromkeys(EVENING, "done")
-        assert next(line for line in list_lines(console) if line.startswith("Build it ›")).endswith("2 of 18 done")
+        assert next(line for line in list_lines(console) if line.startswith("Build it ›")).endswith("2 of 17 done")
 
 
 async def test_search_does_not_move_the_place(folder):
@@ -140,7 +140,7 @@ async def at_end_of_first_failure(console, pilot):
 
 @pytest.mark.parametrize(
     ("keys", "route", "lesson"),
-    [((), "evening", "switchover"), (("down", "down"), "build", "welcome"), (("end",), "", "welcome")],
+    [((), "evening", "switchover"), (("down",), "build", "welcome"), (("end",), "", "welcome")],
 )
 async def test_route_is_chosen_after_the_first_failure(folder, keys, route, lesson):
     console = console_after(folder, "first-failure")
@@ -165,5 +165,5 @@ async def test_user_on_a_route_continues_after_the_first_failure(folder):
         await opened(console, pilot)
         console.app.session.progress_actions.follow_route("inherit")
         screen = await at_end_of_first_failure(console, pilot)
-        await until(pilot, lambda: screen.lesson.id == "failover")
+        await until(pilot, lambda: screen.lesson.id == "inherited-cluster")
         assert console.app.screen is screen

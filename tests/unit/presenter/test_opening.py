@@ -107,4 +107,4 @@ def test_title_page_has_the_lessons_and_the_credit():
     assert page.lessons == ("Welcome", "Failover: the leader dies")
     assert len(page.credits) == 1 and "Jorge Torralba, postgressolutions.com" in page.credits[0]
     whole = build_title_page(create_playlist(course, []), str)
-    assert whole.lessons[MAX_LISTED_LESSONS - 1 :] == (f"and {len(course.find_route("")) - 11} more lessons",)
+    assert whole.lessons[MAX_LISTED_LESSONS - 1 :] == (f"and {len(course.find_route('')) - 11} more lessons",)
