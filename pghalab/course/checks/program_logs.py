@@ -46,7 +46,9 @@ _MIN_FLOOD_LINES = 10
 _MAX_START_SECONDS = 60
 _LAST_LINES = 20
 """The lines at the end of a log that cover at least two attempts of a program that fails in a loop."""
-_LOOP_BEGINS = "Lock owner:"
+_NOT_A_DECISION = ("Lock owner:", "establishing a new patroni ", "Retry got exception: ")
+"""The first line of each HA loop, and the lines that each REST request causes while PostgreSQL is starting."""
+_UNDER_WAY = " in progress"
 _NO_ACTION = "no action."
 _MARK = "==> pghalab "
 _FAILED_SERVER_LOGS = SERVER_LOGS.replace(PGDATA, f"{PGDATA}.failed")
@@ -176,13 +178,18 @@ async def _is_majority_running(probe: ClusterProbe) -> bool:
 
 
 def _find_repeated_decision(logs: Sequence[LogTail]) -> str:
-    """Return the last line of Patroni, at any level, if it has repeated it since it was last a healthy member."""
+    """Return the last line of Patroni, at any level, if it has repeated it since it was last a healthy member.
+
+    Work that takes several loops, such as a bootstrap, is not a fault.
+    """
     for log in logs:
         lines = [entry.text for entry in _parse_last_start(log.text) if entry.at is not None]
         if log.age <= _RECENT_SECONDS and lines:
-            latest_first = (line for line in reversed(lines[-_LAST_LINES:]) if not line.startswith(_LOOP_BEGINS))
+            latest_first = (line for line in reversed(lines[-_LAST_LINES:]) if not line.startswith(_NOT_A_DECISION))
             decisions = list(takewhile(lambda line: _NO_ACTION not in line, latest_first))
-            return decisions[0] if decisions and decisions.count(decisions[0]) > 1 else ""
+            if not decisions or decisions[0].endswith(_UNDER_WAY):
+                return ""
+            return decisions[0] if decisions.count(decisions[0]) > 1 else ""
     return ""
 
 

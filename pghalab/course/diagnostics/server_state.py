@@ -57,6 +57,8 @@ async def find_data_operation(probe: ClusterProbe, node: Node) -> str | None:
 
 def _describe_work(process: Process) -> str:
     words = process.line.split()
+    if process.name == "initdb":
+        return "being created"
     if process.name == "pg_rewind":
         return "rewinding"
     if process.name == "pg_basebackup":

@@ -87,6 +87,19 @@ async def test_error_ends_with_a_quiet_loop(lab, node):
     assert await ask(lab, read_repeated_line) == ""
 
 
+async def test_slow_start_of_the_server_repeats_no_error(lab, node):
+    loop = ["INFO: Lock owner: None; I am pgha1", "INFO: bootstrap in progress"]
+    request = [
+        "INFO: establishing a new patroni heartbeat connection to postgres",
+        "WARNING: Retry got exception: connection problems",
+    ]
+    log = ""
+    for second, line in enumerate([*loop, *loop, *request, *request, *request], 10):
+        log += f"2027-01-09 16:26:{second},000 {line}\n"
+        put_logs(node, "patroni", (0, log))
+        assert await ask(lab, read_repeated_line) == "", line
+
+
 async def test_quote_is_short_text_without_the_password(lab, node):
     put_logs(node, "patroni", (0, f"nohup: \x1b[2J password={lab.password} {'x' * 999}"))
     error = (await ask(lab, read_exit)).error

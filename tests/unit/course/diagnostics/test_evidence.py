@@ -75,7 +75,9 @@ async def test_only_a_current_error_of_a_starting_server_counts(examine, sources
     assert [diagnosis.name for diagnosis in await examine()] == [name]
 
 
-@pytest.mark.parametrize(("program", "words"), [("pg_rewind", "is rewinding"), ("pg_basebackup", "is copying")])
+@pytest.mark.parametrize(
+    ("program", "words"), [("pg_rewind", "is rewinding"), ("pg_basebackup", "is copying"), ("initdb", "being created")]
+)
 async def test_work_on_the_data_is_reported_instead_of_old_errors(examine, sources, node, program, words):
     sources.patronis["pgha2"] |= {"state": "stopped", "replication_state": ""}
     node.processes[program] = node.processes.pop("postgres")
