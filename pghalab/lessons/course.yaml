@@ -249,7 +249,7 @@ sheet:
     May this new server replicate from the leader?: servers-login
     "On the leader: where is the WAL of a replica waiting?": lag-stages
     "On a replica: why has replay stopped?": lag-startup
-    Which slot keeps WAL?: "lag-measure: psql"
+    Which slot keeps WAL on the leader?: "lag-measure: psql"
     "Before Patroni takes a server over: which logical slots exist?": "existing-slot: psql"
     "On a replica: is the subscriber's slot synced, and no longer temporary?": subscribers-copy
   Clients:

@@ -27,7 +27,7 @@ h2 { break-after: avoid }
 dl div { break-inside: avoid }
 p, dl, dd { margin: 0 }
 dt { margin-top: .45em }
-small { color: #555 }
+small { color: #555; white-space: nowrap }
 dd { padding: .15em .4em .15em 1.6em; text-indent: -1.2em; background: #eef2f5 }
 dd { font: .9em/1.3 ui-monospace, "DejaVu Sans Mono", Menlo, Consolas, monospace }
 dd span { white-space: nowrap }
