@@ -133,9 +133,11 @@ def find_measuring_steps(course: Course) -> dict[Failure, Step]:
 
 
 def is_measuring_step(course: Course, step: Step) -> bool:
-    """Return whether a step measures a failure's outage, or is the final, scoring step of an on-call exercise."""
+    """Return whether a step prints `writer report` for a failure, or is the scoring step of an on-call exercise."""
     lesson = course.lesson_of(step.id)
-    return step is lesson.steps[-1] if lesson.moments else step in find_measuring_steps(course).values()
+    if lesson.moments:
+        return step is lesson.steps[-1]
+    return any(other == step and not failure.outage for failure, other in find_measuring_steps(course).items())
 
 
 def _unknown(course: Course, name: str) -> LabError:
