@@ -140,7 +140,7 @@ def _list_lesson_paths(entries: Sequence[HomeEntry]) -> Iterator[tuple[int, tupl
     for entry in entries:
         if entry.is_group:
             yield from ((number, (entry, *path)) for number, path in _list_lesson_paths(entry.contents))
-        elif entry.key.startswith("lesson:") and entry.number is not None:
+        elif entry.key.startswith(("lesson:", "failure:")) and entry.number is not None:
             yield entry.number, (entry,)
 
 

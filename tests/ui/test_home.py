@@ -452,6 +452,8 @@ async def test_typed_number_selects_a_lesson_in_a_folded_group(folder):
         await opened(console, pilot)
         lines = console.app.screen.query_one(HomeList)
         await until(pilot, lambda: lines.selected.title == "Continue")
+        await pilot.press("0")
+        assert lines.selected.title == "See a failover"
         await pilot.press("2", "2")
         assert lines.selected.number == 22
         assert not any("lesson:quorum" in option.id for option in lines.options), "the group of lesson 2 is folded"

@@ -127,7 +127,7 @@ class HomeMenu:
                 format_count(len(course.lessons), "lesson"),
                 contents=tuple(self._list_parts()),
             )
-            return [[replace(ways[0], key=START), *ways[1:], *on_call], [everything, *play, _SEARCH, *others]]
+            return [[replace(ways[0], key=START, number=None), *ways[1:], *on_call], [everything, *play, _SEARCH, *others]]
         start = [self._describe_start(is_new=is_new)]
         route = []
         if (chosen := course.definition.routes.get(self._state.route)) is not None:
@@ -191,7 +191,7 @@ class HomeMenu:
         if (first := course.first_failure) is not None:
             lesson = self._describe_lesson(first)
             summary = "Kill the leader, watch another take over"
-            ways.append(replace(lesson, key="failure:", title="See a failover", summary=summary, number=None))
+            ways.append(replace(lesson, key="failure:", title="See a failover", summary=summary))
         for name, route in course.definition.routes.items():
             ways.append(self._describe_route_entry(name, route.title, route.summary, course.find_route(name)))
         if self._state.route in course.definition.routes:
