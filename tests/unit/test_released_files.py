@@ -32,6 +32,9 @@ from tests.support.paths import RECORDINGS
 
 RELEASED = RECORDINGS / "release-1"
 
+NUMBERS_IN_RELEASE_ORDER = (*range(1, 27), 29, 36, 37, 30, 38, 39, 31, 40, 32, 0, 27, 33, 34, 35, 28, 41)
+"""The current number of each lesson of 0.9.0, which numbered them in the order in which they were added."""
+
 
 @pytest.fixture
 def state(tmp_path, own_state):
@@ -90,8 +93,8 @@ async def test_finished_course_opens_as_finished(tmp_path, lab, sources, release
         skipped = state.skipped
         assert not state.notices and not state.statuses.prepared and state.place
         assert [name for name in json.loads(saved)["steps"] if own[course.to_current_id(name)] != "done"] == []
-        done = [lesson.number for lesson in course.lessons if lesson_state(lesson, own, skipped)[0] == "done"]
-        assert done == list(range(1, lessons + 1))
+        done = {lesson.number for lesson in course.lessons if lesson_state(lesson, own, skipped)[0] == "done"}
+        assert done == set(NUMBERS_IN_RELEASE_ORDER[:lessons])
         progress = state.backend.runner.progress
         progress.save()
         assert json.loads(progress.path.read_text())["version"] == 2

@@ -127,7 +127,8 @@ class HomeMenu:
                 format_count(len(course.lessons), "lesson"),
                 contents=tuple(self._list_parts()),
             )
-            return [[replace(ways[0], key=START, number=None), *ways[1:], *on_call], [everything, *play, _SEARCH, *others]]
+            failure = replace(ways[0], key=START, number=None)
+            return [[failure, *ways[1:], *on_call], [everything, *play, _SEARCH, *others]]
         start = [self._describe_start(is_new=is_new)]
         route = []
         if (chosen := course.definition.routes.get(self._state.route)) is not None:
