@@ -264,6 +264,12 @@ async def lose_leader(reader):
     await reader.wait("pgha3", f"grep 'waiting for leader to bootstrap' {LOG}")
     assert "/initialize" in await reader.follow("pgha3", "waiting-for-bootstrap")
 
+    set_tag = "sed -i 's/nofailover: .*/nofailover: {}/' " + PATRONI_FILE + "; sudo systemctl reload patroni"
+    await reader.run("pgha2", set_tag.format("true"))
+    await reader.wait("pgha2", f"grep 'not allowed to promote' {LOG}")
+    await reader.run("pgha2", set_tag.format("false"))
+    await reader.wait("pgha2", "! patronictl list | grep nofailover")
+
     await reader.run("pgha2", "patronictl failover --candidate pgha2 --force")
     await reader.wait("pgha2", "psql -Atc 'select pg_is_in_recovery()' | grep -x f")
     assert await reader.run("pgha2", "psql -Atc 'select count(*) from orders'") == "0"

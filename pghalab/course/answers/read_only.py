@@ -18,7 +18,7 @@ _READERS: Final = re.compile(
     | etcdctl\ (?:alarm\ list|endpoint\ health|endpoint\ status|get|member\ list)(?:\ .*)?
     | journalctl\ -u\ (?!.*--(?:vacuum|rotate)).*
     | openssl\ (?:s_client|x509\ -noout)\ .*
-    | patronictl\ (?:-c\ \S+\ )?(?:history|list|show-config)
+    | patronictl\ (?:-c\ \S+\ )?(?:history|list|show-config|version\ \S+)
     | pg_ctl\ status\ .*
     | pgbackrest\ (?:--stanza=\S+\ )?info
     | sed\ -n\ \S+/p(?:\ \S+)?

@@ -477,17 +477,14 @@ upgrade-back: {mistake: ["sudo ", ""], names: is not the leader with version 17}
 
 inherited-unit: {mistake: [cat patroni, cat postgresql], names: has not printed}
 inherited-list: {mistake: [list, show-config], names: has not printed}
-inherited-no-failover: {mistake: [stop patroni, stop postgresql], names: Patroni is still running}
-inherited-reason: {mistake: patronictl list, names: has not printed}
-inherited-return: {mistake: [start patroni, start postgresql], names: is not the leader}
 inherited-settings: {mistake: "grep -E 'failsafe_mode|synchronous_mode' /pgha/config/patroni.yaml", names: has not printed}
-inherited-watchdog: {mistake: grep watchdog /pgha/config/patroni.yaml, names: has not printed, solution: ls -l /dev/watchdog}
-inherited-backups: {mistake: pgbackrest info, names: has not printed}
+inherited-etcd: {mistake: etcdctl member list, names: has not printed, solution: etcdctl endpoint health --cluster -w table}
+inherited-backups: {mistake: pgbackrest version, names: has not printed}
+inherited-archive: {mistake: patronictl show-config, names: has not printed}
 inherited-facts:
-  mistake: ["failsafe: no", "failsafe: yes"]
-  names: "`failsafe` is empty or wrong"
-  solution: "sed -i 's/failsafe: yes/failsafe: no/; s/backup: no/backup: disabled/' /pgha/config/facts.yaml"
-inherited-sheet: {mistake: [facts.yaml, facts.yml], names: No such file}
+  mistake: ["expires_soon: pgha5", "expires_soon: pgha4"]
+  names: "`expires_soon` is empty or wrong"
+  solution: "sed -i 's/soon: pgha4/soon: pgha5/; s|/wal$|/wal/|' /pgha/config/facts.yaml"
 
 sites-standby:
   mistake: |

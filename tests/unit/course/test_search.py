@@ -311,7 +311,7 @@ def test_only_a_clear_beginning_names_a_lesson(index, query, lesson):
     assert (named and named.id) == lesson
 
 
-FAULTY_LOGS = {"failover-rewind", "two-log", "inherited-reason", "why-logs", "why-old-log", "hang-tree"}
+FAULTY_LOGS = {"failover-rewind", "two-log", "why-logs", "why-old-log", "hang-tree"}
 """The steps that print a log of a failure."""
 
 

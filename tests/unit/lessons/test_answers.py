@@ -99,6 +99,13 @@ def test_planned_procedure_names_its_risks_before_its_first_command(name, risks)
     assert count_shared_checks(text) >= len(risks)
 
 
+def test_takeover_checklist_is_short_and_names_each_bad_answer():
+    text = COURSE.find_answer("inherited").text
+    # In the handout, about 100 lines fill three quarters of two pages.
+    assert len(text.splitlines()) <= 110
+    assert all("Bad" in introduction for introduction in text.split("```")[:-1:2])
+
+
 def test_each_procedure_has_its_test():
     source = (ROOT / "tests/live/test_procedures.py").read_text(encoding="utf-8")
     tested = re.findall(r"(?m)^(?:async )?def test_(\w+)\(", source)

@@ -293,9 +293,9 @@ def test_correct_answers_cannot_be_guessed(course):
     assert [step.id for step, _ in asked if any(told.search(hint) for hint in step.hints)] == []
 
 
-def test_fact_sheet_says_where_its_backup_commands_work():
-    sheet = (inherited_files.FOLDER / "facts.yaml").read_text(encoding="utf-8")
-    assert "is-enabled pgbackrest-backup.timer" in sheet.partition("on the machine that has the backups")[2]
+def test_fact_sheet_has_a_line_for_each_check(course):
+    sheet = yaml.safe_load((inherited_files.FOLDER / "facts.yaml").read_text(encoding="utf-8"))
+    assert list(sheet) == [key for check in course.step("inherited-facts").checks for key in check.params["values"]]
 
 
 def test_answer_for_the_manager_has_the_lost_orders(course):

@@ -168,12 +168,10 @@ async def test_emptied_accepts_directory_that_patroni_is_filling(lab, sources):
 @pytest.mark.parametrize(
     ("fact", "value", "is_right"),
     [
-        ("backups_on", "192.168.50.14", True),
-        ("backups_on", "192.168.50.13", False),
-        ("leader", "192.168.50.13", True),
-        ("watchdog", "none", True),
-        ("watchdog", "", False),
-        ("restore_tested", "never", True),
+        ("expires_soon", "192.168.50.14", True),
+        ("expires_soon", "192.168.50.13", False),
+        ("archive_to", "/mnt/nfs/wal/%f", True),
+        ("unused_slot", "", False),
     ],
 )
 async def test_fact_sheet_accepts_what_its_commands_print(lab, sources, fact, value, is_right):

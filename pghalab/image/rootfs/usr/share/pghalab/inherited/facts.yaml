@@ -1,14 +1,6 @@
-# Facts about this cluster. Beside each one is the command that finds it.
-# Write a name, a path, or yes or no.
-cluster:         # patronictl list
-leader:          # patronictl list
-never_leads:     # patronictl list, tag nofailover
-configuration:   # systemctl cat patroni
-paused:          # patronictl list, last line
-synchronous:     # patronictl show-config
-failsafe:        # patronictl show-config
-watchdog:        # fuser /dev/watchdog, on the leader
-backups_on:      # grep repo1-host= /etc/pgbackrest.conf
-# Run the last two commands on the machine that has the backups.
-nightly_backup:  # systemctl is-enabled pgbackrest-backup.timer
-restore_tested:  # ls /var/log/pgbackrest
+# The five problems of this cluster. Write one name or path after each colon.
+never_leads:    # the server that cannot take over
+archive_to:     # the directory to which archiving fails
+unused_slot:    # the slot that keeps WAL for no client
+alter_system:   # the setting that was changed outside Patroni
+expires_soon:   # the server whose certificate expires within 30 days
