@@ -5,6 +5,7 @@ import re
 import pytest
 from playwright.async_api import async_playwright
 
+from pghalab.commands.lesson_selection import select_lessons
 from pghalab.presenter.handout import to_instructors_copy, to_participants_copy
 from pghalab.presenter.playlist import create_playlist
 from tests.support.course.sample_steps import ASKS, READ, REPAIR
@@ -19,7 +20,7 @@ LIST_CUT_OFF = """selector => [...document.querySelectorAll(selector)]
 LIST_KEPT_WITH_NEXT = """selector => [...document.querySelectorAll(selector)]
     .filter(block => getComputedStyle(block).breakAfter == "avoid").map(block => block.textContent.slice(0, 200))"""
 PDF_PAGE = re.compile(rb"/Type /Page\b")
-PLAYLIST = create_playlist(shipped_course(), ())
+PLAYLIST = select_lessons(shipped_course(), (), has_optional=True)
 
 
 @pytest.fixture

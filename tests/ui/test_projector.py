@@ -238,7 +238,7 @@ async def test_console_knows_the_presentation_that_the_user_has_quit(crash, step
 
 def test_no_built_in_page_has_only_a_title():
     course = shipped_course()
-    playlist = create_playlist(course, ())
+    playlist = create_playlist(course, [lesson.id for lesson in course.lessons])
     for step in filter(playlist.is_page, playlist.steps):
         has_text = bool(playlist.list_texts(step) or step.widget)
         if isinstance(step.kind, ReadStep):

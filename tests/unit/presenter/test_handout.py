@@ -6,6 +6,7 @@ from functools import cache
 
 import pytest
 
+from pghalab.commands.lesson_selection import select_lessons
 from pghalab.course.asides import remove_console_text
 from pghalab.course.handout.example_source import ExampleSource
 from pghalab.course.steps import EstimateStep, QuestionStep, is_page
@@ -24,7 +25,7 @@ KEYS = re.compile(r"(?i:\bpress\b)|\bCtrl|\bF\d+\b|shell \(<code>\w</code>\)|<co
 
 @cache
 def participants(*names, has_optional=True):
-    return to_participants_copy(create_playlist(COURSE, names, has_optional=has_optional))
+    return to_participants_copy(select_lessons(COURSE, names, has_optional=has_optional))
 
 
 def own_copy(folder, *steps):
