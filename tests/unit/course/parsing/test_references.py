@@ -5,6 +5,7 @@ import pytest
 from pghalab.course.parsing.course_folder import parse_draft
 from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.loader import load_course
+from pghalab.course.parsing.reference_lint import find_bare_numbers
 
 LESSON = """---
 id: one
@@ -73,3 +74,22 @@ def test_unknown_id_is_reported_at_its_line_and_the_lesson_still_opens(folder):
 def test_invalid_lesson_causes_no_errors_in_references_to_it(folder):
     (folder / "02-other-name.md").write_text(SECOND.replace("title: Another", "title: [Another"))
     assert {problem.path.name for problem in lint(parse_draft(folder))} == {"02-other-name.md"}
+
+
+@pytest.mark.parametrize(
+    ("text", "lines"),
+    [
+        ("See lesson 22.", [1]),
+        ("Lesson\n  22 shows it.", [2]),
+        ("lessons {{number:lag}} and 22", [1]),
+        ("lesson {{number:clients}} has 22 steps", []),
+    ],
+)
+def test_bare_number_is_found(text, lines):
+    message = "write `{{number:clients}}` instead of the lesson number 22"
+    assert list(find_bare_numbers(text, {"clients": 22})) == [(line, message) for line in lines]
+
+
+def test_author_may_write_a_bare_number(folder):
+    (folder / "01-one.md").write_text(LESSON.replace("Prose.", "See lesson 22."))
+    assert not lint(parse_draft(folder))
