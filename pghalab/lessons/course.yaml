@@ -217,7 +217,6 @@ placeholders:
   PGPASS_FILE: "`pgpass` in patroni.yaml, by default ~/pgpass"
   PG_LOG: the newest file in PostgreSQL's `log_directory`
   POOL_HOST: the address of PgBouncer
-  PROXY_HOST: the address of HAProxy
   REPLICA: the replica's name in `patronictl list`
   REPLICATION_USER: the role with which the replicas log in
   REVISION: the highest revision that the previous command prints
