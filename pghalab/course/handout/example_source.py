@@ -54,7 +54,7 @@ class ExampleSource(Source):
         return (
             f"Outputs, maps and figures that are marked as recorded come from a real lab, with {self._programs}. "
             "Your times, ids and leaders will differ. On a map, ★ marks the leader, ● a healthy etcd member, "
-            "✗ a failure, and × a second without writes."
+            "✗ a failure, × a second without writes, and ▄ one with fewer than usual."
         )
 
     def _get_output(self, step_id: str) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from pghalab.cluster.map.drawing import draw_map, get_placeholder
 from pghalab.cluster.map.summary import draw_summary
-from pghalab.cluster.write_status import judge_writes
+from pghalab.cluster.write_status import is_down, judge_writes
 from pghalab.course.handout.document import Listing
 from pghalab.course.journal.cluster_history import ClusterTimeline
 from pghalab.course.models import Course, Step
@@ -43,7 +43,7 @@ class RecordedMaps:
         for second in range(int(run.ended - run.at)):
             seconds = seconds + 1 if self._is_outage(run.at + second) else 0
             if seconds > OUTAGE_SECONDS:
-                return self._draw(run.at + second, "Recorded map, during the outage")
+                return self._draw(self._align_with_writers(run.at + second), "Recorded map, during the outage")
         return []
 
     def list_after(self, step: Step) -> list[Listing]:
@@ -91,6 +91,11 @@ class RecordedMaps:
     def _list_later_runs(self, step: Step) -> list[Run]:
         steps = self._course.lesson_of(step.id).steps
         return [self._runs[later.id] for later in steps[steps.index(step) + 1 :] if later.id in self._runs]
+
+    def _align_with_writers(self, at: float) -> float:
+        """Return the time of the last status of a writer that is down, so that its seconds fit the key's countdown."""
+        writes = self._timeline.at(at).writes
+        return writes.at if any(map(is_down, writes.value or ())) else at
 
     def _is_outage(self, at: float) -> bool:
         status = judge_writes(self._timeline.at(at))
