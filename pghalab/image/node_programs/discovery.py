@@ -25,6 +25,8 @@ ETCD_PORT: Final = 2379
 ETCD_PEER_PORT: Final = 2380
 PATRONI_PORT: Final = 8008
 POSTGRES_PORT: Final = 5432
+_PG_UPGRADE_PORT: Final = "50432"
+"""The port of pg_upgrade's own servers. It waits for their sessions to end, so an idle connection makes it fail."""
 LOOPBACK: Final = "localhost"
 MAX_CONFIG_BYTES: Final = 65536
 _LIBPQ_OPTIONS: Final = ("sslmode", "sslcert", "sslkey", "sslrootcert", "sslcrl", "gssencmode", "channel_binding")
@@ -252,7 +254,7 @@ def parse_services(output: str) -> NodeServices:
     accounts = _get_section(server, "authentication")
     # PostgreSQL manual: Database File Layout
     pid_lines = [line.strip() for line in sections.get("postmaster.pid", "").splitlines()]
-    has_sockets = len(pid_lines) > 4 and pid_lines[3].isdecimal()
+    has_sockets = len(pid_lines) > 4 and pid_lines[3].isdecimal() and pid_lines[3] != _PG_UPGRADE_PORT
     postgres = _find_postgres(sections, sockets, server, int(pid_lines[3]) if has_sockets else POSTGRES_PORT)
     superuser = parse_account(_get_section(accounts, "superuser"), default_user="postgres" if server else "")
     return NodeServices(

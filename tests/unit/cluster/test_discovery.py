@@ -100,3 +100,8 @@ async def test_refused_login_is_followed_by_the_socket():
             await postgres.query(lab_of(node), "pgha1", "select 1")
     assert [host for host, _ in node.connected[:2]] == ["localhost", "/pgdata/17/data"]
     assert {startup["user"] for startup in server.startups} == {"admin"}
+
+
+def test_server_of_pg_upgrade_gets_no_login():
+    services = find({**SERVER, "postmaster.pid": "486\n/pgdata/17/shop\n1798697577\n50432\n/tmp\n\n"})
+    assert {(login.host, login.port) for login in services.list_logins("secret")} == {("localhost", 5432)}
