@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from collections.abc import Container as ContainerOf
 from typing import Final, Literal, get_args
 
-from pghalab.cluster.http import NoAnswer, NodeUnreachable, PortClosed, ServiceNotRunning
+from pghalab.cluster.http import NoAnswer, NodeUnreachable, PortClosed, ServiceNotRunning, TimedOut
 from pghalab.cluster.models import Service
 from pghalab.cluster.services import find_services, get_last_services
 from pghalab.image.node_programs import discovery
@@ -204,6 +204,18 @@ class ServiceTracker:
             return error
         self._process_seen_at[key] = time.monotonic() - program.age
         return PortClosed(f"its process is running, but port {program.port} refuses connections", node=node)
+
+    async def verify_server_timeout(self, node: str, error: LabError) -> LabError:
+        """Return ServiceNotRunning instead of a timeout if PostgreSQL has no process; otherwise `error` itself.
+
+        A firewall rule also drops the refusals of a dead server, which would then seem to hang.
+        """
+        if not isinstance(error, TimedOut):
+            return error
+        services = await find_services(self._nodes[node], FIND_PRESENT_EVERY)
+        if services is None or services.postgres.is_running:
+            return error
+        return ServiceNotRunning("PostgreSQL has no process", node=node)
 
     def mark_failed(self, service: ServiceName, node: str, error: LabError) -> bool:
         """Record a failure; return False if the state is kept because this is the first timeout."""

@@ -125,7 +125,9 @@ class WriteRoleTracker:
                 self._services.mark_answered("postgres", name)
                 self.forget(name)
                 return True
-            self._record_failure(name, await self._services.verify_refusal("postgres", name, error), asked)
+            failure = await self._services.verify_refusal("postgres", name, error)
+            failure = await self._services.verify_server_timeout(name, failure)
+            self._record_failure(name, failure, asked)
             return self._services.is_data_node(name) and not isinstance(error, (NoAnswer, NodeUnreachable))
         self._pauses.pop(name, None)
         self._services.mark_answered("postgres", name)

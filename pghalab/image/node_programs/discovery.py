@@ -25,8 +25,6 @@ ETCD_PORT: Final = 2379
 ETCD_PEER_PORT: Final = 2380
 PATRONI_PORT: Final = 8008
 POSTGRES_PORT: Final = 5432
-_PG_UPGRADE_PORT: Final = "50432"
-"""The port of pg_upgrade's own servers. It waits for their sessions to end, so an idle connection makes it fail."""
 LOOPBACK: Final = "localhost"
 MAX_CONFIG_BYTES: Final = 65536
 _LIBPQ_OPTIONS: Final = ("sslmode", "sslcert", "sslkey", "sslrootcert", "sslcrl", "gssencmode", "channel_binding")
@@ -254,7 +252,7 @@ def parse_services(output: str) -> NodeServices:
     accounts = _get_section(server, "authentication")
     # PostgreSQL manual: Database File Layout
     pid_lines = [line.strip() for line in sections.get("postmaster.pid", "").splitlines()]
-    has_sockets = len(pid_lines) > 4 and pid_lines[3].isdecimal() and pid_lines[3] != _PG_UPGRADE_PORT
+    has_sockets = len(pid_lines) > 4 and pid_lines[3].isdecimal() and _is_service_port(pid_lines[3], server)
     postgres = _find_postgres(sections, sockets, server, int(pid_lines[3]) if has_sockets else POSTGRES_PORT)
     superuser = parse_account(_get_section(accounts, "superuser"), default_user="postgres" if server else "")
     return NodeServices(
@@ -268,6 +266,16 @@ def parse_services(output: str) -> NodeServices:
         rewind=parse_account(_get_section(accounts, "rewind")) or superuser,
         patroni_config=config,
     )
+
+
+def _is_service_port(port: str, server: Mapping[str, Any]) -> bool:
+    """Return whether a server with this port can be the one that Patroni's section `postgresql` describes.
+
+    A rescued copy on another port accepts writes, which is not a split brain. And pg_upgrade fails if its temporary
+    server has an idle session.
+    """
+    listen = str(server.get("listen", ""))
+    return not listen or port == str(POSTGRES_PORT) or listen.endswith(f":{port}")
 
 
 def parse_account(section: Mapping[str, Any], default_user: str = "") -> Account | None:

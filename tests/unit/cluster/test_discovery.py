@@ -102,6 +102,7 @@ async def test_refused_login_is_followed_by_the_socket():
     assert {startup["user"] for startup in server.startups} == {"admin"}
 
 
-def test_server_of_pg_upgrade_gets_no_login():
-    services = find({**SERVER, "postmaster.pid": "486\n/pgdata/17/shop\n1798697577\n50432\n/tmp\n\n"})
-    assert {(login.host, login.port) for login in services.list_logins("secret")} == {("localhost", 5432)}
+@pytest.mark.parametrize(("listen", "port"), [("0.0.0.0:5433", 5433), ("0.0.0.0:5432", 5432), ("0.0.0.0", 5432)])
+def test_server_on_another_port_than_patronis_gets_no_login(listen, port):
+    services = find({**SERVER, "patroni.yaml": f"postgresql: {{listen: '{listen}'}}"})
+    assert {login.port for login in services.list_logins("secret")} == {port}

@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from pghalab.cluster import polling
-from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
+from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning, TimedOut
 from pghalab.cluster.polling import NodePoller, ServiceTracker
 from pghalab.lab.types import LabError
 from tests.support.fake_lab.node import FakeNode
@@ -293,3 +293,12 @@ async def test_refusal_of_a_running_process_does_not_mean_stopped(nodes, service
         services.mark_failed(service, "pgha1", await services.verify_refusal(service, "pgha1", ServiceNotRunning("")))
         assert services.state(service, "pgha1") == state
     assert len(nodes["pgha1"].ran) == 1
+
+
+@pytest.mark.parametrize(("process", "state"), [("", "stopped"), ("7 60", "no answer")])
+async def test_silent_server_hangs_only_if_it_has_a_process(nodes, process, state):
+    nodes["pgha1"].answers[MARK] = format_services({"postgres": process})
+    services = ServiceTracker(nodes)
+    for _ in range(2):
+        services.mark_failed("postgres", "pgha1", await services.verify_server_timeout("pgha1", TimedOut("")))
+    assert services.state("postgres", "pgha1") == state
