@@ -39,7 +39,7 @@ MOVES: Final[dict[Move, MoveTexts]] = {
     "kill-postgres": MoveTexts("Kill only PostgreSQL", "killed PostgreSQL on {node}.", 15),
     "kill-patroni": MoveTexts("Kill only Patroni", "killed Patroni on {node}.", 19, "Patroni dead"),
     "power-cut": MoveTexts("Cut the power", "cut the power of {node}.", 15, "power off"),
-    "freeze": MoveTexts("Freeze it", "froze {node}.", 33, "frozen"),
+    "freeze": MoveTexts("Freeze it", "froze {node}.", 31, "frozen"),
     "cut-etcd": MoveTexts("Cut it off from etcd", "cut {node} off from etcd.", 20, "no etcd link"),
     "cut-replicas": MoveTexts("Cut it off from the replicas", "cut {node} off from the replicas.", 18, "WAL blocked"),
     "stop-etcd": MoveTexts("Stop its etcd member", "stopped the etcd member on {node}.", 20, "etcd stopped"),
@@ -53,7 +53,7 @@ LESSON_TITLES: Final = {
     18: "Lost rows and synchronous mode",
     19: "Split brain and the watchdog",
     20: "Three ways to lose etcd",
-    33: "Find the cause of a failover",
+    31: "Find the cause of a failover",
 }
 """The lessons that a result can name. A test compares them with the course."""
 
