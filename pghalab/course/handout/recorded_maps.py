@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from itertools import groupby
 
 from pghalab.cluster.map.drawing import draw_map, get_placeholder
 from pghalab.cluster.map.summary import draw_summary
@@ -19,7 +20,7 @@ from pghalab.course.steps import is_page
 COLUMNS = 56
 """The width at which the map has its usual boxes."""
 OUTAGE_SECONDS = 8
-"""How long writes must have been refused for a map of the outage. By then, every source has reported the failure."""
+"""How long writes must have been refused for a map of the outage."""
 FAILOVER_STEP = "failover-kill"
 """The step whose outage stands for the widget `failover`."""
 
@@ -39,11 +40,13 @@ class RecordedMaps:
         run = self._runs[step.id]
         if self._is_outage(run.at) or self._is_outage(self._find_result_time(step)):
             return []
-        seconds = 0
-        for second in range(int(run.ended - run.at)):
-            seconds = seconds + 1 if self._is_outage(run.at + second) else 0
-            if seconds > OUTAGE_SECONDS:
-                return self._draw(self._align_with_writers(run.at + second), "Recorded map, during the outage")
+        moments = (run.at + second for second in range(int(run.ended - run.at)))
+        for is_outage, group in groupby(moments, self._is_outage):
+            seconds = list(group)
+            if is_outage and len(seconds) > OUTAGE_SECONDS:
+                # At its start, not every source has reported the failure, and at its end the recovery has begun.
+                middle = seconds[len(seconds) // 2]
+                return self._draw(self._align_with_writers(middle), "Recorded map, during the outage")
         return []
 
     def list_after(self, step: Step) -> list[Listing]:
