@@ -69,12 +69,12 @@ async def test_board_lists_participants_and_runs_commands(folder):
         await until(pilot, lambda: server.done[-1] == BoardCommand("notice", (), "Lunch"))
         await pilot.press("a")
         await until(pilot, lambda: "Move all participants" in shown_on_app(app))
-        await pilot.press("enter")
+        await pilot.press("1", "enter")
         await until(pilot, lambda: "Move all participants to the start of lesson 1 Welcome?" in shown_on_app(app))
         await pilot.press("enter", "a")
         await until(pilot, lambda: "of which lesson?" in shown_on_app(app))
         assert server.done[-1].action == "notice", "No is the default"
-        await pilot.press("enter", "y")
+        await pilot.press("1", "enter", "y")
         first = shipped_course().lessons[0].id
         await until(pilot, lambda: server.done[-1] == BoardCommand("lesson", (), first))
         await pilot.press("x")
