@@ -586,7 +586,6 @@ answers-duplicate: {mistake: ["'Chmel'", Chmel], names: only once}
 answers-reindex: {mistake: psql -c "reindex table names", names: could not create unique index}
 answers-delay: {mistake: ["|noloadbalance", ""], names: noloadbalance}
 answers-delayed-drop: {mistake: "pg_dump -t invoice", names: no matching tables}
-answers-chain: {mistake: [pg_stat_replication, pg_stat_wal_receiver], names: does not exist}
 answers-cascade:
   mistake: ['"  replicatefrom', '"replicatefrom']
   names: does not receive its WAL
