@@ -2,6 +2,7 @@
 
 import re
 from datetime import datetime
+from difflib import unified_diff
 
 from pghalab.course.answers.pages import to_pattern
 from tests.support.live.answers.instructions import read_instructions
@@ -51,13 +52,16 @@ async def test_checklist_reveals_five_problems_and_changes_nothing(cluster):
 
 
 def check_audit(lab):
-    # A scheduled switch of the WAL file would look like an effect of the checklist.
-    lab.run_on(LEADER, "patronictl edit-config -p archive_timeout=0 --force")
+    # A scheduled switch of the WAL file, or an automatic ANALYZE, would look like an effect of the checklist.
+    lab.run_on(LEADER, "patronictl edit-config -p archive_timeout=0 -p autovacuum=off --force")
     for node in (LEADER, REPLICA):
         wait_for_output(lab, node, "psql -Atc 'show archive_timeout'", "0")
+    workers = "select count(*) from pg_stat_activity where backend_type like 'autovacuum%'"
+    wait_for_output(lab, LEADER, f'psql -Atc "{workers}"', "0")
     before = read_state(lab)
     assert find_problems(run_checklist(lab)) == PROBLEMS
-    assert read_state(lab) == before
+    changes = list(unified_diff(before, read_state(lab), n=0, lineterm=""))
+    assert not changes, "\n".join(changes)
     repair(lab)
     assert find_problems(run_checklist(lab)) == set()
 
@@ -92,7 +96,8 @@ def find_problems(printed):
 
 def read_state(lab):
     """Return the processes, settings, slots, files, backups and keys that a change would alter."""
-    return [lab.run_on(LEADER, SHARED_STATE), *(lab.run_on(node, SERVER_STATE) for node in (LEADER, REPLICA))]
+    outputs = [lab.run_on(LEADER, SHARED_STATE), *(lab.run_on(node, SERVER_STATE) for node in (LEADER, REPLICA))]
+    return "\n".join(outputs).splitlines()
 
 
 def repair(lab):
