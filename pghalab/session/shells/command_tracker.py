@@ -14,6 +14,7 @@ from collections import deque
 from collections.abc import Callable, Collection, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import replace
+from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -375,13 +376,7 @@ class CommandTracker:
             return None
         before = self._preceding(step, command)
         lines = sum(not line.isspace() for line in step_command.replace("\\\n", "").splitlines())
-        own_lines = 0
-        while own_lines < min(len(before), lines - 1):
-            candidate = before[-1 - own_lines]
-            expected = candidate.step_target.command if candidate.step_target else step_command
-            if not _is_part(candidate, expected):
-                break
-            own_lines += 1
+        own_lines = min(_count_own_lines(before, command, step_command), lines - 1)
         # Keep the step's own lines together, even if the last one alone is enough.
         counts = sorted(range(min(lines, len(before) + 1)), key=lambda count: (count < own_lines, count))
         groups = [before[len(before) - count :] for count in counts]
@@ -592,6 +587,20 @@ def _is_part(command: ShellCommand, whole: str) -> bool:
     """Return whether a typed command is a part of the longer command `whole`."""
     words = " ".join(split_command(command.command))
     return bool(words) and words in " ".join(split_command(whole))
+
+
+def _count_own_lines(before: list[ShellCommand], last: ShellCommand, step_command: str) -> int:
+    """Return how many of the commands directly before `last` are lines of the step's command.
+
+    A line that was typed again, also in a longer form, counts only the second time.
+    """
+    count = 0
+    for following, candidate in pairwise([last, *reversed(before)]):
+        expected = candidate.step_target.command if candidate.step_target else step_command
+        if not _is_part(candidate, expected) or _is_part(candidate, following.command):
+            break
+        count += 1
+    return count
 
 
 def _is_unread(command: ShellCommand, whole: str) -> bool:

@@ -472,6 +472,17 @@ async def test_one_line_of_a_step_can_be_retyped(harness):
         assert tester.session.state.steps["prints"] == "done"
 
 
+async def test_line_that_was_typed_again_in_full_counts_once(harness):
+    lines = "command: |\n  hostname | head\n  echo 'all\n  started'"
+    async with shell_tester(harness, substitute(PRINTS, {"command: etcdctl member list": lines})) as tester:
+        tester.session.progress_actions.open_step("prints")
+        _, terminal = await tester.open()
+        await tester.type(terminal, "hostname", "unfiltered\n")
+        await tester.type(terminal, "hostname | head", "pgha1\n")
+        await tester.type(terminal, "echo 'all started'", "all started\n")
+        assert harness.runner.progress.record("prints").output == "pgha1\nall started\n"
+
+
 async def test_lines_of_a_step_typed_one_by_one(harness):
     several = substitute(PRINTS, {"command: etcdctl member list": "command: |\n  hostname\n  etcdctl endpoint status"})
     async with shell_tester(harness, several) as tester:
