@@ -8,7 +8,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from itertools import groupby
 from typing import Final
 
 from pghalab.course.definition import Failure
@@ -16,6 +15,7 @@ from pghalab.course.estimates import format_value, parse_measurement
 from pghalab.course.figures import Figures
 from pghalab.course.models import Course, Lesson
 from pghalab.course.step_lookup import find_measuring_steps
+from pghalab.text import format_count, join_words
 
 HEADINGS: Final = ("Failure", "Lesson", "Outage", "Lost", "What changes it")
 LIMITS: Final = (
@@ -70,13 +70,13 @@ def list_failures(course: Course, get_result: Callable[[str], tuple[Figures, str
 
 
 def describe_unmeasured(failures: Iterable[MeasuredFailure]) -> str:
-    """Return one line that names the failures without a measurement, by lesson; empty if there are none."""
-    unmeasured = (measured for measured in failures if not measured.is_measured)
-    groups = []
-    for number, group in groupby(unmeasured, lambda measured: measured.lesson.number):
-        names = "; ".join(measured.failure.name for measured in group)
-        groups.append(f"{names} (lesson {number}).")
-    return f"Not measured yet: {' '.join(groups)}" if groups else ""
+    """Return one line that names the lessons of the failures without a measurement; empty if there are none."""
+    numbers = [failure.lesson.number for failure in failures if not failure.is_measured]
+    if not numbers:
+        return ""
+    lessons = [str(number) for number in sorted(set(numbers))]
+    noun = "lesson" if len(lessons) == 1 else "lessons"
+    return f"Not measured yet: {format_count(len(numbers), 'failure')} in {noun} {join_words(lessons)}."
 
 
 def read_figures(saved: Figures, output: str) -> Figures:

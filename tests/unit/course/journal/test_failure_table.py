@@ -28,8 +28,8 @@ def test_table_has_own_figures_and_names_the_rest_in_one_line(journal):
     assert table["The leader is cut off, then crashes"] == ["18", "25.4 s", "794 rows", "`synchronous_mode`"]
     assert len(table) == 3, "the heading, the rule and one failure"
     rest = "".join(to_failure_table(select(journal))).splitlines()[-1]
-    assert rest.startswith("Not measured yet: ") and "then crashes, in synchronous mode (lesson 18)." in rest
-    assert "then crashes;" not in rest
+    assert rest.startswith("Not measured yet: 24 failures in lessons 0, 14, 15, 18, 19, ")
+    assert len(rest) < 120
 
 
 def test_outages_of_the_clients_are_read_from_their_table(journal):
