@@ -17,7 +17,7 @@ from textual.content import Content
 from textual.widgets import Static
 
 from pghalab.course.definition import Route
-from pghalab.course.failures import MeasuredFailure
+from pghalab.course.failures import MeasuredFailure, describe_unmeasured
 from pghalab.course.models import Course, Lesson
 from pghalab.course.progress.answered_questions import list_answered_questions
 from pghalab.course.progress.course_progress import (
@@ -318,10 +318,8 @@ def _describe_failures(failures: Sequence[MeasuredFailure]) -> Content | None:
     for failure in measured:
         name, _, outage, lost, _ = failure.format_cells()
         lines.append(plain(f"{outage:>14}{lost:>14}  {name}"))
-    # The names of all other failures would fill a small screen.
-    if numbers := sorted({failure.lesson.number for failure in failures if not failure.is_measured}):
-        word = "lesson" if len(numbers) == 1 else "lessons"
-        lines.append(plain(f"  More to measure: {word} {', '.join(map(str, numbers))}", QUIET))
+    if unmeasured := describe_unmeasured(failures):
+        lines.append(plain(f"  {unmeasured}", QUIET))
     return Content("\n").join([Content.styled("What each failure cost", "bold"), *lines])
 
 

@@ -50,6 +50,16 @@ async def test_finished_route_tells_exercises_apart_and_ends_with_its_night(fold
         await until(pilot, lambda: console.app.next_app == OpenNight("power-cut"))
 
 
+async def test_measured_failure_is_listed_above_the_lessons_of_the_others(folder):
+    console = Console(folder, lessons=LESSONS_FOLDER, done=EVENING)
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        await opened(console, pilot)
+        console.runner.progress.record("lost-count").output = "lost rows  794\nlongest gap  25.4 s"
+        await open_end(console, pilot)
+        text = shown(console)
+        assert "794 rows" in text and "Not measured yet: 24 failures in lessons 0, 14, 15, 18" in text
+
+
 async def test_last_step_that_still_runs_is_named(folder):
     last = shipped_course().step(shipped_course().find_route("evening")[-1].end)
     console = Console(folder, lessons=LESSONS_FOLDER, done=[step for step in EVENING if step != last.id])
