@@ -18,6 +18,8 @@ from pghalab.lab.types import LabError
 
 GIB = 1024**3
 DEFAULT_MIN_FREE_GB = 3.0
+CONTAINERD_FOLDER = Path("/var/lib/containerd")
+"""Docker 29 keeps the images here by default, which may be on another file system than its other data."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,6 +52,8 @@ def measure_free_space(info: Mapping[str, Any] | None) -> tuple[FreeSpace, ...]:
     spaces = [_measure(paths.state_root(), "the state folder")]
     if root := _engine_folder(info):
         spaces.append(_measure(root, "the engine's data"))
+        if _uses_containerd_store(info) and _exists(CONTAINERD_FOLDER):
+            spaces.append(_measure(CONTAINERD_FOLDER, "the engine's images"))
     return tuple(spaces)
 
 
@@ -57,6 +61,10 @@ def measure_engine_disk(info: Mapping[str, Any] | None) -> int | None:
     """Return the free bytes for the engine's data; None if the engine runs elsewhere."""
     root = _engine_folder(info)
     return None if root is None else _measure(root, "").free
+
+
+def _uses_containerd_store(info: Mapping[str, Any] | None) -> bool:
+    return ["driver-type", "io.containerd.snapshotter.v1"] in ((info or {}).get("DriverStatus") or ())
 
 
 def _engine_folder(info: Mapping[str, Any] | None) -> Path | None:

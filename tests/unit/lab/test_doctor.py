@@ -345,3 +345,11 @@ def test_suggested_state_folder_is_not_in_an_unusable_home(monkeypatch, tmp_path
 def test_chmod_is_not_advised_on_a_read_only_disk(monkeypatch, tmp_path):
     monkeypatch.setattr(os, "statvfs", lambda path: SimpleNamespace(f_flag=os.ST_RDONLY))
     assert "read-only file system" in suggest_access(tmp_path, tmp_path)
+
+
+def test_folder_of_containerd_is_measured_if_it_has_the_images(tmp_path, monkeypatch):
+    monkeypatch.setattr(disk_space, "CONTAINERD_FOLDER", tmp_path)
+    classic = {"DockerRootDir": str(tmp_path), "DriverStatus": [["Backing Filesystem", "extfs"]]}
+    containerd = {**classic, "DriverStatus": [["driver-type", "io.containerd.snapshotter.v1"]]}
+    assert "the engine's images" in doctor.check_disk(containerd)[-1].found
+    assert "the engine's data" in doctor.check_disk(classic)[-1].found
