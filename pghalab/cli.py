@@ -14,27 +14,13 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from pghalab import __version__, out, suggested_commands
-from pghalab.command_table import COMMAND_GROUPS, COMMANDS, Command
+from pghalab.command_table import COMMAND_GROUPS, COMMANDS, COMMON_COMMANDS, Command
 from pghalab.commands.parser import CommandParser
 from pghalab.course.parsing.discovery import use_course
 from pghalab.lab.host import environment, files, paths
 from pghalab.lab.host.internal_error import report_internal_error
 from pghalab.lab.host.log_file import setup_logging
 from pghalab.lab.types import LabError
-
-EXIT_STATUSES = {
-    0: "success",
-    1: "failure, with the reason on standard error",
-    2: "unknown or missing argument",
-    70: "internal error in pghalab",
-    130: "interrupted with Ctrl+C",
-}
-"""The exit statuses of every command, unless its own help lists others."""
-FIRST_STEPS = {
-    "pghalab": "learn: build, break and repair a cluster",
-    "pghalab demo": "teach: present the lessons on a live cluster",
-    "pghalab drill -- COMMAND": "test your application: does it survive a failover?",
-}
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -96,14 +82,19 @@ def create_main_parser() -> CommandParser:
     parser = CommandParser(
         prog="pghalab",
         usage="pghalab [-h] [--version] [--lab NAME] [--course COURSE] [COMMAND ...]",
-        summary="Learn PostgreSQL high availability on a real cluster. Without a command, the console opens.",
+        summary="Learn PostgreSQL high availability. Without a command, the course opens.",
+        add_help=False,
     )
-    parser.describe(example="pghalab --lab demo run --all", exit_statuses=EXIT_STATUSES)
-    parser.commands = COMMAND_GROUPS
-    parser.first_steps = FIRST_STEPS
+    parser.tables["commands"] = {name: COMMANDS[name].summary for name in COMMON_COMMANDS}
+    parser.tables["more commands (see pghalab COMMAND --help)"] = {
+        group.lower(): " ".join(command.name for command in commands if command.name not in COMMON_COMMANDS)
+        for group, commands in COMMAND_GROUPS.items()
+    }
+    # The usage line names these two, and the help has to fit on a terminal of 24 lines.
+    parser.add_argument("-h", "--help", action="help", help=argparse.SUPPRESS)
+    parser.add_argument("--version", action="version", version=f"pghalab {__version__}", help=argparse.SUPPRESS)
     parser.add_argument("--lab", metavar="NAME", help="lab to use (default: pgha)")
     parser.add_argument("--course", metavar="COURSE", help="folder or name of a course (default: the built-in one)")
-    parser.add_argument("--version", action="version", version=f"pghalab {__version__}", help="show the version")
     parser.add_argument("words", nargs=argparse.REMAINDER, help=argparse.SUPPRESS)
     return parser
 

@@ -19,7 +19,7 @@ class Command(NamedTuple):
 
 
 COMMAND_GROUPS = {
-    "The course": (
+    "Learning": (
         Command("play", "pghalab.commands.play", "break a cluster and see how it reacts", uses_lab=False),
         Command(
             "night",
@@ -39,19 +39,12 @@ COMMAND_GROUPS = {
             takes_course=True,
             uses_lab=False,
         ),
+        Command("drill", "pghalab.commands.drill", "test your application against six failures", uses_lab=False),
         Command(
-            "course",
-            "pghalab.commands.course",
-            "list, create or test courses",
-            read_only=True,
-            takes_course=True,
-            uses_lab=False,
-        ),
-        Command(
-            "lint", "pghalab.commands.lint", "check lesson files", read_only=True, takes_course=True, uses_lab=False
+            "keys", "pghalab.commands.keys", "list the console's actions and their keys", read_only=True, uses_lab=False
         ),
     ),
-    "Presenting": (
+    "Teaching": (
         Command("demo", "pghalab.commands.demo", "present lessons on the live lab", takes_course=True),
         Command("notes", "pghalab.commands.notes", "show the presenter's notes in a second terminal", read_only=True),
         Command("rehearse", "pghalab.commands.rehearse", "time a presentation and check its setup", takes_course=True),
@@ -68,8 +61,21 @@ COMMAND_GROUPS = {
         Command(
             "replay", "pghalab.commands.replay", "replay a recording of the course, without Docker", uses_lab=False
         ),
+        Command(
+            "course",
+            "pghalab.commands.course",
+            "list, create or test courses",
+            read_only=True,
+            takes_course=True,
+            uses_lab=False,
+        ),
+        Command(
+            "lint", "pghalab.commands.lint", "check lesson files", read_only=True, takes_course=True, uses_lab=False
+        ),
     ),
     "The lab": (
+        Command("status", "pghalab.commands.status", "show the nodes, etcd and Patroni", read_only=True),
+        Command("doctor", "pghalab.commands.doctor", "check this machine and suggest fixes", read_only=True),
         Command("build", "pghalab.commands.build", "build the image for the nodes"),
         Command("up", "pghalab.commands.up", "create and start the nodes"),
         Command("start", "pghalab.commands.start", "start stopped nodes and resume paused ones"),
@@ -84,14 +90,10 @@ COMMAND_GROUPS = {
             "export", "pghalab.commands.export", "export configuration for this lab or your machines", read_only=True
         ),
     ),
-    "Snapshots": (
+    "Saved work": (
         Command("snapshot", "pghalab.commands.snapshot", "save a snapshot of the lab"),
         Command("snapshots", "pghalab.commands.snapshots", "list the lab's snapshots", read_only=True),
         Command("restore", "pghalab.commands.restore", "restore the lab from a snapshot"),
-    ),
-    "Information": (
-        Command("status", "pghalab.commands.status", "show the nodes, etcd and Patroni", read_only=True),
-        Command("doctor", "pghalab.commands.doctor", "check this machine and suggest fixes", read_only=True),
         Command(
             "journal",
             "pghalab.commands.journal",
@@ -99,13 +101,9 @@ COMMAND_GROUPS = {
             read_only=True,
             takes_course=True,
         ),
-        Command(
-            "keys", "pghalab.commands.keys", "list the console's actions and their keys", read_only=True, uses_lab=False
-        ),
-    ),
-    "Your application": (
-        Command("drill", "pghalab.commands.drill", "test your application against six failures", uses_lab=False),
     ),
 }
 """The commands by subject, as the help and the manual list them."""
 COMMANDS = {command.name: command for group in COMMAND_GROUPS.values() for command in group}
+COMMON_COMMANDS = ("status", "doctor", "stop", "down", "ask", "drill", "demo", "class")
+"""The commands that `pghalab --help` describes. It only names the others."""

@@ -11,6 +11,14 @@ from pghalab.command_table import COMMAND_GROUPS, COMMANDS
 PAGE = Path(__file__).parents[1] / "docs/commands.md"
 FORCE = "run even if a console controls this lab"
 """The help of the `--force` that many commands share. The page states it once."""
+EXIT_STATUSES = {
+    0: "success",
+    1: "failure, with the reason on standard error",
+    2: "unknown or missing argument",
+    70: "internal error in pghalab",
+    130: "interrupted with Ctrl+C",
+}
+"""The exit statuses of every command, unless its own help lists others."""
 
 
 def to_markdown():
@@ -37,7 +45,7 @@ def to_markdown():
         "",
         f"With `--force`, these commands {FORCE}: {', '.join(forcing)}.",
         "",
-        *_exit_statuses(cli.create_main_parser()),
+        *_exit_statuses(EXIT_STATUSES),
         "",
         "Some commands give a status a meaning of their own, listed below.",
     ]
@@ -65,21 +73,21 @@ def _section(parser):
     if parser.details:
         lines += ["", parser.details]
     lines += ["", f"    {parser.usage or ' '.join(usage)}"]
-    if parser.actions:
+    if actions := parser.tables.get("actions"):
         lines += ["", "| Action | Description |", "|---|---|"]
-        lines += [f"| `{action}` | {purpose} |" for action, purpose in parser.actions.items()]
+        lines += [f"| `{action}` | {purpose} |" for action, purpose in actions.items()]
     if listed := [action for action in arguments if action.help != FORCE]:
         lines += ["", "| Option | Description |", "|---|---|"]
         lines += [f"| `{_name(action)}` | {action.help} |" for action in listed]
     if parser.exit_statuses:
-        lines += ["", *_exit_statuses(parser)]
-    if parser.example != parser.prog:
+        lines += ["", *_exit_statuses(parser.exit_statuses)]
+    if parser.example:
         lines += ["", f"Example: `{parser.example}`"]
     return lines
 
 
-def _exit_statuses(parser):
-    rows = (f"| {number} | {meaning} |" for number, meaning in parser.exit_statuses.items())
+def _exit_statuses(statuses):
+    rows = (f"| {number} | {meaning} |" for number, meaning in statuses.items())
     return ["| Exit status | Meaning |", "|---|---|", *rows]
 
 

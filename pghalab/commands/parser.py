@@ -10,7 +10,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from pghalab import out
-from pghalab.command_table import Command
 from pghalab.suggested_commands import DEFAULT_LAB
 
 
@@ -21,20 +20,16 @@ class CommandParser(argparse.ArgumentParser):
         super().__init__(formatter_class=_HelpFormatter, **options)
         self.summary = summary
         self.details = ""
-        self.example = self.prog
+        self.example = ""
         self.exit_statuses: Mapping[int, str] = {}
         """What this command's exit statuses mean, if they are not the common ones."""
-        self.commands: Mapping[str, Sequence[Command]] = {}
-        """The commands that the help lists, by subject."""
-        self.first_steps: Mapping[str, str] = {}
-        """The command lines that the help shows before all options, each with its purpose."""
-        self.actions: Mapping[str, str] = {}
-        """The actions of the command with their arguments, such as `start N`, each with its purpose."""
+        self.tables: dict[str, Mapping[str, str]] = {}
+        """The tables that the help shows before the options, by heading. Each row has a name and a description."""
 
     def describe(self, details: str = "", *, example: str = "", exit_statuses: Mapping[int, str] | None = None) -> None:
         """Set what the help shows besides the summary and the arguments."""
         self.details = details
-        self.example = example or self.example
+        self.example = example
         self.exit_statuses = exit_statuses or {}
 
     def add_force(self) -> None:
@@ -59,7 +54,7 @@ class CommandParser(argparse.ArgumentParser):
 
         `default` is what the command does without an action. Only pghalab itself uses the `hidden` ones.
         """
-        self.actions = actions
+        self.tables["actions"] = actions
         names = [usage.split()[0] for usage in actions]
         self.add_argument(
             "action",
@@ -71,24 +66,16 @@ class CommandParser(argparse.ArgumentParser):
 
     def format_help(self) -> str:
         """Return the help, wrapped for the terminal."""
-        paragraphs = filter(None, (self.summary, self.details))
-        self.description = "\n\n".join(textwrap.fill(text, _width()) for text in paragraphs)
-        if self.first_steps:
-            steps = (f"\n  {line:<25} {purpose}" for line, purpose in self.first_steps.items())
-            self.description += f"\n\nstart here:{''.join(steps)}"
-        if self.actions:
-            width = max(map(len, self.actions))
-            actions = (f"\n  {usage:<{width}}  {purpose}" for usage, purpose in self.actions.items())
-            self.description += f"\n\nactions:{''.join(actions)}"
-        parts = []
-        for subject, commands in self.commands.items():
-            lines = (f"  {command.name:<10} {command.summary}\n" for command in commands)
-            parts.append(f"{subject.lower()}:\n{''.join(lines)}")
+        paragraphs = [textwrap.fill(text, _width()) for text in (self.summary, self.details) if text]
+        tables = [_format_table(heading, rows) for heading, rows in self.tables.items()]
+        self.description = "\n\n".join(paragraphs + tables)
+        endings = []
         if self.exit_statuses:
-            statuses = (f"  {number:<4} {meaning}\n" for number, meaning in self.exit_statuses.items())
-            parts.append(f"exit status:\n{''.join(statuses)}")
-        parts.append(f"Example: {self.example}")
-        self.epilog = "\n".join(parts)
+            statuses = {str(number): meaning for number, meaning in self.exit_statuses.items()}
+            endings.append(_format_table("exit status", statuses))
+        if self.example:
+            endings.append(f"Example: {self.example}")
+        self.epilog = "\n\n".join(endings)
         return super().format_help()
 
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
@@ -135,6 +122,11 @@ class _HelpFormatter(argparse.RawDescriptionHelpFormatter):
 
     def __init__(self, prog: str) -> None:
         super().__init__(prog, width=_width())
+
+
+def _format_table(heading: str, rows: Mapping[str, str]) -> str:
+    width = max(map(len, rows))
+    return "\n".join([f"{heading}:", *(f"  {name:<{width}}  {text}" for name, text in rows.items())])
 
 
 def _width() -> int:

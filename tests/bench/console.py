@@ -61,7 +61,7 @@ def measure_start(rounds=30):
         "home screen": (route, "-m", "pghalab", "--lab", "bench-new"),
         "home screen after the course": (part, "-m", "pghalab", "--lab", "bench-done"),
         "ask": ("Why does pg_wal fill the disk", "-m", "pghalab", "ask", "pg_wal fills the disk"),
-        "--help": ("Example:", "-m", "pghalab", "--help"),
+        "--help": ("options:", "-m", "pghalab", "--help"),
     }
     seconds = defaultdict(list)
     bare_seconds = []

@@ -74,7 +74,7 @@ def test_installed_package_works(tmp_path):
         str(ROOT),
     )
     pghalab = str(programs / "pghalab")
-    assert "Example: pghalab" in run(pghalab, "--help")
+    assert "more commands" in run(pghalab, "--help")
     assert "no problems" in run(pghalab, "lint")
     look = (
         "import pghalab, pghalab.app; from pghalab.lab.image.build import image_files; "

@@ -53,11 +53,15 @@ def test_help_gives_each_action_a_line(name, actions, capsys):
     assert max(map(len, section.splitlines())) <= 80
 
 
-def test_help_lists_every_command(capsys):
+def test_help_names_every_command_on_one_screen(capsys):
     with pytest.raises(SystemExit):
         cli.main(["--help"])
     shown = capsys.readouterr().out
-    assert all(f"  {command.name:<10} {command.summary}\n" in shown for command in COMMANDS.values())
+    lines = shown.splitlines()
+    assert len(lines) < 24, "the prompt needs a line, too"
+    assert max(map(len, lines)) <= 80
+    assert set(COMMANDS) <= set(shown.split())
+    assert len([command for command in COMMANDS.values() if command.summary in shown]) == 8
 
 
 @pytest.mark.parametrize("line", [["run", "--all", "--to", "x"], ["reset"], ["reset", "--all", "--lesson", "x"]])
