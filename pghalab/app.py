@@ -178,7 +178,7 @@ class PghalabApp(PresentingApp):
     @on_session_event(NoticesChanged)
     def _notices_changed(self, message: SessionMessage[NoticesChanged]) -> None:
         # The home screen shows notices itself.
-        if self.screen_stack and not isinstance(self.screen, HomeScreen):
+        if message.event.new and self.screen_stack and not isinstance(self.screen, HomeScreen):
             self.notify("\n".join(message.event.new), severity="warning", markup=False)
 
     @on_session_event(TaskStarted)

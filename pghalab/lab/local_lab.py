@@ -59,7 +59,7 @@ class LocalLab:
     def __init__(self, settings: LabSettings, *, read_only: bool = False, force: bool = False) -> None:
         self._settings = settings
         self._read_only = read_only
-        self._notices = list(settings.notices)
+        self._recoveries: list[str] = []
         self._access = AccessControl(paths.lab_folder(settings.name), read_only=read_only)
         self._engine: Engine | None = None
         self.no_engine: LabError | None = None
@@ -120,18 +120,23 @@ class LocalLab:
 
     @property
     def notices(self) -> list[str]:
-        """Messages for the user about the lab's state, such as repaired files and recovered settings."""
-        notices = [
-            *self._notices,
-            *self._snapshots.notices,
-            *self._nodes.stopped_commands,
-            *self._access.notices,
-        ]
+        """All messages for the user: the incidents, and then the problems."""
+        return [*self.incidents, *self.problems]
+
+    @property
+    def incidents(self) -> list[str]:
+        """The messages about past events, such as a repaired file or recovered settings."""
+        return [*self._recoveries, *self._snapshots.notices, *self._nodes.stopped_commands, *self._access.notices]
+
+    @property
+    def problems(self) -> list[str]:
+        """The messages that are true now, such as that the nodes are outdated."""
+        problems = [*self._settings.notices, *self._access.filter_warnings]
         if self.outdated_notice:
-            notices.append(self.outdated_notice)
+            problems.append(self.outdated_notice)
         if self._read_only:
-            notices += self._nodes.login_refusals
-        return notices
+            problems += self._nodes.login_refusals
+        return problems
 
     @property
     def outdated_notice(self) -> str:
@@ -502,7 +507,7 @@ class LocalLab:
         recovered = await recorded_settings.recover_settings(engine, survey, self._settings)
         if recovered is None:
             return
-        self._notices.extend(recovered.notices[len(self._settings.notices) :])
+        self._recoveries.extend(recovered.notices)
         await self.configure(replace(recovered, notices=()))
         if not self._read_only:
             save_settings(self._settings)

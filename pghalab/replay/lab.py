@@ -134,7 +134,8 @@ class RecordedLab:
         self.nodes: Mapping[str, RecordedNode] = {
             name: RecordedNode(position, name, address) for name, address in self.settings.addresses.items()
         }
-        self.notices: Sequence[str] = ()
+        self.problems: Sequence[str] = ()
+        self.incidents: Sequence[str] = ()
         self.outdated_notice = ""
         self.no_engine: LabError | None = None
         self._versions = head.versions.image

@@ -274,7 +274,7 @@ def recorded_backend(position: PlaybackPosition) -> Connect:
         folder = tempfile.TemporaryDirectory(prefix="pghalab-replay-", ignore_cleanup_errors=True)
         position.recorded = migrate_recording(position.recorded, course)
         lab = RecordedLab(position, folder.cleanup)
-        lab.notices = describe_outdated(course, position.recorded)
+        lab.problems = describe_outdated(course, position.recorded)
         progress = Progress(Path(folder.name, "progress.json"), read_only=True)
         runner = RecordedRunner(course, lab, progress, Journal(Path(folder.name, "journal")), position)
         return Backend(

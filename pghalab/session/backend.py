@@ -30,8 +30,12 @@ class SessionLab(Lab, Protocol):
         """The settings in force."""
 
     @property
-    def notices(self) -> Sequence[str]:
-        """Problems with the lab that the user should know."""
+    def problems(self) -> Sequence[str]:
+        """The messages about the lab that are true now."""
+
+    @property
+    def incidents(self) -> Sequence[str]:
+        """The messages about past events, such as a repaired file."""
 
     @property
     def no_engine(self) -> LabError | None:
@@ -129,9 +133,9 @@ class Backend:
     """The recording, if one replaces the lab."""
 
     @property
-    def notices(self) -> Sequence[str]:
-        """Problems found so far with the files of the lab and of the progress."""
-        return (*self.lab.notices, *self.runner.progress.notices)
+    def problems(self) -> Sequence[str]:
+        """The present problems of the lab and of the saved progress."""
+        return (*self.lab.problems, *self.runner.progress.notices)
 
 
 Connect = Callable[[str, Course], Awaitable[Backend]]

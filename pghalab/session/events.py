@@ -76,7 +76,7 @@ class WaitChanged(SessionEvent):
 
 @dataclass(frozen=True, slots=True)
 class NoticesChanged(SessionEvent):
-    """There are new warnings about the files in which pghalab stores the lab's state and the user's progress."""
+    """A problem of the lab or of the saved progress has appeared, or is gone."""
 
     new: tuple[str, ...]
 

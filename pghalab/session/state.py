@@ -31,13 +31,15 @@ from pghalab.course.progress.step_status import StepStatuses
 from pghalab.course.steps import CommandTarget
 from pghalab.lab.types import LabError
 from pghalab.session.backend import Backend
-from pghalab.session.events import Bus, NoticesChanged, StatesChanged
+from pghalab.session.events import Bus, NoticePosted, NoticesChanged, StatesChanged
 
 if TYPE_CHECKING:
     from pghalab.course.running.repair import WayOut
     from pghalab.course.running.wait_watcher import WaitStatus
 
 DONE_BY_CHECKS = "done by its checks; no command was seen"
+INCIDENT_SECONDS = 20.0
+"""Seconds for which an incident of the lab is shown. It can have a path, which takes time to read."""
 _EMPTY_COURSE = Course(lessons=(), problems=())
 
 
@@ -107,6 +109,7 @@ class SessionState:
         self.settings_notices: list[str] = []
         """Problems in the user's settings."""
         self._published_notices: list[str] = []
+        self._published_incidents: set[str] = set()
 
     @property
     def read_only(self) -> bool:
@@ -126,22 +129,26 @@ class SessionState:
 
     @property
     def notices(self) -> list[str]:
-        """Known problems with the lessons, the lab's files and the saved progress."""
+        """The present problems of the lessons, the user's settings, the lab and the saved progress."""
         problems = [f"A lesson was not loaded: {problem}" for problem in self.course.problems]
-        lab_notices = self.backend.notices if self.backend is not None else ()
-        return [*problems, *self.settings_notices, *lab_notices]
+        lab_problems = self.backend.problems if self.backend is not None else ()
+        return [*problems, *self.settings_notices, *lab_problems]
 
     def mark_notices_published(self) -> None:
         """Treat the current notices as known, without publishing them."""
         self._published_notices = self.notices
 
     def publish_notices(self) -> None:
-        """Publish the notices that are new since the last call."""
+        """Publish each change of the notices, and once each incident of the lab, such as a repaired file."""
         before = self._published_notices
         self.mark_notices_published()
-        new = tuple(notice for notice in self._published_notices if notice not in before)
-        if new:
+        if self._published_notices != before:
+            new = tuple(notice for notice in self._published_notices if notice not in before)
             self.bus.publish(NoticesChanged(new))
+        for incident in self.backend.lab.incidents if self.backend is not None else ():
+            if incident not in self._published_incidents:
+                self._published_incidents.add(incident)
+                self.bus.publish(NoticePosted(incident, "warning", INCIDENT_SECONDS))
 
     @property
     def wait_problem(self) -> str:

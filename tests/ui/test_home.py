@@ -135,7 +135,7 @@ async def test_errors_are_shown_and_logged(folder, monkeypatch, caplog):
         assert "recorded course" not in shown(console), "a recording is no help"
         lab.trouble = None
         await until(pilot, lambda: "The disk is full" not in shown(console))
-        lab.notices = ("The progress cannot be saved.",)
+        lab.problems = ("The progress cannot be saved.",)
         console.app.session.state.publish_notices()
         await until(pilot, lambda: "! The progress cannot be saved." in shown(console))
         assert notified(console) == ""
@@ -146,9 +146,22 @@ async def test_errors_are_shown_and_logged(folder, monkeypatch, caplog):
         # A notice covers only the line of keys.
         await until(pilot, lambda: [toast.region.bottom for toast in console.app.screen.query("Toast")] == [30])
         await at_step(console, pilot, "first-read")
-        lab.notices = (*lab.notices, "The settings were restored.")
+        lab.problems = (*lab.problems, "The lab is open.")
         console.app.session.state.publish_notices()
-        await until(pilot, lambda: "The settings were restored." in notified(console))
+        await until(pilot, lambda: "The lab is open." in notified(console))
+
+
+async def test_home_lists_only_present_problems(folder):
+    console = Console(folder)
+    console.lab.problems = ("The nodes are outdated.",)
+    console.lab.incidents = ("Unfinished snapshot s1 removed.",)
+    async with console.app.run_test(size=(100, 30)) as pilot:
+        await until(pilot, lambda: "! The nodes are outdated." in shown(console) and "s1" in notified(console))
+        assert "! Unfinished" not in shown(console)
+        console.lab.problems = ()
+        console.app.session.state.publish_notices()
+        await until(pilot, lambda: "outdated" not in shown(console))
+        assert notified(console).count("Unfinished snapshot s1 removed.") == 1
 
 
 async def test_second_console_is_read_only_until_the_first_one_closes(folder, monkeypatch):

@@ -34,6 +34,7 @@ VERSION = 2
 FILE_NAME = "progress.json"
 CapturedValues = Mapping[str, Mapping[str, str]]
 """The values that steps have captured from their output, by step id and name."""
+_CANNOT_SAVE = "Cannot save the progress"
 _log = logging.getLogger(__name__)
 
 
@@ -352,21 +353,22 @@ class Progress:
         return format_versioned(VERSION, data)
 
     def save(self) -> None:
-        """Write the file if something changed. If that fails, add a notice."""
+        """Write the file if something changed. If that fails, a notice stays until it succeeds."""
         if self.read_only:
             return
         text = self.to_text()
         if text == self._saved:
             return
         if len(text.encode()) > MAX_STATE_BYTES:
-            self._warn(f"Cannot save the progress: it is larger than {MAX_STATE_BYTES / 1e6:g} MB.")
+            self._warn(f"{_CANNOT_SAVE}: it is larger than {MAX_STATE_BYTES / 1e6:g} MB.")
             return
         try:
             write_atomic(self.path, text)
         except OSError as error:
-            self._warn(f"Cannot save the progress. {unusable_file(self.path, error)}")
+            self._warn(f"{_CANNOT_SAVE}. {unusable_file(self.path, error)}")
             return
         self._saved = text
+        self.notices = [notice for notice in self.notices if not notice.startswith(_CANNOT_SAVE)]
 
     def _warn(self, notice: str) -> None:
         if notice not in self.notices:

@@ -337,7 +337,7 @@ async def run_steps(
     lab is only repaired. Patroni is started even if the nodes in `without` are unreachable.
     `repeats` returns whether a step runs although it is done.
     """
-    printed_notices = len(runner.progress.notices)
+    printed_notices = set(runner.progress.notices)
     prepared = ""
     if any(step.kind.acts for step in steps):
         await runner.identity.forget_removed()
@@ -361,9 +361,10 @@ async def run_steps(
                 return
         again = repeats is not None and runner.statuses[step.id].done and await repeats(step)
         reports.append(await run_step(runner, step, reporter, RunOptions(again=again, without=without)))
-        for notice in runner.progress.notices[printed_notices:]:
-            say_error(notice)
-        printed_notices = len(runner.progress.notices)
+        for notice in runner.progress.notices:
+            if notice not in printed_notices:
+                printed_notices.add(notice)
+                say_error(notice)
         if not reports[-1].ok:
             return
 

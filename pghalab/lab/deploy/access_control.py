@@ -67,8 +67,13 @@ class AccessControl:
 
     @property
     def notices(self) -> list[str]:
-        """Messages for the user, such as a damaged file that was renamed."""
-        return [*self._pins.notices, *self._notices, *filter_warnings(self._filter_states)]
+        """The messages about past repairs, such as a damaged file that was renamed."""
+        return [*self._pins.notices, *self._notices]
+
+    @property
+    def filter_warnings(self) -> list[str]:
+        """A warning if nodes are open to connections from outside the lab."""
+        return filter_warnings(self._filter_states)
 
     async def ensure_key(self) -> str:
         """Return the console's public key, and create the key pair if it is missing; raises LabError.

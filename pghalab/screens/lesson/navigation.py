@@ -27,7 +27,7 @@ class Navigator(LessonController):
     def show_previous_page(self) -> None:
         """Go to the previous page."""
         if (page := self._session.setup_steps.find_page(self._step, -1)) is not None:
-            self._screen.go_to(page.id)
+            self._turn_to(page.id)
         else:
             self._screen.notify("This is the first step.", markup=False)
 
@@ -47,7 +47,7 @@ class Navigator(LessonController):
         lessons = route if self._screen.lesson in route else self._screen.course.teaching_order
         index = lessons.index(self._screen.lesson) + by
         if 0 <= index < len(lessons):
-            self._screen.go_to(lessons[index].steps[0].id)
+            self._turn_to(lessons[index].steps[0].id)
 
     def return_to_position(self) -> None:
         """Return to the user's position from a lesson that they are only browsing."""
@@ -56,7 +56,7 @@ class Navigator(LessonController):
             return
         _, step = place
         self._session.progress_actions.set_position(step.id)
-        self._screen.go_to(step.id)
+        self._turn_to(step.id)
         self._screen.focus_manager.minimize_and_show("lesson")
 
     def go_on(self) -> None:
@@ -85,6 +85,11 @@ class Navigator(LessonController):
 
         if page is not None:
             self._session.progress_actions.move_on(self._step.id, page.id)
-            self._screen.go_to(page.id)
+            self._turn_to(page.id)
         else:
             self._screen.console.push_screen(CourseEndScreen())
+
+    def _turn_to(self, step_id: str) -> None:
+        """Show another page, without the notice that was shown on this one."""
+        self._screen.console.notice = None
+        self._screen.go_to(step_id)

@@ -45,6 +45,8 @@ class FakeLab:
         self.trouble = trouble
         """Why the lab cannot be opened."""
         self.notices: Sequence[str] = ()
+        self.problems: Sequence[str] = ()
+        self.incidents: Sequence[str] = ()
         self.versions: Mapping[str, str] | None = None
         self.states: dict[str, Container] = {}
         """The containers that are not running."""

@@ -139,13 +139,16 @@ def test_read_only_progress_is_not_saved(tmp_path):
     assert progress.notices
 
 
-def test_failed_save_is_reported_once(tmp_path):
+def test_failed_save_is_reported_once_and_until_a_save_succeeds(tmp_path):
     (tmp_path / "file").write_text("")
     progress = Progress(tmp_path / "file" / "p.json")
     progress.mark_done("a")
     progress.save()
     progress.save()
     assert len(progress.notices) == 1
+    (tmp_path / "file").unlink()
+    progress.save()
+    assert progress.notices == []
 
 
 def test_restart_keeps_the_help_for_an_unfinished_exercise(tmp_path):

@@ -171,7 +171,7 @@ async def test_filter_changes_only_where_needed(docker, access):
     (warning,) = await access.apply_filters(engine, await found(docker), to_open=True)
     assert sorted((name, command[1]) for name, command, _ in docker.ran) == [("pgha1", "open"), ("pgha2", "open")]
     assert "on pgha1 and pgha2, because the lab is open" in warning
-    assert access.notices == [warning]
+    assert access.filter_warnings == [warning]
 
 
 async def test_open_node_that_cannot_filter_is_an_error(docker, access):
