@@ -183,7 +183,10 @@ async def test_command_that_needs_roots_environment_gets_another_shell(folder, t
         shells = console.lab.nodes["pgha1"].shells
         await until(pilot, lambda: len(shells) == 2 and shells[1].who[1] == "postgres")
         assert shells[1].typed.startswith(f"{BECOMES}\r".encode()), "only root can pass its environment with sudo -E"
-        assert login.typed == b""
+        await until(pilot, lambda: login.typed == b"\x04")
+        assert not login.closed, "a hangup would kill its background jobs"
+        login.end(0)
+        await until(pilot, lambda: len(screen.query(Tab)) == 1 and screen.focus_manager.is_shell_focused)
         await until(pilot, lambda: "lacks" not in alerts(console))
         if key == "i":
             await until(pilot, lambda: shells[1].line == b"cat /etc/hosts")

@@ -25,7 +25,13 @@ class ContinueKeyController(LessonController):
         if not self._screen.focus_manager.is_shell_focused:
             return True
         shell = self._shells.shell
-        return shell is None or shell.state == "opening" or shell.is_idle
+        return shell is None or shell.state == "opening" or shell.is_idle or shell.is_dead
+
+    @property
+    def _is_shell_ready(self) -> bool:
+        """Whether the user can leave the current shell without losing typed text."""
+        shell = self._shells.shell
+        return shell is not None and (shell.is_dead or self._shells.is_at_empty_prompt(shell))
 
     def read_shell(self) -> ShellState:
         """Return the facts that decide what the lesson's keys do in the current shell, such as an empty prompt."""
@@ -37,7 +43,7 @@ class ContinueKeyController(LessonController):
             has_rows_below = screen.step_view.count_rows_below() > 0
         command = shells.screen_command
         return ShellState(
-            is_ready=shells.shell is not None and shells.is_at_empty_prompt(shells.shell),
+            is_ready=self._is_shell_ready,
             is_wrong=shells.is_wrong_shell,
             has_rows_below=has_rows_below,
             has_others=shells.count > 1,
@@ -52,7 +58,7 @@ class ContinueKeyController(LessonController):
         if is_in_shell and (shell is None or shell.state == "opening"):
             # The key was pressed twice, and the first one is still opening the shell.
             return
-        if is_in_shell and shell is not None and not self._shells.is_at_empty_prompt(shell):
+        if is_in_shell and not self._is_shell_ready:
             # bash binds this key to running the current line, so it must not be passed on.
             screen.show_notice("Run or delete the text at the prompt first.")
         elif is_in_shell and self._shells.is_wrong_shell:

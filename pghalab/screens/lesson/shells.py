@@ -35,6 +35,9 @@ from pghalab.widgets.text import plain
 if TYPE_CHECKING:
     from pghalab.screens.lesson.screen import LessonScreen
 
+_LOG_OUT = b"\x04"
+"""Ctrl+D. Unlike a hangup, it does not kill a service that the learner has started without `nohup`."""
+
 
 class ShellArea(ShellPane):
     """Opens, enters and leaves shells, and inserts a step's command at a prompt."""
@@ -95,9 +98,23 @@ class ShellArea(ShellPane):
             self._lesson.display_controller.update()
 
     def _update_tabs(self) -> None:
+        self._close_dead_shells()
         super()._update_tabs()
         self._follow_program()
         self._lesson.display_controller.update()
+
+    def show_focus(self, *, has_keys: bool) -> None:
+        """Highlight the tab bar while a shell has the keyboard focus, and close a dead shell that has lost it."""
+        super().show_focus(has_keys=has_keys)
+        self.call_later(self._update_tabs)
+
+    def _close_dead_shells(self) -> None:
+        """Close the dead shells, except the focused one: the keys that the user is typing must not go elsewhere."""
+        focused = self.shell if self._lesson.focus_manager.area == "shell" else None
+        for shell in [tab.shell for tab in self._tabs.values()]:
+            if shell.is_dead and shell is not focused:
+                self._remove(shell.number)
+                self.run_worker(shell.close(), exit_on_error=False)
 
     @on(TerminalView.Typed)
     def _on_typed(self, event: TerminalView.Typed) -> None:
@@ -112,8 +129,12 @@ class ShellArea(ShellPane):
 
     @property
     def is_wrong_shell(self) -> bool:
-        """Whether the user is about to type a command that belongs in another shell."""
-        return self.shell is not None and bool(self._describe_wrong_shell(self.shell))
+        """Whether the user is about to type a command that belongs in another shell, or in a new one."""
+        shell = self.shell
+        if shell is None:
+            return False
+        needs_new_shell = shell.state == "closed" and not self._session.state.is_done(self._lesson.step.id)
+        return needs_new_shell or bool(self._describe_wrong_shell(shell))
 
     def _describe_wrong_shell(self, shell: Shell) -> str:
         session = self._session
@@ -138,7 +159,7 @@ class ShellArea(ShellPane):
         if shell.state == "lost":
             return plain(f"✗ {shell.reason} · it reopens when the node is back", BAD)
         if shell.state == "closed":
-            return plain(f"✗ {shell.reason} · ", BAD) + link_keys(self, "Press {lesson.shell} for a new shell.", BAD)
+            return plain(f"✗ {shell.reason}", BAD)
         # Other steps are checked by their effect, whatever program the user is in.
         if shell.untracked_reason and self._lesson.step.reads_output:
             return plain(f"! Commands are not tracked: {shell.untracked_reason}. Exit it first.", WARN)
@@ -311,10 +332,18 @@ class ShellArea(ShellPane):
         return next((shell for shell in self.list_shells(node, user) if has_variables(state, shell, step)), None)
 
     async def _open_for_step(self, node: str, user: User) -> None:
-        """Open a shell in which the step's command works. A plain login as postgres lacks root's variables."""
-        if user == "root" or not needs_root_environment(self._lesson.step):
+        """Open a shell in which the step's command works. It replaces the unused ones of its node and user."""
+        unused = [shell for shell in self.list_shells(node, user) if self.is_at_empty_prompt(shell)]
+        # A plain login as postgres lacks root's variables.
+        if user == "postgres" and needs_root_environment(self._lesson.step):
+            await self._open_with_root_environment(node, user)
+        else:
             await self._open_shell(node, user)
-            return
+        for shell in unused:
+            if shell is not self.shell and self.is_at_empty_prompt(shell):
+                shell.write(_LOG_OUT)
+
+    async def _open_with_root_environment(self, node: str, user: User) -> None:
         self._show_shells()
         try:
             with self.buffer_input():

@@ -93,6 +93,11 @@ class Shell:
         return self.state == "open" and self._parser.is_idle
 
     @property
+    def is_dead(self) -> bool:
+        """Whether the shell has ended, or has lost its node."""
+        return self.state in ("lost", "closed")
+
+    @property
     def screen_command(self) -> ShellCommand | None:
         """The running command, while its editor or pager fills the screen."""
         return self._parser.screen_command
@@ -115,7 +120,7 @@ class Shell:
     @property
     def problem(self) -> str:
         """Why the shell accepts no input, as a message that begins with the node's name; empty if it accepts input."""
-        if self.state not in ("lost", "closed"):
+        if not self.is_dead:
             return ""
         reason = self.reason or "the shell has ended."
         return reason if reason.startswith(f"{self.node}: ") else f"{self.node}: {reason}"

@@ -319,41 +319,32 @@ class ShellPane(Vertical):
         """Return the current tab, and then the others from the newest to the oldest."""
         return sorted(reversed(self._tabs.values()), key=lambda tab: tab.shell.number != self._selected)
 
-    async def _shell_closed(self, event: ShellClosed) -> None:
-        if event.number not in self._tabs:
-            return
-        if event.reason:
-            # Keep the terminal, so that the user can read its output and the reason.
-            self._update_tabs()
-            return
-        await self._remove(event.number)
-
-    async def _remove(self, number: int) -> None:
-        had_focus = self._selected == number and self.has_focus_within
-        tab = self._tabs.pop(number)
-        view = self._views.pop(number)
-        await tab.remove()
-        await view.remove()
-        if self._selected == number:
-            self._selected = next(reversed(self._tabs), 0)
+    def _shell_closed(self, event: ShellClosed) -> None:
+        # With a reason, the terminal stays for now, so that the user can read that and the last output.
+        if event.number in self._tabs and not event.reason:
+            self._remove(event.number)
         self._update_tabs()
+
+    def _remove(self, number: int) -> None:
+        was_selected = self._selected == number
+        had_focus = was_selected and self.has_focus_within
+        self._tabs.pop(number).remove()
+        self._views.pop(number).remove()
+        if was_selected:
+            self._selected = next(reversed(self._tabs), 0)
         if self._selected and had_focus:
             self.select_shell(self._selected)
-        elif had_focus or not self._selected:
+        elif not self._views:
             self.post_message(self.Left())
 
     def _get_number(self, view: TerminalView) -> int:
         return next((number for number, candidate in self._views.items() if candidate is view), 0)
 
     @on(Button.Pressed)
-    async def _tab_pressed(self, event: Button.Pressed) -> None:
+    def _tab_pressed(self, event: Button.Pressed) -> None:
         event.stop()
         assert isinstance(event.button, Tab)
-        shell = event.button.shell
-        if shell.state == "closed":
-            await self._remove(shell.number)
-        else:
-            self.select_shell(shell.number)
+        self.select_shell(event.button.shell.number)
 
     def _send_input(self, view: TerminalView, data: bytes) -> None:
         if view is self._replaced_placeholder and self.view is not None:
