@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pghalab.actions.models import Action, KeyContext
 
-_SCREENS = ("home", "lesson", "live", "time", "end", "answer", "log", "wide", "lab", "doctor")
+_SCREENS = ("home", "lesson", "live", "time", "end", "answer", "log", "live-log", "wide", "lab", "doctor")
 
 KEY_CONTEXTS: dict[str, KeyContext] = {
     "app": KeyContext(
@@ -66,6 +66,7 @@ KEY_CONTEXTS: dict[str, KeyContext] = {
             Action("copy", "y,f6", "copy_command", "Copy the command", in_footer=False),
             Action("copy-output", "Y", "copy_output", "Copy the output", in_footer=False),
             Action("log", "l,f9", "full_log", "Full log", in_footer=False),
+            Action("live-log", "F", "follow_log", "Follow a node's log", in_footer=False),
             Action("expected", "o", "expected", "Expected output", in_footer=False),
             Action("why", "W", "why", "Why?", in_footer=False),
             Action("find", "slash", "find", "Find", in_footer=False),
@@ -97,6 +98,7 @@ KEY_CONTEXTS: dict[str, KeyContext] = {
             Action("back", "escape,q,v", "back", "Back"),
             Action("pause", "P", "pause", "Pause"),
             Action("time", "m", "app.time", "History"),
+            Action("live-log", "F", "follow_log", "Logs"),
             Action("look", "u,f7", "refresh", "Refresh"),
             Action("zoom", "z,f11", "zoom", "Zoom"),
             Action("shell", "s,f3", "app.shell", "Shell"),
@@ -137,6 +139,17 @@ KEY_CONTEXTS: dict[str, KeyContext] = {
             Action("last", "G,end", "edge(1)", "Last line", priority=True),
             Action("copy", "y,f6", "copy_path", "Copy path"),
             Action("copy-text", "Y", "copy_text", "Copy text"),
+        ),
+    ),
+    "live-log": KeyContext(
+        "A node's log",
+        ("app",),
+        (
+            Action("back", "escape,q,F", "app.pop_screen", "Back"),
+            Action("service", "tab", "next_service", "Next service", priority=True),
+            Action("next", "n,right", "change_node(1)", "Next node", priority=True),
+            Action("previous", "p,left", "change_node(-1)", "Previous node", priority=True),
+            Action("copy", "y,f6", "copy_text", "Copy"),
         ),
     ),
     "wide": KeyContext(
@@ -272,7 +285,10 @@ KEY_CONTEXTS: dict[str, KeyContext] = {
     "typing": KeyContext(
         "A lesson and its shell",
         ("lesson", "shell"),
-        (Action("go-on", "ctrl+o", "go_on_typing", "Next", priority=True),),
+        (
+            Action("go-on", "ctrl+o", "go_on_typing", "Next", priority=True),
+            Action("hint", "f4", "hint_in_shell", "Hint in a shell", in_footer=False, priority=True),
+        ),
     ),
     "search": KeyContext(
         "The search in a shell",

@@ -7,7 +7,8 @@ from collections.abc import Mapping
 HelpGroups = Mapping[str, Mapping[str, str]]
 """The help entries of one screen: a mapping from each heading to its entries and their descriptions.
 
-An entry is an action id such as `lesson.hint`, or the literal label of a fixed key or of a symbol on the screen.
+An entry is an action id such as `lesson.hint`, or the literal label of a fixed key or of a symbol on the screen. A
+description can name a key by the id of its action, in braces.
 """
 
 HELP_GROUPS: Mapping[str, HelpGroups] = {
@@ -35,7 +36,7 @@ HELP_GROUPS: Mapping[str, HelpGroups] = {
             "typing.go-on": "Go on to the next page, and stay in the shell",
             "shell.leave": "Leave the shell",
         },
-        "Get unstuck": {"lesson.hint": "Show a hint"},
+        "Get unstuck": {"lesson.hint": "Show a hint; in a shell, press {typing.hint}"},
         "Leave": {"lesson.home": "Home; your progress is saved"},
     },
     "live": {
@@ -43,6 +44,7 @@ HELP_GROUPS: Mapping[str, HelpGroups] = {
             "live.zoom": "Enlarge the current pane",
             "live.pause": "Pause or resume the panes",
             "live.time": "Show the cluster's history",
+            "live.live-log": "Follow a node's log",
         },
         "Act": {"live.shell": "Open a shell on a node", "app.repair": "Start what has stopped"},
         "Leave": {"live.back": "Back"},
@@ -92,6 +94,14 @@ HELP_GROUPS: Mapping[str, HelpGroups] = {
         "Read": {"log.next": "Next part of the log", "log.previous": "Previous part"},
         "Copy": {"log.copy-text": "Copy the text", "log.copy": "Copy the file's path"},
         "Leave": {"log.back": "Back"},
+    },
+    "live-log": {
+        "Follow": {
+            "live-log.service": "Switch between Patroni, etcd and PostgreSQL",
+            "live-log.next": "Next node",
+            "live-log.previous": "Previous node",
+        },
+        "Leave": {"live-log.back": "Back"},
     },
     "wide": {
         "Read": {"wide.left": "Scroll left", "wide.right": "Scroll right", "wide.other": "Next page"},

@@ -21,6 +21,7 @@ from pghalab.cluster.connectivity import RESULT_TTL_SECONDS
 from pghalab.cluster.etcd import CONFIRM_AFTER_SECONDS, PrefixWatch
 from pghalab.cluster.health import assess_cluster, judge_health
 from pghalab.cluster.intervals import ETCD_EVERY, IDLE_FACTOR, PATRONI_EVERY, POSTGRES_EVERY
+from pghalab.cluster.log_watch import LogWatch
 from pghalab.cluster.models import ClusterEvent, ClusterState, EtcdView, Publish
 from pghalab.cluster.patroni import PREFIX
 from pghalab.cluster.polling import FIRST_RETRY_SECONDS, NodePoller, ServiceName
@@ -28,7 +29,7 @@ from pghalab.cluster.postgres import LOOPBACK_HOSTS
 from pghalab.cluster.state_builder import StateBuilder
 from pghalab.cluster.state_publisher import StatePublisher
 from pghalab.cluster.story.log_lines import LogLine
-from pghalab.cluster.story.log_watch import LogWatch
+from pghalab.cluster.story.log_reader import PatroniLogReader
 from pghalab.cluster.story.narrator import Narrator
 from pghalab.cluster.writers import WriterWatch, fetch_writers, find_writer_node
 from pghalab.lab.polling import Backoff
@@ -116,7 +117,10 @@ class Monitor:
             find_writer_node(self._collectors.nodes, self._data_nodes),
             partial(self._publisher.publish_reading, "writes"),
         )
-        self._logs = {name: LogWatch(node, self._line_logged) for name, node in self._collectors.nodes.items()}
+        self._logs = {
+            name: LogWatch(node, PatroniLogReader(name, self._line_logged))
+            for name, node in self._collectors.nodes.items()
+        }
         self._narrators: dict[str, Narrator] = {}
         self.pause(self._paused)
 

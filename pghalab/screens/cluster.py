@@ -8,6 +8,7 @@ from textual.app import ComposeResult
 from textual.binding import BindingType
 
 from pghalab.screens.base import ActivityLine, on_session_event
+from pghalab.screens.live_log import open_live_log
 from pghalab.screens.pane_screen import PaneScreen
 from pghalab.session.events import ClusterUpdated, LabErrorChanged, LabOpened
 from pghalab.widgets.headline import Headline
@@ -56,6 +57,10 @@ class ClusterScreen(PaneScreen):
     def action_refresh(self) -> None:
         """Poll the cluster now."""
         self.console.session.cluster_watcher.refresh()
+
+    def action_follow_log(self) -> None:
+        """Follow a log of the leader."""
+        open_live_log(self)
 
     def action_zoom(self) -> None:
         """Enlarge the focused pane to the whole screen, or restore it."""

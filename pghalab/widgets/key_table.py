@@ -15,7 +15,7 @@ from pghalab.keymap import format_key
 from pghalab.policy import ConsolePolicy
 from pghalab.theme import ACCENT, QUIET
 from pghalab.widgets.columns import arrange_in_columns
-from pghalab.widgets.keys import keys
+from pghalab.widgets.keys import format_keys, keys
 
 GAP = 2
 
@@ -55,7 +55,8 @@ class KeyTable:
             if name not in ACTIONS:
                 rows.append(KeyRow([name], label))
             elif self._policy.allows(name):
-                rows.append(KeyRow([format_key(key) for key in keys(self._screen, name)], label))
+                key_labels = [format_key(key) for key in keys(self._screen, name)]
+                rows.append(KeyRow(key_labels, format_keys(self._screen, label)))
         return rows
 
     def _list_active_keys(self, listed: Container[str]) -> list[KeyRow]:

@@ -89,7 +89,7 @@ def read_page(learner, page, title):
         learner.wait_until_done(page)
     elif isinstance(page.kind, ActionStep):
         learner.until(lambda screen: "Enter: run" in screen, "the step")
-        learner.press("r")
+        learner.press(ENTER)
         learner.wait_until_done(page)
 
 

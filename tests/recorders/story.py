@@ -15,11 +15,12 @@ from pathlib import Path
 from typing import Any
 
 from pghalab.cluster.health import judge_health
+from pghalab.cluster.log_watch import LogWatch
 from pghalab.cluster.models import Change, ClusterEvent, ClusterState
 from pghalab.cluster.monitor import Monitor
 from pghalab.cluster.primaries import find_writable_servers
 from pghalab.cluster.story.log_lines import LogLine
-from pghalab.cluster.story.log_watch import LogWatch
+from pghalab.cluster.story.log_reader import PatroniLogReader
 from pghalab.codec import to_json
 from pghalab.commands.lab_context import open_lab
 from pghalab.lab.local_lab import LocalLab
@@ -180,7 +181,7 @@ async def record(lab_name: str, failures: list[str]) -> None:
         recorder = Recorder(lab)
         tasks = [group.create_task(Monitor(lab, recorder.add_change).run())]
         for node in list(lab.nodes.values())[:3]:
-            watch = LogWatch(node, recorder.add_line)
+            watch = LogWatch(node, PatroniLogReader(node.name, recorder.add_line))
             watch.follow()
             tasks.append(group.create_task(watch.run()))
         shop = list(lab.nodes.values())[3]

@@ -3,10 +3,12 @@
 import pytest
 from textual import events
 
+from pghalab.lab.types import LinkChanged
+from pghalab.widgets.shell.shell_pane import Tab
 from pghalab.widgets.shell.terminal import TerminalView
 from tests.support.course.sample_steps import READ, START_ON_NODE, START_ON_PGHA1
 from tests.support.fake_lab.projector import BECOMES, BashTerminal
-from tests.support.ui.console import alerts, at_step, notified, offered, shown, until
+from tests.support.ui.console import alerts, at_step, notified, offered, painted, shown, until
 from tests.support.ui.shell_pane import GO_ON, LEAVE, area, open_shell, post, wait_for_prompt
 
 SECOND = START_ON_NODE.format(node="pgha2")
@@ -40,6 +42,60 @@ async def test_key_opens_the_next_page_and_the_shell_of_its_node(create_shell_co
         await pilot.press(GO_ON)
         await until(pilot, lambda: screen.step.id == "read" and screen.focus_manager.area == "lesson")
         assert not isinstance(console.app.focused, TerminalView)
+
+
+def cut_power(console, name):
+    node = console.lab.nodes[name]
+    node.link = "down"
+    node.link_reason = "ssh does not answer"
+    console.lab.tell(LinkChanged(name, node.link, node.link_reason))
+    node.shells[-1].end(None)
+
+
+def list_tabs(screen):
+    return [str(tab.label) for tab in screen.query(Tab)]
+
+
+async def test_dead_shell_closes_once_it_no_longer_has_the_keys(create_shell_console):
+    console = create_shell_console(START_ON_PGHA1, SECOND, START_ON_NODE.format(node="pgha3"))
+    async with console.app.run_test(size=(120, 50)) as pilot:
+        screen = await at_step(console, pilot, "start-pgha1")
+        await open_shell(console, pilot)
+        await finish_step(console, pilot)
+        await pilot.press(GO_ON)
+        await wait_for_prompt(console, pilot, "pgha2")
+        await finish_step(console, pilot)
+
+        cut_power(console, "pgha1")
+        await until(pilot, lambda: list_tabs(screen) == ["postgres@pgha2"])
+        cut_power(console, "pgha2")
+        await until(pilot, lambda: "ssh does not answer" in alerts(console))
+        await pilot.press("p")
+        assert screen.step.id == "start-pgha2", "a key that was meant for the shell does not act on the lesson"
+        assert "Ctrl+O: continue" in offered(console)
+
+        await pilot.press(GO_ON)
+        await wait_for_prompt(console, pilot, "pgha3")
+        await until(pilot, lambda: list_tabs(screen) == ["postgres@pgha3"])
+        assert "ssh does not answer" not in alerts(console)
+        assert [shell.node for shell in console.app.session.shells.all] == ["pgha3"]
+
+
+@pytest.mark.parametrize("size", [(80, 24), (120, 40)])
+@pytest.mark.parametrize("paragraphs", [1, 30])
+async def test_hint_appears_while_the_shell_keeps_its_line(create_shell_console, size, paragraphs):
+    long_hint = "Read the manual. " * 5 * paragraphs
+    console = create_shell_console(f"{START_ON_PGHA1}\nhints: [Look at the log., {long_hint}The end.]")
+    async with console.app.run_test(size=size) as pilot:
+        screen = await at_step(console, pilot, "start-pgha1")
+        terminal = await open_shell(console, pilot)
+        await pilot.press("s", "f4")
+        await until(pilot, lambda: "Hint 1 of 2  Look at the log." in painted(console))
+        await pilot.press("f4")
+        await until(pilot, lambda: "Hint 2 of 2" in painted(console))
+        assert screen.focus_manager.is_reading == (paragraphs > 1), "the page replaces a view that is too small"
+        await pilot.press("t")
+        await until(pilot, lambda: terminal.typed == b"st")
 
 
 async def test_key_does_not_leave_a_step_that_is_not_done(create_shell_console):

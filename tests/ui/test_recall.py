@@ -75,6 +75,16 @@ async def at_page(console, pilot, node):
     return screen
 
 
+async def test_hint_key_shows_the_command_in_the_shell(known):
+    async with known.app.run_test(size=(80, 24)) as pilot:
+        screen = await at_page(known, pilot, "pgha2")
+        await entered(known, pilot)
+        await until(pilot, lambda: "F4: show the command" in offered(known))
+        await pilot.press("f4")
+        await until(pilot, lambda: command(known, "#task CommandView") == "start haproxy")
+        assert screen.focus_manager.is_shell_focused
+
+
 async def test_typed_command_is_asked_for_and_enter_shows_it_before_it_runs(console):
     async with console.app.run_test(size=(80, 24)) as pilot:
         screen = await at_page(console, pilot, "pgha1")

@@ -35,9 +35,10 @@ _ACTIONS: Mapping[str, str] = {
     "lesson": (
         "onward stop run next previous hint shell type wide zoom left right home edit copy copy-output log expected "
         "look elsewhere pause time source-text skip next-lesson previous-lesson area-lesson area-outline area-shell "
-        "area-output another-shell next-shell previous-shell why find checks place"
+        "area-output another-shell next-shell previous-shell why find checks place live-log"
     ),
-    "live": "back pause time look zoom stop",
+    "live": "back pause time look zoom stop live-log",
+    "live-log": "back service next previous copy",
     "end": "home follow-up back live lab",
     "answer": "back practise find copy",
     "log": "back next previous first last copy-text",
@@ -54,7 +55,7 @@ _ACTIONS: Mapping[str, str] = {
     "estimate": "leave",
     "quorum": "more fewer fail back",
     "shell": "leave cluster search copy page-up page-down",
-    "typing": "go-on",
+    "typing": "go-on hint",
     "search": "up down end",
     "help": "close ask",
     "confirm": "yes no other",

@@ -1,7 +1,7 @@
 """The story: a narrated log of Patroni's decisions during a failure, and a sentence that explains the present state.
 
 A *decision* is an action of one node's Patroni that its log reports, such as to promote or to step down. Start with
-`narrator.py`. `log_watch.py` follows each node's Patroni log, and the narrator turns the lines into events, using the
+`narrator.py`. `log_reader.py` reads each node's Patroni log, and the narrator turns the lines into events, using the
 patterns in `decisions.py`. `entries.py` selects the events to show, `situation.py` explains the present state, and
 `drawing.py` lays both out.
 

@@ -73,6 +73,8 @@ class DisplayController(LessonController):
         """The pane to which the cluster's column was scrolled, and the rows that the column had."""
         self._page_rows = 0
         """The rows of the last page that was laid out. Without them, the shell would move twice for each new page."""
+        self.shows_whole_hint = False
+        """Whether the compact step view had room for the last hint when it was last shown."""
         self.size = Size(0, 0)
         """The size for which Textual lays out the screen.
 
@@ -278,9 +280,9 @@ class DisplayController(LessonController):
         return not self._step.disrupts and not is_failing(self._screen.query_one(MapPane).cluster)
 
     def _count_compact_view_rows(self) -> int:
-        """Return the rows of an exercise's text and goals, and of the reason why one is not reached."""
+        """Return the rows of an exercise's text, goals and last hint, and of the reason why a goal is not reached."""
         result = self._screen.step_view.create_result(self._width)
-        return self._create_text().min_rows + result.goal_rows + result.reason_rows
+        return self._create_text().min_rows + result.goal_rows + result.reason_rows + result.hint_rows
 
     def _allocate_page_rows(self, free: int, needs: Rows, panes: Panes) -> Rows:
         """Show the watched panes below the page, and return the number of rows that each other part gets."""
@@ -403,6 +405,7 @@ class DisplayController(LessonController):
         least = replace(needs, changes=0, shell=0) if self._list_mentioned() else needs
         rest, needs = self._show_watched(free, needs, least, panes)
         rows = allocate_rows(rest, needs)
+        self.shows_whole_hint = 0 < result.hint_rows == rows.hint
         lines = [*result.draw(rows.goals + rows.reason + rows.advice), *result.draw_hint(rows.hint)]
         used = self._screen.query_one(CompactStepView).show(text, rows.values + rows.prose + rows.spacing, lines)
         return rows, used + rows.title + rows.changes + rows.story + free - rest

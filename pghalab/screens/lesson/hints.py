@@ -57,6 +57,18 @@ class HintController(LessonController):
             screen.show_state()
             screen.refresh_bindings()
 
+    def show_above_shell(self) -> None:
+        """Show the command that was to be typed from memory, or else the next hint. The shell keeps the focus."""
+        screen = self._screen
+        screen.minimize()
+        if screen.step_view.is_from_memory:
+            screen.reveal_command()
+        else:
+            self.show_next()
+        screen.display_controller.update()
+        if screen.step_view.hints_shown and not screen.display_controller.shows_whole_hint:
+            screen.focus_manager.set_reading(is_reading=True)
+
     def diagnose_typed_command(self) -> None:
         """Diagnose the lab after the user typed the step's command and it failed."""
         run = self._session.task_runner.runs.get(self._screen.step.id)

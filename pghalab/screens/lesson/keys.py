@@ -61,9 +61,9 @@ class ShellState:
     """The state of the focused shell, on which the effect of the keys depends."""
 
     is_ready: bool = True
-    """The shell shows an empty prompt. Otherwise, the key that continues the lesson from the shell does not work."""
+    """The shell shows an empty prompt, or is dead. Otherwise, the key that continues the lesson does not work."""
     is_wrong: bool = False
-    """The step's command belongs in another shell."""
+    """The step's command belongs in another shell, or needs a new one."""
     has_rows_below: bool = False
     """The step's text above the shell continues below its visible part."""
     has_others: bool = False
@@ -159,18 +159,15 @@ def _name_action(action: EnterAction, page: LessonPageState) -> str:
 
 def list_shell_keys(page: LessonPageState, shell: ShellState) -> list[str]:
     """Return the key hints to show while a shell has the focus. Other keys are sent to the shell."""
-    if shell.leave_keys:
-        return [*shell.leave_keys, "{shell.leave}: lesson"]
-    keys = []
+    keys = list(shell.leave_keys)
     if effect := _label_continue_key(page, shell):
         keys.append(f"{{typing.go-on}}: {effect}")
     if page.is_from_memory:
-        keys.append("{shell.leave}: lesson and command")
+        keys.append("{typing.hint}: show the command")
     elif page.has_hint:
-        keys.append("{shell.leave}: lesson and hints")
-    else:
-        keys.append("{shell.leave}: lesson")
-    if shell.has_others:
+        keys.append("{typing.hint}: hint")
+    keys.append("{shell.leave}: lesson")
+    if shell.has_others and not shell.leave_keys:
         keys.append("{lesson.next-shell}: next shell")
     return keys
 

@@ -59,7 +59,7 @@ class ScreenState:
     """A pane with the cluster's live state has something to show, and the user has not hidden it."""
     has_outline: bool = True
     compact_view_rows: int = 0
-    """The rows of an open exercise's text and goals. The learner needs all of them to write a file."""
+    """The rows of an open exercise's text, goals and last hint. The learner needs all of them to write a file."""
     alert_rows: int = 0
     cluster_rows: int = 0
     """The rows of the map and of the members of Patroni and etcd."""

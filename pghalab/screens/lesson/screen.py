@@ -29,6 +29,7 @@ from pghalab.screens.lesson.layout import MIN_FRAMED_ROWS, THREE_PANES_COLUMNS, 
 from pghalab.screens.lesson.navigation import Navigator
 from pghalab.screens.lesson.shells import ShellArea
 from pghalab.screens.lesson.step import StepController
+from pghalab.screens.live_log import open_live_log
 from pghalab.screens.pane_screen import PaneScreen
 from pghalab.screens.resize_guard import ResizeGuard
 from pghalab.screens.restart_dialog import offer_lab_reset
@@ -429,6 +430,8 @@ class LessonScreen(PaneScreen):
         """Return whether an action can be used now. None shows its key greyed out, False hides it."""
         if action == "go_on_typing":
             return self.typing_controller.takes_key
+        if action == "hint_in_shell":
+            return self.focus_manager.is_shell_focused
         return self.step_controller.check_action(action)
 
     def shows(self, step_id: str) -> bool:
@@ -521,6 +524,10 @@ class LessonScreen(PaneScreen):
         """Show the next hint."""
         self.hint_controller.show_next()
 
+    def action_hint_in_shell(self) -> None:
+        """Show the next hint, and leave the focus in the shell."""
+        self.hint_controller.show_above_shell()
+
     def action_expected(self) -> None:
         """Show or hide the expected output."""
         self._detail_controller.toggle_expected()
@@ -552,6 +559,11 @@ class LessonScreen(PaneScreen):
     def action_full_log(self) -> None:
         """Open the full log."""
         self._detail_controller.open_log()
+
+    def action_follow_log(self) -> None:
+        """Follow a log of the step's node."""
+        location = self.console.session.get_shell_location(self.step)
+        open_live_log(self, "" if location is None else location[0])
 
     def action_copy_output(self) -> None:
         """Copy the output."""
