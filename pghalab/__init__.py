@@ -15,7 +15,7 @@ app. The main packages, from the top down:
 - `lab/`: the containers, their image and snapshots, and SSH. `image/` has the files that are installed on the nodes.
 
 Lower layers never import higher ones, and `session/` and the layers below it never import Textual. `make check`
-enforces both with import-linter. `docs/architecture.md` defines the terms and describes the data flow.
+enforces both with import-linter. `docs/development/architecture.md` defines the terms and describes the data flow.
 """
 
 __version__ = "0.9.0"

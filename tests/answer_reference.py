@@ -1,4 +1,4 @@
-"""Write the built-in answers into docs/answers.md: `python -m tests.answer_reference`."""
+"""Write the built-in answers into docs/reference/answers.md: `python -m tests.answer_reference`."""
 
 import re
 from itertools import groupby
@@ -8,7 +8,7 @@ from pghalab.course.step_lookup import find_practice_lesson
 from tests.support.course.shipped import shipped_course
 from tests.support.paths import ROOT
 
-PAGE = ROOT / "docs/answers.md"
+PAGE = ROOT / "docs/reference/answers.md"
 INTRODUCTION = """# Answers
 
 These are the answers of the course, for your own cluster. To find one, press `/` in the console, or run \

@@ -1,4 +1,4 @@
-"""Write docs/commands.md from the argument parsers: `python -m tests.command_reference`."""
+"""Write docs/reference/commands.md from the argument parsers: `python -m tests.command_reference`."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pathlib import Path
 from pghalab import cli
 from pghalab.command_table import COMMAND_GROUPS, COMMANDS
 
-PAGE = Path(__file__).parents[1] / "docs/commands.md"
+PAGE = Path(__file__).parents[1] / "docs/reference/commands.md"
 FORCE = "run even if a console controls this lab"
 """The help of the `--force` that many commands share. The page states it once."""
 EXIT_STATUSES = {

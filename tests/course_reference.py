@@ -22,7 +22,7 @@ can read without a lab. Begin with [{first.title}](course/{first.path.name}), or
 To do a lesson on a lab, open it on the home screen, or prepare the lab for it with `pghalab goto NUMBER`. Commands \
 also take a lesson's id. To print lessons, use [`pghalab handout`](presenting.md#print-the-lessons).
 
-The column *Tutorial* names the section of [Jorge Torralba's tutorial](tutorial.md) that a lesson follows."""
+The column *Tutorial* names the section of [Jorge Torralba's tutorial](reference/tutorial.md) that a lesson follows."""
 START = """This lesson takes about {minutes}. Its outputs and [maps](../console.md#the-map) are recorded, so your \
 leader, times and ids can differ. To do it yourself, [install pghalab](../install.md), \
 prepare the lab, and open the console:

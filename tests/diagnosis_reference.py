@@ -1,4 +1,4 @@
-"""Write the diagnoses of pghalab into docs/course-reference.md: `python -m tests.diagnosis_reference`."""
+"""Write the diagnoses of pghalab into docs/reference/course-format.md: `python -m tests.diagnosis_reference`."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from pghalab.course.diagnostics import (
 )
 from pghalab.course.diagnostics.base import Failure
 
-PAGE = Path(__file__).parents[1] / "docs/course-reference.md"
+PAGE = Path(__file__).parents[1] / "docs/reference/course-format.md"
 HEADING = "\n## Diagnoses\n"
 """The last section of the page. The text before it is not generated."""
 MODULES = {
@@ -64,7 +64,7 @@ def to_markdown():
     before, _ = PAGE.read_text(encoding="utf-8").split(HEADING)
     lines = [
         before + HEADING,
-        "pghalab detects these mistakes. The step of a [course](lessons.md#diagnoses) can name some to check "
+        "pghalab detects these mistakes. The step of a [course](../lessons.md#diagnoses) can name some to check "
         "first: `diagnoses: [paused, disk-full]`. A mistake is reported only while something in its last column is "
         "failing; words in italics are [health questions](health.md). A notice needs no failure. If one mistake "
         "follows from another, only the cause is reported.",

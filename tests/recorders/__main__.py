@@ -30,7 +30,7 @@ def parse_arguments(course, words):
     )
     parser.add_argument("part", nargs="?", choices=("course", "pictures"), help="only this part")
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"lessons, or pictures: {', '.join(PICTURES)}")
-    parser.add_argument("--to", type=Path, default=ROOT / "docs", metavar="FOLDER", help="for the pictures")
+    parser.add_argument("--to", type=Path, default=ROOT / "docs/pictures", metavar="FOLDER", help="for the pictures")
     arguments = parser.parse_args(words)
     recordable = list_recordable(course)
     if arguments.part == "pictures":

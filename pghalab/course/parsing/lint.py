@@ -1,6 +1,6 @@
 """Lint a course: find the errors that parsing alone does not detect, such as unknown checks and broken references.
 
-Words in backticks, such as `keeps`, are mostly keys in a lesson file; docs/course-reference.md describes them.
+Words in backticks, such as `keeps`, are mostly keys in a lesson file; see docs/reference/course-format.md.
 """
 
 from __future__ import annotations

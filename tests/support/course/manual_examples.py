@@ -4,13 +4,10 @@ import re
 
 from tests.support.paths import ROOT
 
-PAGE = ROOT / "docs/course-reference.md"
+PAGE = ROOT / "docs/reference/course-format.md"
+GUIDE = ROOT / "docs/lessons.md"
 _LESSON = re.compile(r"^````markdown\n(---\n.*?)^````$", re.DOTALL | re.MULTILINE)
-EXAMPLES = [
-    example
-    for page in (PAGE.with_name("lessons.md"), PAGE)
-    for example in _LESSON.findall(page.read_text(encoding="utf-8"))
-]
+EXAMPLES = [example for page in (GUIDE, PAGE) for example in _LESSON.findall(page.read_text(encoding="utf-8"))]
 
 
 def write_night_course(folder):

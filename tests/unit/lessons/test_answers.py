@@ -151,4 +151,6 @@ def test_commands_are_complete():
 
 def test_manual_has_all_answers():
     current = answer_reference.PAGE.read_text(encoding="utf-8") == answer_reference.to_markdown()
-    assert current, "docs/answers.md is out of date. Write it again: .venv/bin/python -m tests.answer_reference"
+    assert current, (
+        "docs/reference/answers.md is out of date. Write it again: .venv/bin/python -m tests.answer_reference"
+    )

@@ -1,4 +1,4 @@
-"""The pages for authors show valid lessons, and docs/course-reference.md lists every check and diagnosis."""
+"""The pages for authors show valid lessons, and docs/reference/course-format.md lists every check and diagnosis."""
 
 import re
 import textwrap
@@ -10,7 +10,7 @@ from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.loader import load_course
 from pghalab.oncall.night import list_nights
 from tests import diagnosis_reference
-from tests.support.course.manual_examples import EXAMPLES, PAGE, write_night_course
+from tests.support.course.manual_examples import EXAMPLES, GUIDE, PAGE, write_night_course
 
 
 @pytest.mark.parametrize("number", range(2), ids=["lesson", "repair"])
@@ -23,7 +23,7 @@ def test_example_has_no_problems(tmp_path, number):
 
 
 def test_question_has_no_problems(tmp_path):
-    section = PAGE.with_name("lessons.md").read_text(encoding="utf-8").partition("### A question")[2]
+    section = GUIDE.read_text(encoding="utf-8").partition("### A question")[2]
     (tmp_path / "01-example.md").write_text(EXAMPLES[0] + section.split("````")[1].removeprefix("markdown"))
     (tmp_path / "course.yaml").write_text("id: acme\ntitle: Acme\ncredit: Acme\nextends: builtin\n", encoding="utf-8")
     course = load_course(tmp_path)
@@ -31,7 +31,7 @@ def test_question_has_no_problems(tmp_path):
 
 
 def test_answer_has_no_problems(tmp_path):
-    manual = PAGE.with_name("lessons.md").read_text(encoding="utf-8")
+    manual = GUIDE.read_text(encoding="utf-8")
     example = re.search(r"(?m)^    ---\n    question:.*\n(?:(?:    .*)?\n)+", manual)[0]
     (tmp_path / "answers").mkdir()
     (tmp_path / "answers/rebuild.md").write_text(textwrap.dedent(example), encoding="utf-8")

@@ -29,7 +29,7 @@ NUMBERED_IDS = """
     data-centres all-servers-lost subscribers alone
 """
 """The lessons from number 0 on, as the source code and the pages of the manual count them."""
-PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+PAGES = [ROOT / "README.md", *sorted(page for page in (ROOT / "docs").rglob("*.md") if page.parent.name != "course")]
 MENTION = re.compile(r"\blessons? (\d+(?:(?:,| and| or| to) \d+)*)", re.IGNORECASE)
 
 

@@ -15,7 +15,7 @@ from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.sources import MOMENT, cluster_of_three
 from tests.support.paths import ROOT
 
-PAGE = ROOT / "docs" / "course-reference.md"
+PAGE = ROOT / "docs/reference/course-format.md"
 TERM = MOMENT.endpoints["pgha1"].raft_term or 0
 """Of etcd, when it was recorded."""
 
