@@ -5,7 +5,6 @@ import time
 from pghalab.suggested_commands import DEFAULT_LAB
 from tests.recorders.class_pictures import take_board, take_participant
 from tests.recorders.console_pictures import take_console, take_doctor, take_home
-from tests.recorders.first_failover_pictures import take_first_failover
 from tests.recorders.labs import Labs
 from tests.recorders.map_picture import take_map
 from tests.recorders.night_picture import take_night
@@ -24,7 +23,6 @@ PICTURES = {
     "map": take_map,
     "class": take_board,
     "night": take_night,
-    "first-failover": take_first_failover,
 }
 """The function that takes each picture. The order matters: first a new lab, then a cluster without a failover."""
 
