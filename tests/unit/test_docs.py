@@ -1,10 +1,10 @@
-"""The manual and the packages' docstrings point to what exists, and list every page, lesson and release."""
+"""The manual and the packages' docstrings point to what exists, and the manual stays within its budget."""
 
 import ast
 import re
 from collections import Counter
 from functools import cache
-from itertools import pairwise
+from itertools import chain, pairwise
 from urllib.parse import unquote, urlsplit
 
 import pytest
@@ -17,7 +17,19 @@ from tests.support.paths import ROOT
 
 README = ROOT / "README.md"
 CHANGELOG = ROOT / "CHANGELOG.md"
-DOCS = sorted((ROOT / "docs").glob("*.md"))
+DOCS = ROOT / "docs"
+MAX_GUIDES = 12
+MAX_GUIDE_WORDS = 12_000
+"""The budget of the pages directly in docs/, without the generated course. Words are counted as by `wc -w`."""
+FOLDERS = (".ci", ".devcontainer", ".github", "docs", "examples", "pghalab", "scripts", "tests")
+FILES = sorted(
+    path
+    for path in chain(ROOT.iterdir(), *((ROOT / folder).rglob("*") for folder in FOLDERS))
+    if path.is_file() and "__pycache__" not in path.parts
+)
+"""The project's files. They are not listed with git, because the tests also run without it."""
+MARKDOWN_FILES = [path for path in FILES if path.suffix == ".md"]
+NAMED_PAGE = re.compile(r"\b(docs/[\w/-]+\.md)\b(?:#([\w-]+))?")
 LESSON_PAGES = sorted(course_reference.FOLDER.glob("*.md"))
 SOURCE = ROOT / "pghalab"
 PYTHON_FILES = {
@@ -48,20 +60,54 @@ def list_anchors(page):
     return {f"{name}-{number}" if number else name for name, count in names.items() for number in range(count)}
 
 
-@pytest.mark.parametrize(
-    "page", [README, CHANGELOG, ROOT / "CONTRIBUTING.md", *DOCS, *LESSON_PAGES], ids=lambda page: page.name
-)
-def test_links_resolve(page):
+def is_broken(target, anchor):
+    return not target.exists() or (bool(anchor) and anchor not in list_anchors(target))
+
+
+def list_guides():
+    """Return the pages for learners and instructors, without the course."""
+    return [page for page in sorted(DOCS.glob("*.md")) if page != course_reference.PAGE]
+
+
+def test_links_resolve():
     broken = [
-        f"{target.name}#{anchor}"
+        f"{page.relative_to(ROOT)}: {target.name}#{anchor}"
+        for page in MARKDOWN_FILES
         for target, anchor in list_links(page)
-        if not target.exists() or (anchor and anchor not in list_anchors(target))
+        if is_broken(target, anchor)
     ]
     assert broken == []
 
 
-def test_readme_lists_every_page():
-    assert {page.resolve() for page in DOCS} <= {target for target, _ in list_links(README)}
+def test_pages_that_any_file_names_exist():
+    broken = [
+        f"{path.relative_to(ROOT)}: {page}#{anchor}"
+        for path in FILES
+        for page, anchor in NAMED_PAGE.findall(path.read_text(encoding="utf-8", errors="replace"))
+        if is_broken(ROOT / page, anchor)
+    ]
+    assert broken == []
+
+
+def test_guides_fit_their_budget():
+    words_by_page = {page.name: len(page.read_text(encoding="utf-8").split()) for page in list_guides()}
+    assert len(words_by_page) <= MAX_GUIDES
+    assert sum(words_by_page.values()) <= MAX_GUIDE_WORDS, words_by_page
+
+
+def test_readme_lists_every_guide():
+    assert set(list_guides()) <= {target for target, _ in list_links(README)}
+
+
+def test_every_page_and_picture_is_reachable_from_the_readme():
+    reached = {README}
+    unread = [README]
+    while unread:
+        targets = {target for target, _ in list_links(unread.pop())} - reached
+        reached |= targets
+        unread += [target for target in targets if target in MARKDOWN_FILES]
+    expected = {path for path in FILES if DOCS in path.parents and path.suffix in (".md", ".png", ".gif")}
+    assert expected - reached == set()
 
 
 def test_changelog_has_this_release():
@@ -96,9 +142,9 @@ def list_missing_modules(text):
     return [name for name in named if not any(f"/{path}".endswith(f"/{name}") for path in PYTHON_FILES)]
 
 
-@pytest.mark.parametrize("name", ["architecture", "decisions", "development", "releasing"])
-def test_page_for_developers_names_existing_modules(name):
-    assert list_missing_modules((ROOT / f"docs/{name}.md").read_text(encoding="utf-8")) == []
+@pytest.mark.parametrize("page", sorted((DOCS / "development").glob("*.md")), ids=lambda page: page.name)
+def test_page_for_developers_names_existing_modules(page):
+    assert list_missing_modules(page.read_text(encoding="utf-8")) == []
 
 
 def test_each_package_names_existing_modules():
