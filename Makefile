@@ -87,7 +87,7 @@ COMPILE = uv pip compile --universal --python-version 3.11 --generate-hashes --n
 # Updates the lock files from pyproject.toml, and the record of their wheels.
 lock:
 	$(COMPILE) --upgrade scripts/build-backend.in -o scripts/build-backend.lock
-	$(COMPILE) --upgrade pyproject.toml -c scripts/build-backend.lock -o requirements.lock
+	$(COMPILE) --upgrade pyproject.toml -c scripts/lock-constraints.in -c scripts/build-backend.lock -o requirements.lock
 	$(COMPILE) pyproject.toml --group dev -c requirements.lock -c scripts/build-backend.lock -o requirements-dev.lock
 	uv run --no-project --python '>=3.11' scripts/wheel_tags.py
 
