@@ -481,7 +481,7 @@ async def _stop(arguments: argparse.Namespace) -> int:
     question = "End the class? The handouts are saved first, then all labs of the class are deleted."
     if classroom is None:
         question = f"There is no class. Delete what remains of it, or was prepared: {', '.join(labs)}?"
-    if not may_delete(arguments, question):
+    if not await may_delete(arguments, question):
         return 1
     await end_server()
     if classroom is not None:

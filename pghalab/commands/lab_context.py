@@ -202,9 +202,9 @@ def with_options(settings: LabSettings, arguments: argparse.Namespace) -> LabSet
     return validate_settings(replace(settings, **changed)) if changed else settings
 
 
-def may_delete(arguments: argparse.Namespace, question: str) -> bool:
+async def may_delete(arguments: argparse.Namespace, question: str) -> bool:
     """Whether data may be deleted: with `--yes`, or if the user agrees; raises LabError if it cannot ask."""
-    if arguments.yes or asyncio.run(confirm(question)):
+    if arguments.yes or await confirm(question):
         return True
     say("Nothing was removed.")
     return False

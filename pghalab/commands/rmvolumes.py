@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import asyncio
 
 from pghalab.commands.lab_context import may_delete, run_on_lab
 from pghalab.commands.parser import CommandParser
@@ -15,6 +16,6 @@ def add_arguments(parser: CommandParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Ask for confirmation, and then remove the lab's volumes."""
-    if not may_delete(arguments, f"Delete all data of the lab {arguments.lab}?"):
+    if not asyncio.run(may_delete(arguments, f"Delete all data of the lab {arguments.lab}?")):
         return 1
     return run_on_lab(arguments, lambda lab, report: lab.rmvolumes(report), title="Remove data")

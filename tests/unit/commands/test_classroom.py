@@ -294,12 +294,14 @@ def test_board_is_printed_without_a_terminal(capsys, monkeypatch):
     assert json.loads(capsys.readouterr().out)["rows"][0]["name"] == "Ada"
 
 
-def test_stop_deletes_nothing_without_consent(monkeypatch):
-    questions = []
-    monkeypatch.setattr(verb, "may_delete", lambda arguments, question: questions.append(question))
-    save_classroom(CLASSROOM)
-    assert run("stop") == 1
-    assert questions[0].startswith("End the class?") and load_classroom() == CLASSROOM
+@pytest.mark.parametrize(("answer", "deletes"), [("y\n", True), ("n\n", False)])
+def test_stop_deletes_only_with_consent(answer, deletes, type_answer, capsys, monkeypatch):
+    monkeypatch.setattr(verb, "list_class_labs", AsyncMock(return_value=[]))
+    save_classroom(replace(CLASSROOM, participants=()))
+    type_answer(answer)
+    assert run("stop") == (0 if deletes else 1)
+    assert "End the class?" in capsys.readouterr().err
+    assert (load_classroom() is None) == deletes
 
 
 def test_stop_deletes_labs_that_were_created_meanwhile(capsys, monkeypatch):
