@@ -26,16 +26,11 @@ from pghalab.lab.image.build import build_image, find_mismatch, image_versions
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.node_pool import NodePool
 from pghalab.lab.settings import LabSettings, save_settings
+from pghalab.lab.snapshots import store
 from pghalab.lab.snapshots.clone import clone_snapshot
-from pghalab.lab.snapshots.manager import OnStart, SnapshotManager
-from pghalab.lab.snapshots.store import (
-    NO_POSITION,
-    CoursePosition,
-    SnapshotInfo,
-    find_pausable_containers,
-    find_unfinished_restore,
-    list_data_purposes,
-)
+from pghalab.lab.snapshots.create import create_snapshot, remove_unfinished
+from pghalab.lab.snapshots.restore import OnStart, restore_snapshot
+from pghalab.lab.snapshots.store import NO_POSITION, CoursePosition, SnapshotInfo
 from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.ssh.node import SshNode
 from pghalab.lab.types import Container, LabError, Report, ReportLine, report_nothing
@@ -77,16 +72,6 @@ class LocalLab:
             in_control=not read_only and not force,
             fetch_pausable=self._fetch_pausable,
         )
-        self._snapshots = SnapshotManager(
-            lambda: self._settings,
-            self.engine,
-            self.changing,
-            self.image_versions,
-            # A restore has only new containers, which set their packet filters themselves.
-            partial(self._create_nodes, False),
-            self._containers.ignore_pauses,
-            self.speed,
-        )
 
     @property
     def name(self) -> str:
@@ -126,7 +111,7 @@ class LocalLab:
     @property
     def incidents(self) -> list[str]:
         """The messages about past events, such as a repaired file or recovered settings."""
-        return [*self._recoveries, *self._snapshots.notices, *self._nodes.stopped_commands, *self._access.notices]
+        return [*self._recoveries, *self._nodes.stopped_commands, *self._access.notices]
 
     @property
     def problems(self) -> list[str]:
@@ -172,9 +157,9 @@ class LocalLab:
             await self.engine()
         if link:
             if self._read_only:
-                await self._snapshots.report_on_open()
+                await self._report_unfinished_restore()
             else:
-                await self._snapshots.repair_on_open()
+                await self._repair_on_open()
             self.link()
 
     def link(self) -> None:
@@ -248,12 +233,12 @@ class LocalLab:
         includes "" if a volume has no such label.
         """
         engine = await self.engine()
-        return list_data_purposes(await engine.volumes(), self.name)
+        return store.list_data_purposes(await engine.volumes(), self.name)
 
     async def is_restoring(self) -> bool:
         """Return whether a restore was interrupted, so that the nodes have only a part of its data; raises LabError."""
         engine = await self.engine()
-        return bool(find_unfinished_restore(await engine.volumes(), self.name))
+        return bool(store.find_unfinished_restore(await engine.volumes(), self.name))
 
     async def _fetch_volumes(self) -> list[FoundVolume]:
         """Return the lab's volumes, without those of its snapshots."""
@@ -340,10 +325,10 @@ class LocalLab:
         that the snapshot can undo.
         """
         if remove:
-            work = partial(self._snapshots.remove, name or "")
+            work = partial(self._remove_snapshot, name or "")
             await self._run("is removing a snapshot", work, report, finish_restore=False)
         else:
-            work = partial(self._snapshots.create, name or "", place, undo)
+            work = partial(self._create_snapshot, name or "", place, undo)
             await self._run("is taking a snapshot", work, report)
 
     async def restore(
@@ -357,7 +342,7 @@ class LocalLab:
         async def work(report: Report) -> None:
             # A build can fail, so it must come before the nodes are removed.
             await self._update_image(report)
-            await self._snapshots.restore(name or "", on_start, report)
+            await self._restore_snapshot(name or "", on_start, report)
 
         await self._run("is restoring a snapshot", work, report, finish_restore=False)
 
@@ -367,7 +352,7 @@ class LocalLab:
         If this lab has other settings than the copy, such as another password, its nodes and their data are removed.
         """
         async with self.changing("is copying a snapshot", report):
-            await self._snapshots.repair(report, finish=False)
+            await self._repair_snapshots(report, finish=False)
             engine = await self.engine()
             copy = await clone_snapshot(engine, self._settings, source, report)
             if copy.settings != self._settings:
@@ -378,11 +363,78 @@ class LocalLab:
 
     async def snapshots(self) -> Sequence[SnapshotInfo]:
         """Return the lab's snapshots, oldest first; raises LabError."""
-        return await self._snapshots.list_all()
+        engine = await self.engine()
+        return tuple(store.list_finished(await engine.volumes(), self.name).values())
+
+    async def _create_snapshot(self, name: str, position: CoursePosition, undo: str, report: Report) -> None:
+        engine = await self.engine()
+        versions = await self.image_versions()
+        with self._containers.ignore_pauses():
+            await create_snapshot(engine, self._settings, name, report, versions=versions, position=position, undo=undo)
+
+    async def _restore_snapshot(self, name: str, on_start: OnStart, report: Report) -> None:
+        engine = await self.engine()
+        versions = await self.image_versions()
+        # A restore has only new containers, which set their packet filters themselves.
+        up = partial(self._create_nodes, False)
+        await restore_snapshot(
+            engine, self._settings, name, report, versions=versions, up=up, on_start=on_start, speed=self.speed
+        )
+
+    async def _remove_snapshot(self, name: str, report: Report) -> None:
+        engine = await self.engine()
+        if not name:
+            raise LabError("The snapshot's name is missing.", fix="List the names: pghalab snapshots", kind="bad-value")
+        volumes = await engine.volumes()
+        snapshot = store.find(volumes, self.name, name)
+        if store.find_unfinished_restore(volumes, self.name) == snapshot.name:
+            raise LabError(
+                f"The lab is being restored from snapshot {snapshot.name}.",
+                fix=f"Finish the restore first: pghalab restore {snapshot.name}",
+                kind="in-use",
+            )
+        await store.remove(engine, self.name, snapshot.name)
+        report(f"snapshot {snapshot.name} removed\n")
+
+    async def _repair_snapshots(self, report: Report, *, finish: bool) -> None:
+        """Remove an unfinished snapshot, and with `finish` complete an interrupted restore; raises LabError."""
+        engine = await self.engine()
+        for notice in await remove_unfinished(engine, self._settings):
+            report(f"{notice}\n")
+        if finish and (name := store.find_unfinished_restore(await engine.volumes(), self.name)):
+            report(f"finishing the interrupted restore of snapshot {name}\n")
+            await self._restore_snapshot(name, lambda _: None, report)
+
+    async def _repair_on_open(self) -> None:
+        """Take the lock and repair an interrupted snapshot or restore, if any; add the outcome to `incidents`."""
+
+        def add_notice(line: ReportLine) -> None:
+            if text := str(line).strip():
+                self._recoveries.append(f"{text[0].upper()}{text[1:]}.")
+
+        try:
+            engine = await self.engine()
+            volumes = await engine.volumes()
+            if store.find_unfinished_volumes(volumes, self.name) or store.find_unfinished_restore(volumes, self.name):
+                async with self.changing("is finishing an interrupted snapshot or restore"):
+                    await self._repair_snapshots(add_notice, finish=True)
+        except LabError as error:
+            log.info("cannot finish the interrupted snapshot or restore: %s", error)
+            if error.kind != "no-engine":
+                self._recoveries.append(str(error))
+
+    async def _report_unfinished_restore(self) -> None:
+        """Add a notice if a restore is unfinished, which a read-only console cannot repair."""
+        with contextlib.suppress(LabError):  # `no_engine` reports an engine that does not answer.
+            engine = await self.engine()
+            if name := store.find_unfinished_restore(await engine.volumes(), self.name):
+                problem = f"The restore of snapshot {name} is not finished."
+                fix = complete_commands(f"If no console runs it, continue: pghalab restore {name}")
+                self._recoveries.append(f"{problem} {fix}")
 
     async def _fetch_pausable(self) -> set[str]:
         engine = await self.engine()
-        return find_pausable_containers(await engine.volumes(), self.name)
+        return store.find_pausable_containers(await engine.volumes(), self.name)
 
     async def _up(self, auto: bool, report: Report) -> None:
         ready = await self._create_nodes(auto, report)
@@ -481,7 +533,7 @@ class LocalLab:
 
         async def run() -> None:
             async with self.changing(doing, forward):
-                await self._snapshots.repair(forward, finish=finish_restore)
+                await self._repair_snapshots(forward, finish=finish_restore)
                 await work(forward)
 
         task = asyncio.create_task(run(), name=f"command on {self.name}")

@@ -18,7 +18,7 @@ from pghalab.lab.types import Lab, LabError, Report
 if TYPE_CHECKING:
     from pghalab.cluster.polling import ServiceName
     from pghalab.course.running.runner import Runner
-    from pghalab.lab.snapshots.manager import OnStart
+    from pghalab.lab.snapshots.restore import OnStart
     from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 
 

@@ -35,8 +35,11 @@ Its old leader key expires after 30 s. PostgreSQL then recovers as from a crash,
 """
 POLL_SECONDS = 0.1
 
+OnStart = Callable[[SnapshotInfo], object]
+"""Called when the restore of a snapshot begins."""
 
-async def restore(
+
+async def restore_snapshot(
     engine: Engine,
     settings: LabSettings,
     name: str,
@@ -44,7 +47,7 @@ async def restore(
     *,
     versions: Mapping[str, str] | None,
     up: Callable[[Report], Awaitable[object]],
-    on_start: Callable[[SnapshotInfo], object],
+    on_start: OnStart,
     speed: SpeedMeter,
 ) -> SnapshotInfo:
     """Restore the snapshot `name`, by default the newest, and return its metadata; raises LabError.

@@ -234,7 +234,7 @@ async def test_pause_for_snapshot_is_not_reported(lab, docker, monkeypatch):
         await lab._containers.publish()
         assert heard == [] and {one.state for one in await lab.containers()} == {"running"}
     heard_while_copying = []
-    monkeypatch.setattr(create, "create_snapshot", still(lab, heard_while_copying))
+    monkeypatch.setattr("pghalab.lab.local_lab.create_snapshot", still(lab, heard_while_copying))
     await lab.snapshot("a")
     assert heard_while_copying == [True]
     await lab._containers.publish()
@@ -438,7 +438,7 @@ async def test_next_command_removes_interrupted_snapshot(lab, docker, disk):
 async def test_opening_console_removes_interrupted_snapshot(lab, docker, disk):
     await half_made(lab, docker, disk)
     docker.pause(docker.named("pgha1").id)
-    await lab._snapshots.repair_on_open()
+    await lab._repair_on_open()
     assert (volumes(docker), states(docker)) == (set(), RUNNING)
     assert lab.notices == [
         "Pgha1, pgha2 and pgha3 resumed after an interrupted snapshot.",
