@@ -20,7 +20,7 @@ from pghalab.lab.deploy import create, lifecycle, planning, recorded_settings
 from pghalab.lab.deploy.access_control import AccessControl
 from pghalab.lab.deploy.planning import plan_deployment
 from pghalab.lab.docker.client import Engine, finish_uncancelled
-from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer, FoundVolume
+from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer
 from pghalab.lab.host import disk_space, paths
 from pghalab.lab.image.build import build_image, find_mismatch, image_versions
 from pghalab.lab.lab_lock import LabLock
@@ -224,7 +224,9 @@ class LocalLab:
 
     async def data_created(self) -> str:
         """Return when the engine created the lab's oldest volume; empty if there is none. Raises LabError."""
-        return min((volume.created for volume in await self._fetch_volumes()), default="")
+        engine = await self.engine()
+        volumes = [volume for volume in await engine.volumes() if volume.lab == self.name]
+        return min((volume.created for volume in volumes if SNAPSHOT_LABEL not in volume.labels), default="")
 
     async def data_purposes(self) -> set[str]:
         """Return what the lab's data volumes were created for, according to their labels; raises LabError.
@@ -239,12 +241,6 @@ class LocalLab:
         """Return whether a restore was interrupted, so that the nodes have only a part of its data; raises LabError."""
         engine = await self.engine()
         return bool(store.find_unfinished_restore(await engine.volumes(), self.name))
-
-    async def _fetch_volumes(self) -> list[FoundVolume]:
-        """Return the lab's volumes, without those of its snapshots."""
-        engine = await self.engine()
-        volumes = await engine.volumes()
-        return [volume for volume in volumes if volume.lab == self.name and SNAPSHOT_LABEL not in dict(volume.labels)]
 
     async def image_versions(self) -> Mapping[str, str] | None:
         """Return the program versions in the image, or None if it does not exist; raises LabError."""

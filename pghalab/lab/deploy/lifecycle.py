@@ -216,7 +216,7 @@ async def remove_volumes(engine: Engine, settings: LabSettings, report: Report, 
             f"The volumes are in use by {names}.", fix="Remove the containers first: pghalab rm", kind="in-use"
         )
     for volume in await engine.volumes():
-        if volume.lab == settings.name and (snapshots or SNAPSHOT_LABEL not in dict(volume.labels)):
+        if volume.lab == settings.name and (snapshots or SNAPSHOT_LABEL not in volume.labels):
             await engine.remove(f"the volume {volume.name}", engine.api.remove_volume, volume.name)
             report(f"volume {volume.name} removed\n")
 

@@ -65,7 +65,7 @@ def find_stored_settings(volumes: Iterable[FoundVolume], lab: str) -> StoredSett
     numbered = [match for volume in lab_volumes if (match := re.fullmatch(r"(.*?)(\d+)-pgdata", volume.name))]
     if not numbered:
         return None
-    recorded = next((dict(volume.labels) for volume in lab_volumes if SUBNET in dict(volume.labels)), {})
+    recorded = next((volume.labels for volume in lab_volumes if SUBNET in volume.labels), {})
     containers = numbered[0][1]
     node_count = max(int(match[2]) for match in numbered)
     stored = from_labels({PREFIX: containers, NODES: str(node_count), **recorded})

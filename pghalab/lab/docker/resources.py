@@ -91,8 +91,7 @@ class FoundVolume:
 
     name: str
     lab: str | None
-    labels: tuple[tuple[str, str], ...] = ()
-    """Pairs of key and value."""
+    labels: Mapping[str, str]
     created: str = ""
     """As ISO 8601 in UTC; empty if the engine does not report it."""
 
@@ -114,7 +113,7 @@ def list_volumes(client: DockerClient) -> tuple[FoundVolume, ...]:
         FoundVolume(
             name=raw["Name"],
             lab=(raw.get("Labels") or {}).get(LAB_LABEL),
-            labels=tuple(sorted((raw.get("Labels") or {}).items())),
+            labels=raw.get("Labels") or {},
             created=_to_utc(raw.get("CreatedAt") or ""),
         )
         for raw in client.api.volumes()["Volumes"] or []

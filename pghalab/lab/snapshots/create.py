@@ -94,9 +94,7 @@ async def create_snapshot(
     if undo:
         await lifecycle.wake_nodes(engine, settings)
     nodes = await lifecycle.fetch_nodes(engine, settings)
-    lab_volumes = tuple(
-        volume.name for volume in volumes if volume.lab == settings.name and not _belongs_to_snapshot(volume.labels)
-    )
+    lab_volumes = tuple(volume.name for volume in store.list_data_volumes(volumes, settings.name))
     _require_data_and_no_paused_node(settings, nodes, lab_volumes)
     running = {node: container for node, container in nodes.items() if container.state == "running"}
     progress = ProgressReporter(report, 6)
@@ -179,10 +177,6 @@ async def remove_unfinished(engine: Engine, settings: LabSettings) -> list[str]:
         await store.remove_volume(engine, volume)
     names = dict.fromkeys(labels[SNAPSHOT_LABEL] for labels in incomplete.values())
     return [*notices, *(f"unfinished snapshot {name} removed" for name in names)]
-
-
-def _belongs_to_snapshot(pairs: tuple[tuple[str, str], ...]) -> bool:
-    return any(key.startswith(("pghalab.snapshot", "pghalab.restore")) for key, _ in pairs)
 
 
 def _require_data_and_no_paused_node(

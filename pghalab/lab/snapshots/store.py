@@ -201,7 +201,7 @@ def unused_name(name: str, taken: Container[str]) -> str:
 
 def list_finished(volumes: Iterable[FoundVolume], lab: str) -> dict[str, SnapshotInfo]:
     """Return the finished snapshots of a lab by name, oldest first."""
-    labels_by_volume = {volume.name: dict(volume.labels) for volume in volumes if volume.lab == lab}
+    labels_by_volume = {volume.name: volume.labels for volume in volumes if volume.lab == lab}
     snapshots = []
     for labels in labels_by_volume.values():
         name = labels.get(SNAPSHOT_LABEL, "")
@@ -223,7 +223,7 @@ def find_unfinished_volumes(volumes: Iterable[FoundVolume], lab: str) -> dict[st
         for snapshot in list_finished(volumes, lab)
         for name in (data_volume(lab, snapshot), metadata_volume(lab, snapshot))
     }
-    labels_by_volume = {volume.name: dict(volume.labels) for volume in volumes if volume.lab == lab}
+    labels_by_volume = {volume.name: volume.labels for volume in volumes if volume.lab == lab}
     # The format of a newer pghalab is unknown, so its snapshots are never treated as unfinished.
     newer = {labels.get(SNAPSHOT_LABEL) for labels in labels_by_volume.values() if _has_newer_format(labels)}
     return {
@@ -233,19 +233,23 @@ def find_unfinished_volumes(volumes: Iterable[FoundVolume], lab: str) -> dict[st
     }
 
 
+def list_data_volumes(volumes: Iterable[FoundVolume], lab: str) -> list[FoundVolume]:
+    """Return the volumes of a lab's nodes, without those of its snapshots and the marker of a restore."""
+    own = (volume for volume in volumes if volume.lab == lab)
+    return [volume for volume in own if SNAPSHOT_LABEL not in volume.labels and RESTORE_LABEL not in volume.labels]
+
+
 def list_data_purposes(volumes: Iterable[FoundVolume], lab: str) -> set[str]:
     """Return the owners of a lab's data volumes, such as `user` or `drill`, with "" for a volume without an owner.
 
     The owner is stored in the volume's purpose label. It is the user, or the pghalab command that created the data.
     """
-    all_labels = [dict(volume.labels) for volume in volumes if volume.lab == lab]
-    data_labels = [labels for labels in all_labels if SNAPSHOT_LABEL not in labels and RESTORE_LABEL not in labels]
-    return {labels.get(PURPOSE_LABEL, "") for labels in data_labels}
+    return {volume.labels.get(PURPOSE_LABEL, "") for volume in list_data_volumes(volumes, lab)}
 
 
 def find_unfinished_restore(volumes: Iterable[FoundVolume], lab: str) -> str:
     """Return the snapshot of an interrupted restore, or an empty string."""
-    lab_labels = (dict(volume.labels) for volume in volumes if volume.lab == lab)
+    lab_labels = (volume.labels for volume in volumes if volume.lab == lab)
     return next((labels[RESTORE_LABEL] for labels in lab_labels if RESTORE_LABEL in labels), "")
 
 

@@ -17,7 +17,7 @@ WAS = replace(default_settings("demo"), subnet="10.9.8", nodes=3, password="old"
 
 def volumes(settings, *, labelled=True):
     return tuple(
-        FoundVolume(volume.name, settings.name, tuple(volume.labels) if labelled else ())
+        FoundVolume(volume.name, settings.name, dict(volume.labels) if labelled else {})
         for volume in plan_deployment(settings, "").volumes
     )
 

@@ -563,9 +563,7 @@ async def test_invalid_description_is_ignored(lab, docker):
 
     def with_label(text):
         changed = [
-            FoundVolume(one.name, one.lab, tuple({**dict(one.labels), METADATA_LABEL: text}.items()))
-            if one.name.endswith(".about")
-            else one
+            FoundVolume(one.name, one.lab, {**one.labels, METADATA_LABEL: text}) if one.name.endswith(".about") else one
             for one in known
         ]
         return store.list_finished(changed, "pgha")
@@ -608,7 +606,7 @@ def test_scripts_have_valid_syntax(script):
 def test_unreadable_snapshot_is_kept_if_a_newer_release_made_it(about, is_kept):
     labels = store.snapshot_labels("pgha", "a")
     volumes = [
-        FoundVolume(store.data_volume("pgha", "a"), "pgha", tuple(labels.items())),
-        FoundVolume(store.metadata_volume("pgha", "a"), "pgha", (*labels.items(), (METADATA_LABEL, about))),
+        FoundVolume(store.data_volume("pgha", "a"), "pgha", labels),
+        FoundVolume(store.metadata_volume("pgha", "a"), "pgha", {**labels, METADATA_LABEL: about}),
     ]
     assert len(store.find_unfinished_volumes(volumes, "pgha")) == (0 if is_kept else 2)
