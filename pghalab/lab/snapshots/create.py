@@ -10,7 +10,6 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Mapping
-from dataclasses import dataclass
 
 from pghalab import __version__
 from pghalab.lab.deploy import create, lifecycle, recorded_settings
@@ -43,17 +42,6 @@ MAX_PAUSE_SECONDS = 8.0
 """Longest pause in seconds. Patroni renews its leader key at least 20 s before it expires."""
 MIN_FREE_BYTES = 512 * 1024 * 1024
 """Bytes that must stay free on the disk for the running lab."""
-
-
-@dataclass(frozen=True, slots=True)
-class _Running:
-    """For each service, the nodes on which it was running when the snapshot was taken, and the Patroni leader."""
-
-    etcd: tuple[str, ...]
-    patroni: tuple[str, ...]
-    leader: str
-    writers: tuple[str, ...]
-    proxies: tuple[str, ...]
 
 
 async def create_snapshot(
@@ -106,7 +94,6 @@ async def create_snapshot(
             free = await _require_free_space(engine, copier, report)
             progress.next("saving the files outside the volumes")
             services = await _save_node_files(engine, running)
-            report(f"{_describe(services)}\n")
             progress.next("copying the volumes while the nodes run")
             await scripts.run_script(engine, copier, scripts.COPY_FIRST)
             progress.next("copying the latest changes while the nodes are paused")
@@ -128,11 +115,12 @@ async def create_snapshot(
             network=settings.network,
             settings=dict(recorded_settings.to_labels(settings)),
             running=tuple(running),
-            etcd=services.etcd,
-            patroni=services.patroni,
-            leader=services.leader,
-            writers=services.writers,
-            proxies=services.proxies,
+            etcd=services["etcd"],
+            patroni=services["patroni"],
+            # During a leader change, two nodes may both claim to be the leader. Then the leader is unknown.
+            leader=services["leader"][0] if len(services["leader"]) == 1 else "",
+            writers=services["writer"],
+            proxies=tuple(node for node in running if any(node in services[proxy] for proxy in scripts.PROXIES)),
             place=position,
             pghalab=__version__,
             purpose=purpose,
@@ -145,6 +133,7 @@ async def create_snapshot(
     progress.next("checking for old automatic snapshots")
     # The operation that follows an undo's snapshot may restore an old one.
     pruned = [] if undo else await store.prune(engine, settings.name, free=free - size)
+    report(f"saved with {snapshot.services}\n")
     report(f"snapshot {name}: {format_size(size)}\n")
     for removed in pruned:
         report(f"old automatic snapshot {removed} removed\n")
@@ -232,8 +221,8 @@ def disk_space_error(needed: int, free: int, what: str) -> LabError:
     )
 
 
-async def _save_node_files(engine: Engine, running: Mapping[str, FoundContainer]) -> _Running:
-    """Copy each node's files outside its volumes into a volume, and return the running services."""
+async def _save_node_files(engine: Engine, running: Mapping[str, FoundContainer]) -> dict[str, tuple[str, ...]]:
+    """Copy each node's files outside its volumes into a volume, and return the nodes that are running each service."""
     services: dict[str, list[str]] = {}
 
     async def save_node(name: str, container: FoundContainer) -> None:
@@ -241,14 +230,10 @@ async def _save_node_files(engine: Engine, running: Mapping[str, FoundContainer]
         services[name] = output.split()
 
     await lifecycle.run_all(save_node(name, container) for name, container in running.items())
-    nodes = {
+    return {
         service: tuple(name for name in running if service in services[name])
         for service in ("etcd", "patroni", "leader", "writer", *scripts.PROXIES)
     }
-    proxies = tuple(name for name in running if any(name in nodes[service] for service in scripts.PROXIES))
-    # During a leader change, two nodes may both claim to be the leader. Then the leader is unknown.
-    leader = nodes["leader"][0] if len(nodes["leader"]) == 1 else ""
-    return _Running(nodes["etcd"], nodes["patroni"], leader, nodes["writer"], proxies)
 
 
 async def _copy_changes(engine: Engine, copier: str, running: Mapping[str, FoundContainer]) -> tuple[float, float]:
@@ -294,14 +279,3 @@ async def _remove_saved_files(engine: Engine, running: Mapping[str, FoundContain
         except LabError as error:
             # The node has stopped. Another node, the next snapshot or a restore removes the files.
             log.warning("%s: %s", container.name, error)
-
-
-def _describe(services: _Running) -> str:
-    parts = []
-    if services.etcd:
-        parts.append(f"etcd is running on {join_names(services.etcd)}")
-    if services.patroni:
-        parts.append(f"Patroni on {join_names(services.patroni)}")
-    if services.leader:
-        parts.append(f"{services.leader} is the leader")
-    return ", ".join(parts) or "neither etcd nor Patroni is running"

@@ -125,7 +125,7 @@ RUNNING = dict.fromkeys(("pgha1", "pgha2", "pgha3"), "running")
 async def test_snapshot_records_services_and_keeps_lab_running(lab, docker, disk):
     printed = await output_of(lab.snapshot, "a")
     assert "snapshot a: 42 MB\n" in printed
-    assert "etcd is running on pgha1, pgha2 and pgha3, Patroni on pgha1 and pgha2, pgha2 is the leader\n" in printed
+    assert "saved with etcd on pgha1, pgha2 and pgha3; Patroni on pgha1 and pgha2 (leader: pgha2)\n" in printed
     (about,) = await lab.snapshots()
     assert about.name == "a"
     assert about.etcd == ("pgha1", "pgha2", "pgha3")
