@@ -15,7 +15,6 @@ from pghalab.cluster import http
 from pghalab.cluster.server_role import ROLE_QUERY, ServerRole, parse_role
 from pghalab.cluster.services import find_services, get_last_services
 from pghalab.image.node_programs import discovery
-from pghalab.lab.host import environment
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import Lab, LabError, Node, Tunnel
 
@@ -80,7 +79,8 @@ async def fetch_role(lab: Lab, node: str, *, timeout: float = ROLE_TIMEOUT_SECON
 
     Raises NodeUnreachable, ServiceNotRunning, NoAnswer or LoginRefused.
     """
-    psycopg = _import_psycopg()
+    import psycopg
+
     lab_node = lab.nodes[node]
     http.require_ssh_connection(lab_node)
     if (existing := _connections.pop(lab_node, None)) is not None:
@@ -220,7 +220,8 @@ async def _connect_as_superuser(
 async def _execute(
     connection: psycopg.AsyncConnection[tuple[Any, ...]], node: Node, sql: str, timeout: float
 ) -> list[tuple[Any, ...]]:
-    psycopg = _import_psycopg()
+    import psycopg
+
     deadline = Deadline(timeout, node.speed)
     try:
         async with deadline.enforce():
@@ -268,18 +269,6 @@ async def probe(node: Node, *, timeout: float = PROBE_TIMEOUT_SECONDS, host: str
         raise http.explain_failure(node, _SERVICE, tunnel.failure or error, server=host) from error
 
 
-def _import_psycopg() -> Any:
-    """Import psycopg without the user's `PG*` and `PSYCOPG_*` variables.
-
-    PGTZ, PGDATESTYLE and PGGEQO would change every session, PGREQUIREAUTH or PGSSLNEGOTIATION could prevent the login,
-    and PSYCOPG_IMPL the import.
-    """
-    environment.remove_prefixed("PG", "PSYCOPG_")
-    import psycopg
-
-    return psycopg
-
-
 async def _connect(
     node: Node,
     tunnel: Tunnel,
@@ -295,7 +284,8 @@ async def _connect(
 
     Raises NodeUnreachable, ServiceNotRunning, NoAnswer or LoginRefused.
     """
-    psycopg = _import_psycopg()
+    import psycopg
+
     try:
         async with http.enforce_timeout(node, _SERVICE, max(timeout, MIN_CONNECT_TIMEOUT_SECONDS), server=server):
             return await _open_connection(tunnel.socket, user, database, password, options)
@@ -324,9 +314,9 @@ async def _open_connection(
 @cache
 def _connection_class() -> type[psycopg.AsyncConnection[tuple[Any, ...]]]:
     """Return a subclass of psycopg's connection with a shorter timeout for cancelling a query on a frozen server."""
-    psycopg = _import_psycopg()
+    import psycopg
 
-    class Connection(psycopg.AsyncConnection[tuple[Any, ...]]):  # type: ignore[misc, name-defined]
+    class Connection(psycopg.AsyncConnection[tuple[Any, ...]]):
         async def cancel_safe(self, *, timeout: float = CANCEL_TIMEOUT_SECONDS) -> None:
             """Cancel the running query, or else close the connection."""
             try:

@@ -50,7 +50,7 @@ def remove_interfering() -> None:
 
     Call it once at startup, before other libraries are imported. `for_tools` restores the proxies for subprocesses.
     """
-    _remove(find_interfering(os.environ))
+    _removed.update({name: os.environ.pop(name) for name in find_interfering(os.environ)})
     if in_gnu_screen(os.environ):
         # GNU screen misreads 24-bit colours, and passes on the COLORTERM of the terminal that it runs in.
         os.environ.pop("COLORTERM", None)
@@ -78,14 +78,6 @@ def describe_intercepted_keys(environment: Mapping[str, str]) -> str:
     )
 
 
-def remove_prefixed(*prefixes: str) -> None:
-    """Remove the variables with these prefixes from this process's environment, except pghalab's own.
-
-    Call it before importing a library that reads them, because only pghalab's `main` calls `remove_interfering`.
-    """
-    _remove([name for name in os.environ if name.startswith(prefixes) and not name.startswith("PGHALAB_")])
-
-
 def prepare_textual() -> None:
     """Double Textual's frame rate, unless the user has set one. Call it before Textual is imported.
 
@@ -98,10 +90,6 @@ def prepare_textual() -> None:
 def prepare_grpc() -> None:
     """Set the variables that gRPC and etcd3 need. Call it before they are imported."""
     os.environ.update(_GRPC)
-
-
-def _remove(names: list[str]) -> None:
-    _removed.update({name: os.environ.pop(name) for name in names})
 
 
 def find_interfering(environment: Mapping[str, str]) -> list[str]:

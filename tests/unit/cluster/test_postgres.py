@@ -10,6 +10,7 @@ import pytest
 from pghalab.cluster import postgres
 from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
 from pghalab.cluster.server_role import ServerRole, find_archive_problem, find_sync_wait
+from pghalab.lab.host.environment import find_interfering
 from pghalab.lab.types import LabError
 from tests.support.fake_lab.lab import lab_of
 from tests.support.fake_lab.node import FakeNode
@@ -274,6 +275,8 @@ async def test_variables_of_libpq_change_nothing(monkeypatch):
         for variables in ({}, HOSTILE | {"PGHALAB_MARK": "kept"}):
             for name, value in variables.items():
                 monkeypatch.setenv(name, value)
+            for name in find_interfering(os.environ):
+                monkeypatch.delenv(name)
             lab = _lab(server.port)
             await postgres.fetch_role(lab, "pgha1")
             await postgres.close_connection(lab.nodes["pgha1"])
