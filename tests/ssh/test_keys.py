@@ -16,7 +16,7 @@ def test_key_pair_is_private_and_created_once(tmp_path):
     key = asyncssh.read_private_key(path)
     assert key.export_public_key().decode().strip() == public
     assert ensure_console_key(tmp_path / "lab") == public
-    assert sorted(file.name for file in path.parent.iterdir()) == [KEY_NAME, f"{KEY_NAME}.pub"]
+    assert sorted(file.name for file in path.parent.iterdir()) == [KEY_NAME]
 
 
 def test_simultaneous_consoles_share_one_key(tmp_path):
@@ -25,14 +25,12 @@ def test_simultaneous_consoles_share_one_key(tmp_path):
     assert len(keys) == 1
 
 
-def test_key_mode_and_public_key_are_repaired(tmp_path):
+def test_key_mode_is_repaired(tmp_path):
     public = ensure_console_key(tmp_path)
     path = tmp_path / KEY_NAME
     path.chmod(0o644)
-    path.with_name(f"{KEY_NAME}.pub").unlink()
     assert ensure_console_key(tmp_path) == public
     assert path.stat().st_mode & 0o777 == 0o600
-    assert path.with_name(f"{KEY_NAME}.pub").read_text().strip() == public
 
 
 def test_lost_private_key_is_recreated(tmp_path):
@@ -40,8 +38,9 @@ def test_lost_private_key_is_recreated(tmp_path):
     path = tmp_path / KEY_NAME
     path.unlink()
     assert public_key(tmp_path) is None
-    assert ensure_console_key(tmp_path) != public
-    assert path.with_name(f"{KEY_NAME}.pub").read_text().strip() == public_key(tmp_path)
+    recreated = ensure_console_key(tmp_path)
+    assert recreated != public
+    assert public_key(tmp_path) == recreated
 
 
 def test_damaged_private_key_is_renamed_and_recreated(tmp_path):

@@ -21,8 +21,8 @@ from pghalab.course.parsing.loader import load_course
 from pghalab.course.patterns import PatternError
 from pghalab.course.progress.progress import Progress
 from pghalab.lab.host import log_file, paths
-from pghalab.lab.settings import load_settings
-from pghalab.lab.ssh.keys import KEY_NAME, PinnedHostKeys, ensure_console_key
+from pghalab.lab.settings import default_settings, load_settings, save_settings
+from pghalab.lab.ssh.keys import KEY_NAME, PinnedHostKeys, ensure_console_key, public_key
 from pghalab.lab.types import LabError
 from tests.support.course.lesson_files import define_course, write_lesson
 
@@ -178,21 +178,20 @@ def _pins(folder):
     return pins.notices
 
 
-@pytest.mark.parametrize("name", [KEY_NAME, f"{KEY_NAME}.pub"])
 @pytest.mark.parametrize("kind", ["latin-1", "pipe", "device"])
-def test_damaged_key_file_is_replaced(name, kind, tmp_path):
-    HOSTILE[kind](tmp_path / name)
+def test_damaged_key_file_is_replaced(kind, tmp_path):
+    HOSTILE[kind](tmp_path / KEY_NAME)
     text = ensure_console_key(tmp_path)
     assert (tmp_path / KEY_NAME).stat().st_mode & 0o777 == 0o600
-    assert (tmp_path / f"{KEY_NAME}.pub").read_text().strip() == text
+    assert public_key(tmp_path) == text
 
 
 def test_error_names_the_state_file_and_the_fix(tmp_path, monkeypatch, capsys):
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path))
-    path = tmp_path / f"{KEY_NAME}.pub"
-    path.mkdir()
+    path = tmp_path / "labs" / "pgha" / "settings.json"
+    path.mkdir(parents=True)
     with pytest.raises(LabError) as caught:
-        ensure_console_key(tmp_path)
+        save_settings(default_settings("pgha"))
     assert str(caught.value) == f"Cannot use {path}: Is a directory.\nRename it: mv {path} {path}.old"
 
     def run(argv):

@@ -12,7 +12,6 @@ from pathlib import Path
 from pghalab.codec import from_json
 from pghalab.lab.host.files import (
     NewerFile,
-    UnusableFile,
     format_versioned,
     read_text,
     read_versioned,
@@ -29,13 +28,12 @@ _log = logging.getLogger(__name__)
 
 
 def ensure_console_key(folder: Path) -> str:
-    """Return the text of the public key, and create the key pair if it is missing.
+    """Return the text of the public key, and create the private key if it is missing.
 
     A private key that others can read gets mode 0600. A damaged key is renamed and replaced, and other code installs
     the new one on the nodes through the container engine. Raises LabError.
     """
     private = folder / KEY_NAME
-    public = folder / f"{KEY_NAME}.pub"
     try:
         folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         if os.path.lexists(private) and _public_text(private) is None:
@@ -45,23 +43,9 @@ def ensure_console_key(folder: Path) -> str:
         if private.stat().st_mode & 0o077:
             _log.warning("%s was readable by other users; its mode was reset to 0600", private)
             private.chmod(0o600)
-        text = _public_text(private) or ""
+        return _public_text(private) or ""
     except OSError as error:
         raise unusable_file(private, error) from error
-    try:
-        if not _has_text(public, text):
-            write_atomic(public, text + "\n", 0o644)
-    except OSError as error:
-        raise unusable_file(public, error) from error
-    return text
-
-
-def _has_text(public: Path, text: str) -> bool:
-    try:
-        return read_text(public).strip() == text
-    except (OSError, UnusableFile):
-        # The public key can be derived from the private key, so the file is simply rewritten.
-        return False
 
 
 def _make_key(private: Path) -> None:
