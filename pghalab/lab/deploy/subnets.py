@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import ipaddress
 import logging
-import subprocess
 import sys
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -16,13 +15,10 @@ from pathlib import Path
 from typing import Literal
 
 from pghalab.lab.docker.resources import FoundContainer, FoundNetwork
-from pghalab.lab.host.environment import for_tools
+from pghalab.lab.host.environment import read_tool_output
 from pghalab.lab.settings import LabSettings
 
 log = logging.getLogger(__name__)
-
-ROUTE_TIMEOUT_SECONDS = 5
-"""Seconds to wait for a command that lists the host's routes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,7 +111,7 @@ def find_free_subnet(settings: LabSettings, holders: Iterable[AddressHolder]) ->
 def read_host_routes() -> tuple[tuple[IPv4Network, str], ...]:
     """Return the host's IPv4 routes as pairs of destination and device; empty if they cannot be read."""
     if sys.platform == "darwin":
-        return parse_netstat(_run(["netstat", "-rn", "-f", "inet"]))
+        return parse_netstat(read_tool_output(["netstat", "-rn", "-f", "inet"]))
     try:
         return parse_proc_route(Path("/proc/net/route").read_text(encoding="ascii"))
     except OSError:
@@ -181,26 +177,7 @@ def _candidates(subnet: str) -> Iterator[str]:
 
 
 def _network(text: str) -> IPv4Network | None:
-    if text == "default":
-        return IPv4Network("0.0.0.0/0")
     try:
         return IPv4Network(text, strict=False)
     except ValueError:
         return None
-
-
-def _run(command: list[str]) -> str:
-    try:
-        result = subprocess.run(
-            command,
-            capture_output=True,
-            encoding="utf-8",
-            errors="replace",
-            timeout=ROUTE_TIMEOUT_SECONDS,
-            check=True,
-            env=for_tools(),
-        )
-    except (OSError, subprocess.SubprocessError):
-        log.warning("cannot read the host's routes with %s", command[0], exc_info=True)
-        return ""
-    return result.stdout

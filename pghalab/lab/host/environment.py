@@ -5,12 +5,17 @@ Examples of interfering variables are `PGHOST`, `SSH_AUTH_SOCK` and `https_proxy
 
 from __future__ import annotations
 
+import logging
 import os
 import shutil
+import subprocess
 import sys
 import warnings
 from collections.abc import Mapping
 
+log = logging.getLogger(__name__)
+
+TOOL_TIMEOUT_SECONDS = 5
 PROXIES = ("http_proxy", "https_proxy", "no_proxy", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
 """The host's proxies, which only the image build needs."""
 SBIN_FOLDERS = ("/usr/local/sbin", "/usr/sbin", "/sbin")
@@ -119,6 +124,16 @@ def for_user_program() -> dict[str, str]:
 def for_tools() -> dict[str, str]:
     """Return the environment for a system tool such as `ip`: with the proxies, the C locale and `SBIN_FOLDERS`."""
     return {**os.environ, **proxies(), "LC_ALL": "C", "PATH": _build_tool_path()}
+
+
+def read_tool_output(command: list[str]) -> str:
+    """Run a system tool and return its output; empty if it fails, which is logged."""
+    try:
+        result = subprocess.run(command, capture_output=True, timeout=TOOL_TIMEOUT_SECONDS, check=True, env=for_tools())
+    except (OSError, subprocess.SubprocessError):
+        log.warning("cannot run %s", command[0], exc_info=True)
+        return ""
+    return result.stdout.decode(errors="replace")
 
 
 def has_tool(name: str) -> bool:

@@ -6,7 +6,6 @@ import json
 import os
 import platform
 import re
-import subprocess
 import time
 from dataclasses import asdict, dataclass, field
 from functools import cache
@@ -14,11 +13,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pghalab import codec
+from pghalab.lab.host.environment import read_tool_output
 
 if TYPE_CHECKING:
     from psutil import Process
 
-SYSCTL_TIMEOUT_SECONDS = 5
 _BOOT_ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
 
 
@@ -103,7 +102,7 @@ def machine() -> str:
         return f"{boot} {Path('/proc/self/ns/pid').readlink()}"
     except OSError:
         # macOS has no PID namespaces; kern.bootsessionuuid changes with each boot.
-        return f"{platform.node()} {_read_output(['sysctl', '-n', 'kern.bootsessionuuid'])}"
+        return f"{platform.node()} {read_tool_output(['sysctl', '-n', 'kern.bootsessionuuid']).strip()}"
 
 
 def started(pid: int) -> str:
@@ -129,20 +128,6 @@ def read_start_time(process: Process) -> int:
     # Linux counts from its boot, whose time moves whenever the clock is set. macOS stores the date.
     origin = psutil.boot_time() if psutil.LINUX else 0.0
     return round((process.create_time() - origin) * 100)
-
-
-def _read_output(command: list[str]) -> str:
-    try:
-        result = subprocess.run(
-            command,
-            capture_output=True,
-            text=True,
-            timeout=SYSCTL_TIMEOUT_SECONDS,
-            check=False,
-        )
-    except (OSError, subprocess.SubprocessError):
-        return ""
-    return result.stdout.strip()
 
 
 def _find_terminal() -> str:

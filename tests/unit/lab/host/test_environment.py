@@ -168,5 +168,5 @@ def test_host_tools_run_in_the_c_locale(monkeypatch, tmp_path):
     tool.chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     monkeypatch.setenv("LC_ALL", "tr_TR.UTF-8")
-    ((block, _device),) = subnets.parse_netstat(subnets._run(["netstat"]))
+    ((block, _device),) = subnets.parse_netstat(environment.read_tool_output(["netstat"]))
     assert str(block) == "10.0.0.0/8"
