@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import secrets
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable
 from functools import partial
 
 from pghalab.lab.container_events import Change, ContainerWatcher
@@ -67,19 +67,15 @@ class NodePool:
         self.linked = False
         """Whether the connections are kept open."""
         self.speed = SpeedMeter(self._sample_slowdown)
-        self._nodes = self._create_nodes()
-        containers.subscribe(self._on_change)
-
-    @property
-    def by_name(self) -> Mapping[str, SshNode]:
+        self.by_name = self._create_nodes()
         """Every node by name, in order, including nodes without a container."""
-        return self._nodes
+        containers.subscribe(self._on_change)
 
     @property
     def login_refusals(self) -> list[str]:
         """Messages about nodes that refuse the login, grouped by reason."""
         reasons: dict[str, list[str]] = {}
-        for name, node in self._nodes.items():
+        for name, node in self.by_name.items():
             if node.link == "refused":
                 reasons.setdefault(node.link_reason, []).append(name)
         return [f"{', '.join(names)}: {reason}" for reason, names in reasons.items()]
@@ -87,26 +83,26 @@ class NodePool:
     def start(self) -> None:
         """Connect to all nodes and keep the connections open, including nodes that are created later."""
         self.linked = True
-        for node in self._nodes.values():
+        for node in self.by_name.values():
             node.start()
 
     async def replace_nodes(self) -> None:
         """Recreate the node objects and their connections, after the lab's configured IP addresses have changed."""
-        old = self._nodes
-        self._nodes = self._create_nodes()
+        old = self.by_name
+        self.by_name = self._create_nodes()
         await asyncio.gather(*(node.close() for node in old.values()))
         if self.linked:
             self.start()
 
     async def close(self) -> None:
         """Close all connections, and wait for the background tasks to finish."""
-        await asyncio.gather(*(node.close() for node in self._nodes.values()))
+        await asyncio.gather(*(node.close() for node in self.by_name.values()))
         await self.speed.close()
         await self.wait_for_hooks()
 
     async def connect(self, name: str, limit: float) -> None:
         """Connect to one node only, and wait at most `limit` seconds for the connection; raises LabError."""
-        node = self._nodes[name]
+        node = self.by_name[name]
         settled = asyncio.Event()
         reason = ""
 
@@ -132,7 +128,7 @@ class NodePool:
 
     async def can_log_in(self, name: str, container: FoundContainer) -> bool:
         """Whether a test command succeeds over SSH on this container; raises LabError if the node refuses the login."""
-        node = self._nodes[name]
+        node = self.by_name[name]
         node.start()
         await node.attempt(LOGIN_SECONDS)
         if node.link == "refused":
@@ -155,7 +151,7 @@ class NodePool:
             running = self._containers.running
             return [
                 node
-                for name, node in self._nodes.items()
+                for name, node in self.by_name.items()
                 if name in running and node.link in ("connecting", "down") and node.link_error.kind != "no-network"
             ]
 
@@ -188,7 +184,7 @@ class NodePool:
                 endpoint=partial(self._find_ssh_port, name),
                 key=self._access.private_key,
                 pin=partial(self._access.pin, name),
-                all_nodes=lambda: self._nodes.values(),
+                all_nodes=lambda: self.by_name.values(),
                 changed=self._containers.notify,
                 repair_login=partial(self._repair_login, name),
                 run_prefix=self._run_prefix,
@@ -200,7 +196,7 @@ class NodePool:
 
     async def _sample_slowdown(self) -> float | None:
         """Return the CPU slowdown factor from the first node that measures it; None if none does in time."""
-        nodes = [node for node in self._nodes.values() if node.link == "up"]
+        nodes = [node for node in self.by_name.values() if node.link == "up"]
         tasks = [asyncio.create_task(node.sample_slowdown()) for node in nodes[:MAX_SAMPLED_NODES]]
         try:
             async with asyncio.timeout(MAX_SAMPLE_SECONDS):
@@ -273,9 +269,9 @@ class NodePool:
     def _on_change(self, change: Change) -> None:
         if isinstance(change, LinkChanged):
             if change.link == "up":
-                self._start_hook.on_connected(self._nodes[change.node])
-        elif change.state == "running" and change.name in self._nodes:
-            self._nodes[change.name].retry_now()
+                self._start_hook.on_connected(self.by_name[change.node])
+        elif change.state == "running" and change.name in self.by_name:
+            self.by_name[change.name].retry_now()
 
 
 class NodeStartHook:

@@ -103,10 +103,13 @@ class SshNode:
         explains the connection's arguments.
         """
         self._run_prefix = run_prefix
-        self._speed = speed or SpeedMeter()
+        self.speed = speed or SpeedMeter()
+        """The meter that detects CPU overload, so that timeouts can be extended."""
         self._sampling: asyncio.Task[float | None] | None = None
-        self._name = name
-        self._address = address
+        self.name = name
+        """The node's host name, such as `pgha1`."""
+        self.address = address
+        """Its address on the lab's network."""
         self._all_nodes = all_nodes
         self._timeouts = timeouts or ConnectionTimeouts()
         self._link = SshConnection(
@@ -131,16 +134,6 @@ class SshNode:
         """The IDs of the runs that must be killed. True means: only if the run's main process is still running."""
 
     @property
-    def name(self) -> str:
-        """The node's host name, such as `pgha1`."""
-        return self._name
-
-    @property
-    def address(self) -> str:
-        """Its address on the lab's network."""
-        return self._address
-
-    @property
     def link(self) -> LinkState:
         """The current state of the SSH connection."""
         return self._link.state
@@ -149,11 +142,6 @@ class SshNode:
     def link_reason(self) -> str:
         """Why the connection is not up, as a message; empty if it is."""
         return self._link.reason
-
-    @property
-    def speed(self) -> SpeedMeter:
-        """The meter that detects CPU overload, so that timeouts can be extended."""
-        return self._speed
 
     @property
     def link_error(self) -> LabError:
@@ -208,10 +196,10 @@ class SshNode:
                         space_left[event.stream] -= len(text)
                         output[event.stream].append(text)
                 elif event.how == "timeout":
-                    limit = self._speed.stretch_timeout(timeout)
+                    limit = self.speed.stretch_timeout(timeout)
                     raise LabError(
                         f"a command did not finish within {limit:g} s: {truncate(command, MAX_QUOTED_CHARACTERS)}",
-                        node=self._name,
+                        node=self.name,
                         kind="timeout",
                     )
                 elif event.exit_status is None:
@@ -240,7 +228,7 @@ class SshNode:
         has exited keep running. On an overloaded machine, the timeout is extended.
         """
         began = time.monotonic()
-        deadline = Deadline(math.inf if timeout is None else timeout, self._speed)
+        deadline = Deadline(math.inf if timeout is None else timeout, self.speed)
         connection = await self._link.connection(min(self._timeouts.connect, timeout or self._timeouts.connect))
         # Imported late: it is not needed without a connection, and its import fails on a full disk.
         import asyncssh
@@ -250,7 +238,7 @@ class SshNode:
         except TimeoutError as error:
             raise LabError(
                 f"{PROBES if probe else COMMANDS} commands are already running on this node.",
-                node=self._name,
+                node=self.name,
                 fix="Wait until one has finished.",
                 kind="busy",
             ) from error
@@ -286,7 +274,7 @@ class SshNode:
                         self._end_lost_runs()
             else:
                 ending = self._start_task(
-                    self._end(run, session, opening, probe=probe), f"ending a command on {self._name}"
+                    self._end(run, session, opening, probe=probe), f"ending a command on {self.name}"
                 )
                 if not probe:
                     await asyncio.shield(ending)
@@ -331,11 +319,11 @@ class SshNode:
         connection = await self._link.connection(self._timeouts.connect)
         if self._shells.locked():
             raise LabError(
-                f"{MAX_SHELLS} shells are already open on this node.", node=self._name, fix="Close one.", kind="busy"
+                f"{MAX_SHELLS} shells are already open on this node.", node=self.name, fix="Close one.", kind="busy"
             )
         await self._shells.acquire()
         try:
-            async with Deadline(self._timeouts.connect, self._speed).enforce():
+            async with Deadline(self._timeouts.connect, self.speed).enforce():
                 session = await _open_session(
                     connection,
                     lambda: ShellSession(self._shells.release),
@@ -346,7 +334,7 @@ class SshNode:
                 )
         except TimeoutError as error:
             self._shells.release()
-            raise LabError("the shell did not open in time.", node=self._name, kind="timeout") from error
+            raise LabError("the shell did not open in time.", node=self.name, kind="timeout") from error
         except (asyncssh.Error, OSError) as error:
             self._shells.release()
             raise self._cannot_open(error) from error
@@ -377,14 +365,14 @@ class SshNode:
 
         # It outlives its caller, because a session that is cancelled while it opens is never closed.
         if self._sampling is None or self._sampling.done():
-            self._sampling = asyncio.create_task(sample(), name=f"measuring the speed of {self._name}")
+            self._sampling = asyncio.create_task(sample(), name=f"measuring the speed of {self.name}")
         return await asyncio.shield(self._sampling)
 
     async def end_run(self, run: str) -> bool:
         """Stop every process of a run on this node; return whether that succeeded."""
         status = await self._run_reserved(build_kill_command(run))
         if status != 0:
-            _log.warning("%s: cannot stop run %s: %s", self._name, run, status)
+            _log.warning("%s: cannot stop run %s: %s", self.name, run, status)
         return status == 0
 
     async def end_orphans(self) -> list[str]:
@@ -425,7 +413,7 @@ class SshNode:
                 connection = await self._link.connection(0)
                 return await wait_for_channel(connection, connection.run(line, encoding=None))
         except (LabError, asyncssh.Error, OSError) as error:
-            _log.warning("%s: %s", self._name, error)
+            _log.warning("%s: %s", self.name, error)
             return None
 
     async def _end(self, run: str, session: CommandSession, opening: asyncio.Future[Any], *, probe: bool) -> None:
@@ -450,7 +438,7 @@ class SshNode:
                 if not probe:
                     await self._end_on_others(run)
         except TimeoutError:
-            _log.warning("%s: run %s did not stop within %g s", self._name, run, STOP_TIMEOUT_SECONDS)
+            _log.warning("%s: run %s did not stop within %g s", self.name, run, STOP_TIMEOUT_SECONDS)
         finally:
             if opening.done() and not opening.cancelled():
                 opening.exception()
@@ -469,7 +457,7 @@ class SshNode:
         session.discard()
         tasks = [asyncio.ensure_future(awaitable) for awaitable in (finish(), self._closing.wait())]
         ended, _ = await asyncio.wait(tasks, timeout=ABANDONED_SECONDS, return_when=asyncio.FIRST_COMPLETED)
-        if not ended and await self._speed.is_slow():
+        if not ended and await self.speed.is_slow():
             await asyncio.wait(tasks, timeout=MAX_ABANDONED_SECONDS, return_when=asyncio.FIRST_COMPLETED)
         for task in tasks:
             task.cancel()
@@ -492,7 +480,7 @@ class SshNode:
                     await self._end_on_others(run)
 
         if self._runs_to_end:
-            self._start_task(end(), f"ending what was left on {self._name}")
+            self._start_task(end(), f"ending what was left on {self.name}")
 
     def _start_task(self, work: Any, name: str) -> asyncio.Task[None]:
         task: asyncio.Task[None] = asyncio.create_task(work, name=name)
@@ -503,7 +491,7 @@ class SshNode:
     def _cannot_open(self, error: Exception) -> LabError:
         if self.link != "up" or "closed" in str(error):
             return self._link.error()
-        return LabError(f"cannot open another SSH session: {error}.", node=self._name, kind="busy")
+        return LabError(f"cannot open another SSH session: {error}.", node=self.name, kind="busy")
 
 
 async def _closes_within(session: CommandSession, seconds: float) -> bool:

@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable
 from functools import cache
 from itertools import count
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, TypeAlias, TypeVar
 
 from pghalab.image.node_programs.discovery import list_local_hosts
 from pghalab.lab.host.ipc import create_socket_folder
@@ -36,21 +36,9 @@ T = TypeVar("T")
 _log = logging.getLogger(__name__)
 
 
-class _Reader(Protocol):
-    """The reading half of an asyncio or asyncssh stream."""
-
-    async def read(self, n: int = -1) -> bytes: ...
-
-
-class _Writer(Protocol):
-    """The writing half of an asyncio or asyncssh stream."""
-
-    def write(self, data: bytes) -> None: ...
-    async def drain(self) -> None: ...
-    def close(self) -> None: ...
-
-
-Connection = tuple[_Reader, _Writer]
+_Reader: TypeAlias = "asyncio.StreamReader | asyncssh.SSHReader[bytes]"
+_Writer: TypeAlias = "asyncio.StreamWriter | asyncssh.SSHWriter[bytes]"
+Connection: TypeAlias = tuple[_Reader, _Writer]
 
 
 class SshTunnel:
