@@ -24,6 +24,7 @@ from pghalab.cluster.models import Etcd, EtcdEndpoint, EtcdMember, Reading, buil
 from pghalab.cluster.polling import ServiceTracker
 from pghalab.image.node_programs import discovery
 from pghalab.lab.host import environment
+from pghalab.lab.polling import wait_for_event
 from pghalab.lab.types import LabError, Node
 
 T = TypeVar("T")
@@ -340,9 +341,7 @@ class PrefixWatch:
             if failures % len(self._nodes) == 0:
                 rounds = failures // len(self._nodes)
                 pause = min(MAX_PAUSE_SECONDS, FIRST_PAUSE_SECONDS * 2 ** min(rounds - 1, 8))
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(pause):
-                        await self._retry.wait()
+                await wait_for_event(self._retry, pause)
 
 
 @cache

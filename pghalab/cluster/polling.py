@@ -14,6 +14,7 @@ from pghalab.cluster.http import NoAnswer, NodeUnreachable, PortClosed, ServiceN
 from pghalab.cluster.models import Service
 from pghalab.cluster.services import find_services, get_last_services
 from pghalab.image.node_programs import discovery
+from pghalab.lab.polling import wait_for_event
 from pghalab.lab.settings import DATA_NODES
 from pghalab.lab.types import LabError, Node
 
@@ -93,14 +94,10 @@ class NodePoller:
         while True:
             waiting = [self._get_due(name) for name in self._names if name not in self._pending]
             pause = min(waiting) - time.monotonic() if waiting else self._every
-            try:
-                # The factor may shrink meanwhile.
-                async with asyncio.timeout(min(max(0.05, pause), self._every)):
-                    await self._wake.wait()
-            except TimeoutError:
-                if pause > self._every:
-                    continue
-            return
+            # The factor may shrink meanwhile.
+            is_woken = await wait_for_event(self._wake, min(max(0.05, pause), self._every))
+            if is_woken or pause <= self._every:
+                return
 
     def _get_due(self, name: str) -> float:
         if self._failures[name]:

@@ -13,6 +13,7 @@ from typing import Final
 
 from pghalab.cluster.models import Reading, WriterStatus, Writes
 from pghalab.codec import from_json
+from pghalab.lab.polling import wait_for_event
 from pghalab.lab.types import CommandResult, LabError, Node, Output
 
 log = logging.getLogger(__name__)
@@ -144,10 +145,7 @@ class WriterWatch:
     async def run(self) -> None:
         """Watch until cancelled."""
         while self._node is not None:
-            try:
-                async with asyncio.timeout(MAX_SHOWN_AGE_SECONDS if self._reading.value else None):
-                    await self._due.wait()
-            except TimeoutError:
+            if not await wait_for_event(self._due, MAX_SHOWN_AGE_SECONDS if self._reading.value else None):
                 self.forget()
                 continue
             self._due.clear()

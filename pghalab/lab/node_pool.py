@@ -15,6 +15,7 @@ from pghalab.lab.deploy.published_port import require_published
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import FoundContainer
 from pghalab.lab.lab_lock import fetch_controller
+from pghalab.lab.polling import wait_for_event
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.speed import MAX_SAMPLE_SECONDS, SpeedMeter
 from pghalab.lab.ssh.connection import LoginFailureCause
@@ -116,11 +117,9 @@ class NodePool:
         unsubscribe = self._containers.subscribe(check)
         try:
             node.start()
-            async with asyncio.timeout(limit):
-                await settled.wait()
-        except TimeoutError as error:
-            fix = "To see the state of the lab: pghalab status"
-            raise LabError(reason or "the node does not answer.", node=name, fix=fix) from error
+            if not await wait_for_event(settled, limit):
+                fix = "To see the state of the lab: pghalab status"
+                raise LabError(reason or "the node does not answer.", node=name, fix=fix)
         finally:
             unsubscribe()
         if node.link != "up":
@@ -163,11 +162,8 @@ class NodePool:
         try:
             for node in list_unconnected():
                 node.retry_now()
-            if list_unconnected():
-                async with asyncio.timeout(LINK_SECONDS):
-                    await settled.wait()
-        except TimeoutError:
-            log.warning("no connection to %s yet", ", ".join(node.name for node in list_unconnected()))
+            if list_unconnected() and not await wait_for_event(settled, LINK_SECONDS):
+                log.warning("no connection to %s yet", ", ".join(node.name for node in list_unconnected()))
         finally:
             unsubscribe()
         await self.wait_for_hooks()

@@ -48,6 +48,16 @@ class Backoff:
         return SLOW_POLL_FACTOR if self._speed.was_slow else 1.0
 
 
+async def wait_for_event(event: asyncio.Event, seconds: float | None) -> bool:
+    """Wait until an event is set, and return False if that takes longer than `seconds`."""
+    try:
+        async with asyncio.timeout(seconds):
+            await event.wait()
+    except TimeoutError:
+        return False
+    return True
+
+
 async def sleep_after_attempt(
     began: float, shortest: float, longest: float = MAX_PAUSE_SECONDS, *, factor: float = 4.0
 ) -> None:

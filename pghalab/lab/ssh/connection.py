@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import importlib
 import logging
 import sys
@@ -13,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
 from pghalab.lab.host.files import read_text
+from pghalab.lab.polling import wait_for_event
 from pghalab.lab.types import ErrorKind, LabError, LinkState
 from pghalab.suggested_commands import complete_commands
 
@@ -199,9 +199,7 @@ class SshConnection:
     async def connection(self, wait: float) -> asyncssh.SSHClientConnection:
         """Return the connection; waits up to `wait` seconds for a running attempt; raises LabError if there is none."""
         if self.state == "connecting":
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(wait):
-                    await self._attempt_ended.wait()
+            await wait_for_event(self._attempt_ended, wait)
         if self._failure is not None or self._connection is None:
             raise self.error()
         return self._connection
@@ -304,9 +302,7 @@ class SshConnection:
                     _log.exception("%s: the connection failed unexpectedly", self._name)
                     self._set_failure(ConnectionFailure("down", "the connection failed unexpectedly; see the log."))
                 self._notify_waiters()
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(delay):
-                        await self._retry_requested.wait()
+                await wait_for_event(self._retry_requested, delay)
                 delay = min(delay * 2, self._timeouts.backoff_last)
                 if self._retry_requested.is_set() and self.state == "down":
                     delay = self._timeouts.backoff_first
@@ -367,9 +363,7 @@ class SshConnection:
         intervals = 0
         while True:
             received.clear()
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(self._timeouts.keepalive):
-                    await received.wait()
+            await wait_for_event(received, self._timeouts.keepalive)
             intervals = 0 if received.is_set() else intervals + 1
             if intervals <= self._timeouts.unanswered:
                 continue

@@ -16,6 +16,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
+from pghalab.lab.polling import wait_for_event
 from pghalab.lab.speed import SAMPLE_COMMAND, Deadline, SpeedMeter, parse_slowdown
 from pghalab.lab.ssh.connection import ConnectionTimeouts, LoginFailureCause, SilenceCheck, SshConnection
 from pghalab.lab.ssh.remote_process import (
@@ -433,7 +434,7 @@ class SshNode:
                     self._runs_to_end.pop(run, None)
                     if not opening.done() or opening.exception():
                         break
-                    if await _closes_within(session, 1.0):
+                    if await wait_for_event(session.closed, 1.0):
                         break
                 if not probe:
                     await self._end_on_others(run)
@@ -492,14 +493,6 @@ class SshNode:
         if self.link != "up" or "closed" in str(error):
             return self._link.error()
         return LabError(f"cannot open another SSH session: {error}.", node=self.name, kind="busy")
-
-
-async def _closes_within(session: CommandSession, seconds: float) -> bool:
-    with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(seconds):
-            await session.closed.wait()
-            return True
-    return False
 
 
 async def _open_session(

@@ -14,6 +14,7 @@ from collections import deque
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
+from pghalab.lab.polling import wait_for_event
 from pghalab.lab.ssh.flow_control import FlowControl
 from pghalab.lab.types import Output, User
 
@@ -194,10 +195,7 @@ class CommandSession:
             ):  # More than was in transit, so a background process is printing.
                 return False
             self._changed.clear()
-            try:
-                async with asyncio.timeout(QUIET_SECONDS if self.exit_status is not None else None):
-                    await self._changed.wait()
-            except TimeoutError:
+            if not await wait_for_event(self._changed, QUIET_SECONDS if self.exit_status is not None else None):
                 return False
         return True
 
