@@ -523,9 +523,6 @@ def select_own_cluster(rows: Sequence[EtcdEndpoint], previous: str | None) -> st
     running = [row for row in rows if row.runs and row.cluster_id is not None]
     if not running:
         return previous
-    largest = find_largest_cluster(running)
-    if largest is not None:
-        return largest
     runs = Counter(row.cluster_id for row in running)
     follows = Counter(row.cluster_id for row in running if row.follows)
     return max(runs, key=lambda cluster: (runs[cluster], follows[cluster], cluster == previous))

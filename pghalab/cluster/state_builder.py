@@ -45,10 +45,11 @@ class StateBuilder:
         name = node.name
         state = collectors.services.state
         roles = collectors.roles
-        role = roles.get_role(name)
         config = collectors.configs.get(name)
         container = collectors.containers.by_name.get(name)
         runs = container is None or container.state == "running"
+        role = roles.get_role(name) if runs else None
+        writes = roles.answers.writes(name) if runs else None
         state_when_down: Service = "unknown" if collectors.services.is_data_node(name) else "none"
         assumed_state: Literal["running", "unknown"] = "running" if node.link == "up" else "unknown"
         return NodeHealth(
@@ -59,16 +60,16 @@ class StateBuilder:
             etcd=state("etcd", name) if runs else "unknown",
             patroni=self._get_server_state("patroni", name) if runs else state_when_down,
             postgres=self._get_server_state("postgres", name) if runs else state_when_down,
-            writes=roles.answers.writes(name) if runs else None,
+            writes=writes,
             system_id=roles.system_ids.get(name, ""),
             member=collectors.data_dirs.has_path(ETCD_MEMBER_DIR, name) if runs else None,
             managed=collectors.data_dirs.has_path(PATRONI_MARKER_PATH, name) if runs else None,
-            sync_wait=roles.sync_wait(name) if runs else "",
+            sync_wait=role.sync_wait if role is not None and writes else "",
             full=roles.is_full(name) if runs else False,
-            archive_problem=roles.archive_problem(name) if runs else "",
+            archive_problem="" if role is None else role.archive_problem,
             own_address=node.address,
             firewall=collectors.firewall.rule(name),
-            read_only_default=runs and roles.has_read_only_default(name),
+            read_only_default=role is not None and role.read_only_default and bool(writes),
             source=roles.replication.source(name),
             stalled=name in roles.replication.stalled,
             receivers=roles.replication.receivers(name),

@@ -194,25 +194,10 @@ class WriteRoleTracker:
             and name not in {*self._roles, *self._next_login}
         ]
 
-    def sync_wait(self, name: str) -> str:
-        """Return the setting that makes every commit on this server wait; empty if unknown or if none waits."""
-        answer = self._roles.get(name)
-        return answer.sync_wait if answer is not None and self.answers.writes(name) else ""
-
-    def has_read_only_default(self, name: str) -> bool:
-        """Whether this server is a primary whose transactions are read-only by default."""
-        answer = self._roles.get(name)
-        return answer is not None and answer.read_only_default and bool(self.answers.writes(name))
-
     def describe_refusal(self, name: str) -> str:
         """Return the text for an alert if new local connections to this server keep timing out; otherwise empty."""
         since, until = self._timeout_spans.get(name, (0.0, 0.0))
         return "new connections get no answer" if until - since >= postgres.TIMEOUT_SECONDS else ""
-
-    def archive_problem(self, name: str) -> str:
-        """Return why this server cannot archive its WAL; empty if unknown or if it can."""
-        answer = self._roles.get(name)
-        return answer.archive_problem if answer is not None else ""
 
     def get_login_state(self, name: str) -> object:
         """Return a cache key for the results of test logins to a server.
