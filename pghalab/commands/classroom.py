@@ -64,6 +64,7 @@ from pghalab.course.definition import BUILTIN
 from pghalab.course.parsing.discovery import find_chosen_course, use_course
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.step_lookup import find_lesson
+from pghalab.lab.background import run_in_background
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.types import LabError
 from pghalab.out import (
@@ -348,8 +349,7 @@ def _print_addresses(classroom: Classroom) -> None:
 async def _follow_start(count: int) -> int:
     """Show the progress until all labs are ready or have failed. The server continues without this command."""
     boards: asyncio.Queue[Board | None] = asyncio.Queue()
-    following = asyncio.ensure_future(BoardClient(class_folder(), boards.put_nowait).run())
-    try:
+    async with run_in_background(BoardClient(class_folder(), boards.put_nowait).run()):
         printed = ""
         with ProgressBar() as bar:
             while (board := await boards.get()) is not None:
@@ -359,9 +359,6 @@ async def _follow_start(count: int) -> int:
                     say(printed)
                 if board.ready >= count or (board.problem and not board.activity):
                     break
-    finally:
-        following.cancel()
-        await asyncio.gather(following, return_exceptions=True)
     if board is None:
         say_error("The server of the class has ended. To start it again: pghalab class")
         return 1

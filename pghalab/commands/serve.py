@@ -14,6 +14,7 @@ import socket
 import sys
 
 from pghalab.commands.parser import CommandParser
+from pghalab.lab.background import run_in_background
 from pghalab.lab.host.paths import lab_folder, state_dir
 from pghalab.lab.settings import LabSettings, load_settings
 from pghalab.lab.types import LabError
@@ -118,15 +119,10 @@ async def _serve(
     redactor = AudienceRedactor((settings.password,), machine_names())
     server = PageServer(page, client.ballot, address.code, old_codes=address.old_codes, redact=redactor.redact)
     await server.start(listening)
-    tasks = [asyncio.ensure_future(coroutine) for coroutine in (client.run(), _report(page), stopped.wait())]
     try:
-        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-        for task in done:
-            task.result()
+        async with run_in_background(client.run(), _report(page)):
+            await stopped.wait()
     finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.wait(tasks)
         await server.stop()
     return 0
 
