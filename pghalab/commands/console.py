@@ -32,24 +32,21 @@ def console(
     *,
     connect: Connect | None = None,
     recorded: RecordingInfo | None = None,
-    notice: str = "",
     presents: bool = False,
     demo_arguments: Sequence[str] = (),
 ) -> int:
     """Open the console of a lab and return its exit status; raises LabError.
 
-    `on_open` is called once the lab is open. `recorded` describes the recording that `connect` opens, if any. `notice`
-    is an error to show at the start. `presents` means that `on_open` starts a presentation. `demo_arguments` are
-    repeated in the `pghalab demo` command that is printed for continuing it.
+    `on_open` is called once the lab is open. `recorded` describes the recording that `connect` opens, if any.
+    `presents` means that `on_open` starts a presentation. `demo_arguments` are repeated in the `pghalab demo` command
+    that is printed for continuing it.
     """
 
     def print_leaving(closed: PghalabApp) -> None:
         if not closed.return_code and connect is None and not closed.is_web:
             _print_exit_message(closed, lab, demo_arguments)
 
-    app = _run_console(
-        lab, print_leaving, on_open, connect=connect, recorded=recorded, notice=notice, presents=presents
-    )
+    app = _run_console(lab, print_leaving, on_open, connect=connect, recorded=recorded, presents=presents)
     with ExitStack() as chosen_course:
         while not app.return_code:
             match app.next_app:
@@ -88,7 +85,7 @@ def _run_console(
     notice: str = "",
     presents: bool = False,
 ) -> PghalabApp:
-    """Run one console, and return the closed app; raises LabError."""
+    """Run one console, which first shows the error `notice`, and return the closed app; raises LabError."""
     require_terminal()
     if lab == suggested_commands.NIGHT_LAB:
         refuse_during_night(lab)

@@ -9,6 +9,7 @@ from dataclasses import asdict
 from pghalab.config_export.machines import Machine
 from pghalab.config_export.options import ExportOptions
 from pghalab.config_export.templates import render_template
+from pghalab.text import join_words
 
 
 def make_readme(options: ExportOptions, requirements: str) -> str:
@@ -39,7 +40,7 @@ def make_readme(options: ExportOptions, requirements: str) -> str:
             "remaining": str(len(servers) - 2),
             "store": store.name,
             "store_address": store.address,
-            "networks": _join(options.list_networks()),
+            "networks": join_words(options.list_networks()),
             "patroni_version": re.findall(r"(?m)^patroni==(\S+)", requirements)[0],
             "install_patroni": _INSTALL_PATRONI,
             "other_machines": " " + _OTHERS if len(servers) < len(machines) else "",
@@ -94,9 +95,4 @@ def _programs(machine: Machine) -> Iterable[str]:
 
 
 def _names(machines: Sequence[Machine]) -> str:
-    return _join([machine.name for machine in machines])
-
-
-def _join(words: Sequence[str]) -> str:
-    *names, last = words
-    return f"{', '.join(names)} and {last}" if names else last
+    return join_words([machine.name for machine in machines])

@@ -10,7 +10,6 @@ import os
 import platform
 import shutil
 import stat
-import sys
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -30,7 +29,6 @@ from pghalab.lab.ssh import keys
 from pghalab.lab.types import DoctorFinding, LabError
 from pghalab.out import PLAIN_TERMINALS, is_terminal
 
-MIN_PYTHON = (3, 11)
 MIN_API = (1, 41)
 MIN_MEMORY = 2 * disk_space.GIB
 """Bytes of memory that five nodes with PostgreSQL and etcd need."""
@@ -43,7 +41,7 @@ ARCHITECTURES = {"x86_64": "amd64", "amd64": "amd64", "aarch64": "arm64", "arm64
 async def check_machine(settings: LabSettings) -> list[DoctorFinding]:
     """Run all checks of this machine and the lab; a check that cannot run counts as failed."""
     findings = [
-        check_python(sys.version_info[:3]),
+        DoctorFinding("python", True, f"{platform.python_version()} on {platform.system()} {platform.machine()}"),
         *check_terminal(os.environ, shutil.get_terminal_size(), is_terminal()),
         check_state_folder(),
         *check_key_files(settings),
@@ -280,14 +278,6 @@ def check_state_folder() -> DoctorFinding:
     why = "is not a folder" if not existing.is_dir() else "is not writable"
     fix = "Set PGHALAB_STATE_DIR to a writable folder."
     return DoctorFinding("state folder", False, f"{existing} {why}", fix, suggest_state_folder(paths.find_home()))
-
-
-def check_python(version: tuple[int, ...]) -> DoctorFinding:
-    """Check the version of Python."""
-    version_text = f"{'.'.join(map(str, version))} on {platform.system()} {platform.machine()}"
-    if version >= MIN_PYTHON:
-        return DoctorFinding("python", True, version_text)
-    return DoctorFinding("python", False, version_text, f"Use Python {'.'.join(map(str, MIN_PYTHON))} or later.")
 
 
 def check_terminal(environ: Mapping[str, str], size: os.terminal_size, is_terminal: bool) -> list[DoctorFinding]:

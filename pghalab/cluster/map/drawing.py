@@ -76,9 +76,9 @@ class MapLayout:
         return next((area.node for area in self.areas if x in area.columns and y in area.rows), None)
 
 
-def draw_map(cluster: ClusterState, width: int, height: int = 0, overlay: Overlay | None = None) -> tuple[Line, ...]:
+def draw_map(cluster: ClusterState, width: int, height: int = 0) -> tuple[Line, ...]:
     """Return the map in at most `width` columns; with larger boxes if these fit into `height` rows."""
-    return lay_out_map(cluster, width, height, overlay).lines
+    return lay_out_map(cluster, width, height, None).lines
 
 
 def lay_out_map(cluster: ClusterState, width: int, height: int, overlay: Overlay | None) -> MapLayout:

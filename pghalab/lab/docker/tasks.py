@@ -112,15 +112,15 @@ async def run_in_thread(work: Callable[[Report, Cancellation], None], report: Re
             log.warning("a cancelled task did not end within %s s", CANCEL_TIMEOUT_SECONDS)
 
 
-def open_client(cancel: Cancellation, timeout: int | None = None) -> Any:
+def open_client(cancel: Cancellation) -> Any:
     """Return a new Docker API client, whose running requests are aborted when `cancel` is cancelled.
 
-    `timeout` limits the time without data in seconds; None means no limit.
+    It has no timeout, because a step of a build can be silent for minutes.
     """
     import docker
     from docker.types import CancellableStream
 
-    options: dict[str, Any] = {"timeout": timeout}
+    options: dict[str, Any] = {"timeout": None}
     client = docker.from_env(**options).api
 
     def follow(response: Any, *_: Any, **__: Any) -> None:

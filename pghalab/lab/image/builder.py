@@ -94,8 +94,6 @@ class BuildLog:
         self.instruction = ""
         self.image_id = ""
         """The ID of the built image; empty until the build has succeeded."""
-        self.cached = 0
-        """The number of cached steps."""
         self._extra = extra
         self._proxy_hosts = proxy_hosts
         self._partial = ""
@@ -143,7 +141,6 @@ class BuildLog:
         if match := _BUILT.match(line):
             self.image_id = self.image_id or match[1]
         if _CACHED.match(line):
-            self.cached += 1
             return "  from the cache"
         if not line.strip() or _NOISE.match(line):
             return None

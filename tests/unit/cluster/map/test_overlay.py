@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from pghalab.cluster.map.drawing import draw_map, lay_out_map
+from pghalab.cluster.map.drawing import lay_out_map
 from pghalab.cluster.map.overlay import Overlay
 from pghalab.cluster.models import ClusterState
 from tests.support.cluster import views
@@ -17,13 +17,13 @@ SIZES = [(58, 10), (76, 13), (110, 16)]
 @pytest.mark.parametrize("size", SIZES)
 def test_every_state_has_the_same_height(size):
     for cluster in (ClusterState(), *map(load_state, NAMES)):
-        assert len(draw_map(cluster, *size, Overlay("pgha1", {"pgha2": "frozen"}))) == size[1]
+        assert len(lay_out_map(cluster, *size, Overlay("pgha1", {"pgha2": "frozen"})).lines) == size[1]
 
 
 @pytest.mark.parametrize("name", NAMES)
 def test_labels_hide_no_arrow_and_no_word(name):
     def list_facts(overlay):
-        return re.findall(r"[\w▲▼△✗★●]+", to_text(draw_map(load_state(name), *SIZES[0], overlay)))
+        return re.findall(r"[\w▲▼△✗★●]+", to_text(lay_out_map(load_state(name), *SIZES[0], overlay).lines))
 
     assert list_facts(Overlay("pgha1", dict.fromkeys(views.NAMES, "#" * 20))) == list_facts(Overlay())
 

@@ -54,7 +54,7 @@ class Api:
 
 
 def have(monkeypatch, api):
-    monkeypatch.setattr(base_image, "open_client", lambda cancel, timeout=None: api)
+    monkeypatch.setattr(base_image, "open_client", lambda cancel: api)
 
 
 @pytest.mark.parametrize("registry", [False, True])

@@ -112,10 +112,9 @@ def test_successful_build_is_shown_step_by_step(name):
         "step 3 of 4: RUN echo out; echo err >&2; printf 'a\\nb\\n'",
     ]
     assert sorted(lines[-4:]) == ["  a", "  b", "  err", "  out"]
-    assert len(lines) == 3 + 4 + log.cached
+    assert len(lines) == 3 + 4 + lines.count("  from the cache")
     assert log.image_id.startswith("sha256:")
     assert "  from the cache" in lines
-    assert log.cached == lines.count("  from the cache")
 
 
 @pytest.mark.parametrize("start", ["Removing", " ---> Removed"])
