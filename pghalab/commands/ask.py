@@ -99,7 +99,7 @@ def _read_question(words: Sequence[str]) -> str:
             raise UnusableFile(f"it has more than {MAX_INPUT_CHARACTERS:,} characters")
     except UnusableFile as error:
         fix = "Shorten a log with `tail -n 2000`, or convert it with `iconv -f ENCODING -t UTF-8`."
-        raise LabError(f"Cannot read standard input: {error}.", fix=fix, kind="bad-value") from error
+        raise LabError(f"Cannot read standard input: {error}.", fix=fix) from error
     except OSError as error:
         fix = 'Give the question as an argument: pghalab ask "QUESTION"'
         raise LabError(f"Cannot read standard input: {error.strerror or error}.", fix=fix) from error

@@ -64,7 +64,7 @@ def print_plan(names: Sequence[str], *, route: str, first: str, start: str | Non
         if lesson not in lessons:
             numbers = ", ".join(str(other.number) for other in lessons)
             place = f"on the route `{route}`" if route else "in the selection"
-            raise LabError(f"Lesson {lesson.number} is not {place}.", fix=f"Its lessons: {numbers}", kind="bad-value")
+            raise LabError(f"Lesson {lesson.number} is not {place}.", fix=f"Its lessons: {numbers}")
         lessons = lessons[lessons.index(lesson) :]
     elif classroom is not None and not names:
         order = [lesson.id for lesson in course.teaching_order]
@@ -88,5 +88,5 @@ def _list_route(course: Course, route: str) -> tuple[Lesson, ...]:
     routes = course.definition.routes
     if route not in routes:
         fix = f"Routes: {', '.join(routes)}" if routes else "The course has none. Omit `--route`."
-        raise LabError(f"There is no route `{route}`.", fix=fix, kind="bad-value")
+        raise LabError(f"There is no route `{route}`.", fix=fix)
     return course.find_route(route)

@@ -183,9 +183,7 @@ def _check_arguments(arguments: argparse.Namespace) -> None:
     if action in ("start", "add", "watch", "prepare") and number is None:
         missing = "lesson" if action == "prepare" else "number"
         example = "15 18" if action == "prepare" else "1"
-        raise LabError(
-            f"The {missing} is missing.", fix=f"For example: pghalab class {action} {example}", kind="bad-value"
-        )
+        raise LabError(f"The {missing} is missing.", fix=f"For example: pghalab class {action} {example}")
     takes_lessons = action in ("plan", "prepare")
     if not takes_lessons and number is not None:
         if not number.isdecimal():
@@ -201,7 +199,7 @@ def _check_arguments(arguments: argparse.Namespace) -> None:
         name = option.replace("_", "-")
         needed = "start" if option in _OPTIONS else "plan"
         example = "pghalab class plan --start 9:00" if needed == "plan" else "pghalab class start 15"
-        raise LabError(f"--{name} needs `{needed}`.", fix=f"For example: {example}", kind="bad-value")
+        raise LabError(f"--{name} needs `{needed}`.", fix=f"For example: {example}")
 
 
 # Start
@@ -251,24 +249,19 @@ async def _set_up_instructor_lab(classroom: Classroom) -> None:
 def _plan_classroom(arguments: argparse.Namespace) -> Classroom:
     """Return the class that the arguments describe; raises LabError."""
     if not 1 <= arguments.number <= MAX_PARTICIPANTS:
-        raise LabError(
-            f"A class cannot have {arguments.number} labs.", fix=f"Choose 1 to {MAX_PARTICIPANTS}.", kind="bad-value"
-        )
+        raise LabError(f"A class cannot have {arguments.number} labs.", fix=f"Choose 1 to {MAX_PARTICIPANTS}.")
     if arguments.swarm and (arguments.cert or arguments.public_url):
         option = "--cert" if arguments.cert else "--public-url"
         raise LabError(
             f"{option} does not work with `--swarm`: it is for one machine.",
             fix=f"Omit it: pghalab class start {arguments.number} --swarm --http",
-            kind="bad-value",
         )
     if arguments.swarm and not arguments.http:
         raise LabError(
-            "A class on several machines cannot be encrypted.",
-            fix="If you trust the network, add `--http`.",
-            kind="bad-value",
+            "A class on several machines cannot be encrypted.", fix="If you trust the network, add `--http`."
         )
     if arguments.http and arguments.cert:
-        raise LabError("`--http` does not use the certificate of `--cert`.", fix="Omit one of them.", kind="bad-value")
+        raise LabError("`--http` does not use the certificate of `--cert`.", fix="Omit one of them.")
     course = open_course()
     lesson = find_lesson(course, arguments.lesson) if arguments.lesson else course.lessons[0]
     # The server runs in another folder.
@@ -322,7 +315,7 @@ def print_capacity(capacity: Capacity, count: int, force: bool) -> None:
         say(f"  {resource}")
     if count > capacity.labs and not force:
         fewer = f"Start {capacity.labs}, or add" if capacity.labs else "Add"
-        raise LabError(f"{count} labs do not fit.", fix=f"{fewer} `--force` to try it anyway.", kind="no-space")
+        raise LabError(f"{count} labs do not fit.", fix=f"{fewer} `--force` to try it anyway.")
 
 
 def _print_addresses(classroom: Classroom) -> None:

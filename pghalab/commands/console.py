@@ -173,21 +173,16 @@ def require_terminal() -> None:
     """Raise LabError if the console cannot be drawn here."""
     if not out.has_terminal():
         raise LabError(
-            "The console needs a terminal.",
-            fix="To use pghalab without one, see the commands: pghalab --help",
-            kind="bad-value",
+            "The console needs a terminal.", fix="To use pghalab without one, see the commands: pghalab --help"
         )
     if out.is_plain_terminal():
         raise LabError(
             f"The console needs a terminal with cursor control, but this one has TERM={os.environ['TERM']}.",
             fix="Open another terminal. For the commands that work here, run: pghalab --help",
-            kind="bad-value",
         )
     if not out.supports_utf8():
         raise LabError(
-            "The console needs a terminal with UTF-8.",
-            fix="If yours supports it, try: LC_ALL=C.UTF-8 pghalab",
-            kind="bad-value",
+            "The console needs a terminal with UTF-8.", fix="If yours supports it, try: LC_ALL=C.UTF-8 pghalab"
         )
 
 

@@ -83,7 +83,7 @@ def run(arguments: argparse.Namespace) -> int:
         report_ignored_lab(arguments, "Only `try` and `test` use a lab.")
     if arguments.action == "new":
         if not arguments.folder:
-            raise LabError("The folder is missing.", fix="For example: pghalab course new ./acme", kind="bad-value")
+            raise LabError("The folder is missing.", fix="For example: pghalab course new ./acme")
         return _create(Path(arguments.folder))
     if arguments.action == "try":
         return _try(arguments)
@@ -114,9 +114,7 @@ def _list() -> int:
 def _try(arguments: argparse.Namespace) -> int:
     """Run a lesson from its start; a signal first cancels the current step."""
     if not arguments.folder:
-        raise LabError(
-            "The lesson is missing.", fix="For example: pghalab course try forgotten-transactions", kind="bad-value"
-        )
+        raise LabError("The lesson is missing.", fix="For example: pghalab course try forgotten-transactions")
     name = choose_scratch_lab(arguments, TRY_LAB)
     with use_course(find_authored_course()):
         tried = load_course()
@@ -134,7 +132,7 @@ def _find_own_lesson(course: Course, name: str) -> Lesson:
     """Return a lesson by its id or number; raises LabError if it is unknown or only inherited."""
     lesson = find_lesson(course, name)
     if lesson not in course.own_lessons:
-        raise LabError(f"`{lesson.id}` is a built-in lesson.", fix="Name lessons of your course.", kind="bad-value")
+        raise LabError(f"`{lesson.id}` is a built-in lesson.", fix="Name lessons of your course.")
     return lesson
 
 
@@ -143,7 +141,7 @@ def _test(arguments: argparse.Namespace) -> int:
     folder = arguments.folder or find_authored_course()
     if folder is None and find_chosen_course() is None:
         # A test of the built-in course takes hours. It must be requested.
-        raise LabError("The folder is missing.", fix="For example: pghalab course test ./acme", kind="bad-value")
+        raise LabError("The folder is missing.", fix="For example: pghalab course test ./acme")
     # A test on the user's own lab would prove nothing, and change it.
     lab = choose_scratch_lab(arguments, TEST_LAB)
     with use_course(folder):
@@ -177,7 +175,6 @@ async def _test_on_lab(arguments: argparse.Namespace, tested: Course, name: str)
                 raise LabError(
                     f"The lab {name} has data, which the test would change and delete.",
                     fix="Name a new lab, or leave out `--lab`.",
-                    kind="bad-value",
                 )
             await TEST_OWNER.claim(lab)
             try:
@@ -215,11 +212,11 @@ def _looks_empty(folder: Path) -> bool:
 def _create(folder: Path) -> int:
     """Write the files of a new course into a folder that does not exist or has only hidden files, such as `.git`."""
     if folder.exists() and not _looks_empty(folder):
-        raise LabError(f"{folder} exists and is not empty.", fix="Name another folder.", kind="bad-value")
+        raise LabError(f"{folder} exists and is not empty.", fix="Name another folder.")
     try:
         files = write_course(folder)
     except OSError as error:
-        raise LabError(f"Cannot write to {folder}: {error.strerror}.", kind="bad-value") from error
+        raise LabError(f"Cannot write to {folder}: {error.strerror}.") from error
     for path in files:
         say(path)
     say(f"Open it: pghalab --course {folder}")

@@ -49,14 +49,11 @@ def run(arguments: argparse.Namespace) -> int:
         raise LabError(
             f"The speed {speed:g} is out of range.",
             fix=f"Choose a number from {MIN_SPEED_FACTOR:g} to {MAX_SPEED_FACTOR:g}.",
-            kind="bad-value",
         )
     minutes: int | None = arguments.minutes
     if minutes is not None and not 1 <= minutes <= MAX_SLOT_MINUTES:
         raise LabError(
-            f"A presentation cannot take {minutes} minutes.",
-            fix=f"Choose a number from 1 to {MAX_SLOT_MINUTES}.",
-            kind="bad-value",
+            f"A presentation cannot take {minutes} minutes.", fix=f"Choose a number from 1 to {MAX_SLOT_MINUTES}."
         )
     create_playlist(open_course(), arguments.lessons)
     if arguments.notes:
@@ -65,7 +62,6 @@ def run(arguments: argparse.Namespace) -> int:
             raise LabError(
                 "Cannot open a new terminal window here.",
                 fix=f"Open a second terminal and run:\n{shlex.join(argv)}\nThen repeat this command without --notes.",
-                kind="bad-value",
             )
 
     def with_options(configured: TypingSpeed) -> TypingSpeed:

@@ -204,7 +204,7 @@ def _read_program(arguments: argparse.Namespace) -> ProgramSpec | None:
     command = arguments.program[1:] if arguments.program[:1] == ["--"] else arguments.program
     if arguments.network and not arguments.image:
         fix = "A program on this machine reaches your other services at their published ports."
-        raise LabError("--network needs --image.", fix=fix, kind="bad-value")
+        raise LabError("--network needs --image.", fix=fix)
     if arguments.image or command:
         return ProgramSpec(
             arguments.image, tuple(command), tuple(arguments.env), tuple(dict.fromkeys(arguments.network))
@@ -214,7 +214,7 @@ def _read_program(arguments: argparse.Namespace) -> ProgramSpec | None:
         options.append("via")
     if options:
         fix = "Add `--image IMAGE`, or `-- COMMAND`."
-        raise LabError(f"--{options[0]} needs a program.", fix=fix, kind="bad-value")
+        raise LabError(f"--{options[0]} needs a program.", fix=fix)
     return None
 
 
@@ -225,11 +225,11 @@ def _read_plan(arguments: argparse.Namespace) -> Plan:
         setup = split_command(arguments.setup)
     except ValueError as error:
         fix = "Example: --setup 'python manage.py migrate'"
-        raise LabError(f"The value of --setup is not a command: {error}.", fix=fix, kind="bad-value") from error
+        raise LabError(f"The value of --setup is not a command: {error}.", fix=fix) from error
     probe = Probe(arguments.probe, arguments.probe_command, arguments.answer_timeout)
     check = read_sql(arguments.check, "--check needs a file with a query.")
     if arguments.check and not check.strip():
-        raise LabError(f"{arguments.check} is empty.", fix="--check needs a file with a query.", kind="bad-value")
+        raise LabError(f"{arguments.check} is empty.", fix="--check needs a file with a query.")
     return Plan(
         failures=tuple(failure for failure in DRILL_FAILURES if failure in (arguments.only or DRILL_FAILURES)),
         via=arguments.via,

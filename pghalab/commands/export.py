@@ -51,11 +51,11 @@ def run(arguments: argparse.Namespace) -> int:
         return _export_own_machines(arguments)
     for option in ("hosts", "etcd_hosts", "backup_host", "applications", "cluster", "stanza", "database"):
         if getattr(arguments, option) is not None:
-            raise LabError(f"`--{option.replace('_', '-')}` needs `--real FOLDER`.", kind="bad-value")
+            raise LabError(f"`--{option.replace('_', '-')}` needs `--real FOLDER`.")
     if not arguments.compose and not arguments.script:
-        raise LabError("No file to write.", fix="Add `--compose FILE`, `--script FILE` or both.", kind="bad-value")
+        raise LabError("No file to write.", fix="Add `--compose FILE`, `--script FILE` or both.")
     if arguments.compose == arguments.script == "-":
-        raise LabError("Only one file can go to standard output.", fix="Name a file for the other.", kind="bad-value")
+        raise LabError("Only one file can go to standard output.", fix="Name a file for the other.")
     read_only = {arguments.compose, arguments.script} <= {"-", None}
 
     async def read_settings() -> LabSettings:
@@ -82,13 +82,11 @@ def run(arguments: argparse.Namespace) -> int:
 def _export_own_machines(arguments: argparse.Namespace) -> int:
     """Write the configuration for the user's own machines, which needs neither a lab nor an engine."""
     if arguments.compose or arguments.script:
-        raise LabError("`--real` writes a folder of its own.", fix="Export the lab separately.", kind="bad-value")
+        raise LabError("`--real` writes a folder of its own.", fix="Export the lab separately.")
     if arguments.real in ("", "-"):
-        raise LabError("`--real` needs a folder.", fix="Add its name: `--real cluster`", kind="bad-value")
+        raise LabError("`--real` needs a folder.", fix="Add its name: `--real cluster`")
     if not arguments.hosts:
-        raise LabError(
-            "No hosts.", fix="Add them: `--hosts db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13`", kind="bad-value"
-        )
+        raise LabError("No hosts.", fix="Add them: `--hosts db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13`")
     folder = Path(arguments.real)
     earlier = read_earlier_export(folder) if arguments.force else PreviousExport()
     names = {"cluster": arguments.cluster, "stanza": arguments.stanza, "database": arguments.database}

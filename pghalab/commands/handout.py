@@ -36,7 +36,7 @@ def run(arguments: argparse.Namespace) -> int:
     """Write the handout; raises LabError."""
     if arguments.start is not None and not arguments.notes:
         fix = "For example: pghalab handout 7-15 --notes --start 13:30"
-        raise LabError("--start needs `--notes`.", fix=fix, kind="bad-value")
+        raise LabError("--start needs `--notes`.", fix=fix)
     start = parse_start_time(arguments.start)
     course = open_course()
     playlist = select_lessons(course, arguments.lessons, has_optional=not arguments.no_optional)

@@ -64,7 +64,7 @@ def run(arguments: argparse.Namespace) -> int:
 
     for name, option in (("file", "a FILE"), ("since", "--from"), ("until", "--to"), ("format", "--format")):
         if getattr(arguments, name):
-            raise LabError(f"{option} needs `export`.", fix="For example: pghalab journal export", kind="bad-value")
+            raise LabError(f"{option} needs `export`.", fix="For example: pghalab journal export")
     return _show_info(arguments.lab)
 
 
@@ -112,7 +112,7 @@ def _export(arguments: argparse.Namespace) -> int:
         raise LabError(f"The journal of the lab {settings.name} has nothing to export.", fix=more)
     path = parse_output_path(arguments.file, force=arguments.force)
     if arguments.format == "recording" and path is None:
-        raise LabError("A recording cannot be printed. Name a FILE.", kind="bad-value")
+        raise LabError("A recording cannot be printed. Name a FILE.")
     pieces = _WRITERS[arguments.format or "md"](selected)
     if path is None:
         for piece in pieces:

@@ -213,9 +213,7 @@ async def may_delete(arguments: argparse.Namespace, question: str) -> bool:
 async def confirm(question: str) -> bool:
     """Ask a question and return whether the answer is yes; raises LabError if the input is not a terminal."""
     if not _can_ask():
-        raise LabError(
-            "Cannot ask for confirmation without a terminal.", fix="Add `--yes` to confirm.", kind="no-terminal"
-        )
+        raise LabError("Cannot ask for confirmation without a terminal.", fix="Add `--yes` to confirm.")
     # Standard output may be a pipe, in which the user would not see the question.
     say_error(f"{question} [y/N] ", end="")
     # A blocking read would keep Ctrl+C from cancelling the command.

@@ -35,5 +35,5 @@ def parse_start_time(text: str | None) -> int:
     """Return the time of `--start` in minutes after midnight; raises LabError."""
     time = re.fullmatch(r"(\d{1,2})(?:[:.](\d\d))?", text or DEFAULT_START)
     if time is None or int(time[1]) > 23 or int(time[2] or 0) > 59:
-        raise LabError(f"`{text}` is not a time.", fix=f"For example: --start {DEFAULT_START}", kind="bad-value")
+        raise LabError(f"`{text}` is not a time.", fix=f"For example: --start {DEFAULT_START}")
     return 60 * int(time[1]) + int(time[2] or 0)

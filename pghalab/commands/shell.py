@@ -37,9 +37,7 @@ def run(arguments: argparse.Namespace) -> int:
         async with open_lab(arguments.lab) as lab:
             name = f"{lab.prefix}{arguments.node}" if arguments.node.isdigit() else arguments.node
             if name not in lab.nodes:
-                raise LabError(
-                    f"The lab {lab.name} has no node {name}.", fix=f"Its nodes: {', '.join(lab.nodes)}", kind="no-node"
-                )
+                raise LabError(f"The lab {lab.name} has no node {name}.", fix=f"Its nodes: {', '.join(lab.nodes)}")
             await lab.connect(name, _SSH_SECONDS)
             reporter = ShellReporter(lab_folder(lab.name))
             try:

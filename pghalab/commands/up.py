@@ -53,7 +53,6 @@ def _read_password(value: str) -> str:
         raise LabError(
             "A password on the command line is visible to every user of this machine.",
             fix="Choose another password and use `-p -`: pghalab then asks for it, or reads it from standard input.",
-            kind="bad-value",
         )
     if not sys.stdin.isatty():
         return sys.stdin.readline().rstrip("\r\n")
@@ -62,7 +61,7 @@ def _read_password(value: str) -> str:
         repeated = getpass.getpass("Repeat the password: ")
     except (UnicodeDecodeError, EOFError):
         fix = "Try again, and use only printable ASCII characters."
-        raise LabError("Cannot read the password.", fix=fix, kind="bad-value") from None
+        raise LabError("Cannot read the password.", fix=fix) from None
     if repeated != password:
-        raise LabError("The passwords do not match.", fix="Try again.", kind="bad-value")
+        raise LabError("The passwords do not match.", fix="Try again.")
     return password

@@ -75,9 +75,9 @@ def parse_networks(applications: str, machines: Sequence[Machine]) -> list[IPv4N
     servers = [machine for machine in machines if machine.database]
     for server in servers:
         if not any(IPv4Address(server.address) in network for network in _PRIVATE):
-            raise _bad_value(
+            raise LabError(
                 f"{server.name} has a public address, so strangers can be in its network.",
-                "Name the networks of your applications: `--applications 198.51.100.16/28`",
+                fix="Name the networks of your applications: `--applications 198.51.100.16/28`",
             )
     return list(collapse_addresses(IPv4Network(f"{server.address}/24", strict=False) for server in servers))
 
@@ -96,17 +96,17 @@ def _parse_network(entry: str) -> IPv4Network:
     try:
         return IPv4Network(entry, strict=False)
     except ValueError:
-        raise _bad_value(f"“{entry}” is not an IPv4 network.", "Write it as `10.1.0.0/16`.") from None
+        raise LabError(f"“{entry}” is not an IPv4 network.", fix="Write it as `10.1.0.0/16`.") from None
 
 
 def _require_enough(machines: list[Machine]) -> None:
     _require_different(machines)
     if sum(machine.database for machine in machines) < _MIN_SERVERS:
-        raise _bad_value("One database server cannot fail over.", "Add another one to `--hosts`.")
+        raise LabError("One database server cannot fail over.", fix="Add another one to `--hosts`.")
     if len(machines) < _MIN_MEMBERS:
-        raise _bad_value(
+        raise LabError(
             "Two etcd members do not survive the loss of one.",
-            "Add a third machine to `--hosts`, or to `--etcd-hosts` if it needs no database.",
+            fix="Add a third machine to `--hosts`, or to `--etcd-hosts` if it needs no database.",
         )
 
 
@@ -114,30 +114,26 @@ def _require_different(machines: list[Machine]) -> None:
     for values in ([machine.name.lower() for machine in machines], [machine.address for machine in machines]):
         for value in values:
             if values.count(value) > 1:
-                raise _bad_value(f"{value} is used twice.", "Give each machine its own name and address.")
+                raise LabError(f"{value} is used twice.", fix="Give each machine its own name and address.")
 
 
 def _parse(entry: str) -> Machine:
     name, equals, address = (part.strip() for part in entry.partition("="))
     if not equals:
-        raise _bad_value(f"“{entry.strip()}” is not a name and an address.", "Write them as `db1=10.0.0.11`.")
+        raise LabError(f"“{entry.strip()}” is not a name and an address.", fix="Write them as `db1=10.0.0.11`.")
     if not _HOST_NAME.fullmatch(name):
-        raise _bad_value(
-            f"“{name}” is not a short host name.", "Use letters, digits and hyphens, without the domain: `db1`."
+        raise LabError(
+            f"“{name}” is not a short host name.", fix="Use letters, digits and hyphens, without the domain: `db1`."
         )
     if name.lower() in (*_FOLDERS, "localhost"):
-        raise _bad_value(f"A machine cannot have the name {name}.", "Use another one, such as `db1`.")
+        raise LabError(f"A machine cannot have the name {name}.", fix="Use another one, such as `db1`.")
     try:
         parsed = IPv4Address(address)
     except AddressValueError:
-        raise _bad_value(f"“{address}” is not an IPv4 address.", f"Write the address of {name}: 10.0.0.11") from None
+        raise LabError(f"“{address}” is not an IPv4 address.", fix=f"Write the address of {name}: 10.0.0.11") from None
     if parsed.is_loopback or parsed.is_unspecified or parsed.is_multicast or parsed.is_reserved:
-        raise _bad_value(f"Other machines cannot reach {name} at {address}.", "Use its address in your network.")
+        raise LabError(f"Other machines cannot reach {name} at {address}.", fix="Use its address in your network.")
     return Machine(name, address)
-
-
-def _bad_value(what: str, fix: str) -> LabError:
-    return LabError(what, fix=fix, kind="bad-value")
 
 
 def warn_about_even_members(machines: list[Machine]) -> str:

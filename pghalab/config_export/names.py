@@ -34,8 +34,7 @@ def parse_names(names_by_option: Mapping[str, str]) -> Names:
             raise LabError(
                 f"“{name}” is not a name for `--{option}`.",
                 fix="Begin with a letter, and use at most 63 letters, digits, hyphens and underscores.",
-                kind="bad-value",
             )
         if re.fullmatch(_RESERVED_BY_OPTION.get(option, ""), name, re.IGNORECASE):
-            raise LabError(f"The {option} cannot have the name {name}.", fix="Use another one.", kind="bad-value")
+            raise LabError(f"The {option} cannot have the name {name}.", fix="Use another one.")
     return Names(**names_by_option)

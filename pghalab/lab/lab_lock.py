@@ -241,15 +241,15 @@ def _lab_controlled_error(lab: str, holder: ProcessIdentity, fix: str) -> LabErr
         fix = "Leave it there first."
     if may_be_stale(lab, holder):
         fix += f" {UNLOCK_ADVICE} {format_unlock_command(lab)}"
-    return LabError(what, fix=fix, kind="controlled")
+    return LabError(what, fix=fix)
 
 
 def _lab_busy_error(lab: str, other: ProcessIdentity) -> LabError:
     what = f"Another process is changing the lab: {other}, which {other.doing}."
     if other.is_elsewhere:
         command = format_unlock_command(lab, "change")
-        return LabError(what, fix=f"Wait until it has finished. {UNLOCK_ADVICE} {command}", kind="controlled")
-    return LabError(what, fix=f"Wait until it has finished, or stop it: kill {other.pid}", kind="controlled")
+        return LabError(what, fix=f"Wait until it has finished. {UNLOCK_ADVICE} {command}")
+    return LabError(what, fix=f"Wait until it has finished, or stop it: kill {other.pid}")
 
 
 def _ask_engine(question: Callable[[Any], ProcessIdentity | None]) -> ProcessIdentity | None:
@@ -449,4 +449,4 @@ def refuse_during_night(lab: str) -> None:
     if holder is not None and holder.doing == NIGHT:
         what = "A night is being played in this lab. Until it ends, only its shell shows it."
         fix = f"{UNLOCK_ADVICE} {format_unlock_command(lab)}" if may_be_stale(lab, holder) else ""
-        raise LabError(what, fix=fix, kind="controlled")
+        raise LabError(what, fix=fix)

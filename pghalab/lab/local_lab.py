@@ -380,14 +380,13 @@ class LocalLab:
     async def _remove_snapshot(self, name: str, report: Report) -> None:
         engine = await self.engine()
         if not name:
-            raise LabError("The snapshot's name is missing.", fix="List the names: pghalab snapshots", kind="bad-value")
+            raise LabError("The snapshot's name is missing.", fix="List the names: pghalab snapshots")
         volumes = await engine.volumes()
         snapshot = store.find(volumes, self.name, name)
         if store.find_unfinished_restore(volumes, self.name) == snapshot.name:
             raise LabError(
                 f"The lab is being restored from snapshot {snapshot.name}.",
                 fix=f"Finish the restore first: pghalab restore {snapshot.name}",
-                kind="in-use",
             )
         await store.remove(engine, self.name, snapshot.name)
         report(f"snapshot {snapshot.name} removed\n")
@@ -493,7 +492,7 @@ class LocalLab:
 
     def _require_control(self) -> None:
         if self._read_only:
-            raise LabError("This console is read-only.", fix="Press `T` to take control.", kind="controlled")
+            raise LabError("This console is read-only.", fix="Press `T` to take control.")
 
     @contextlib.asynccontextmanager
     async def changing(self, doing: str, report: Report = report_nothing) -> AsyncGenerator[None, None]:

@@ -132,7 +132,6 @@ def _require_prefix(prefix: str) -> None:
         raise LabError(
             f"{prefix!r} is not a valid prefix for node names.",
             fix="Use lower-case letters, digits and '-'. Begin with a letter, do not end with a digit: -c pgha",
-            kind="bad-value",
         )
 
 
@@ -143,40 +142,30 @@ def validate_settings(settings: LabSettings) -> LabSettings:
     if settings.containers:
         _require_prefix(settings.containers)
     if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_.-]*", settings.network):
-        raise LabError(
-            f"{settings.network!r} is not a valid network name.", fix="Example: -w pghanet", kind="bad-value"
-        )
+        raise LabError(f"{settings.network!r} is not a valid network name.", fix="Example: -w pghanet")
     octets = settings.subnet.split(".")
     if len(octets) != 3 or not all(re.fullmatch(r"0|[1-9]\d{0,2}", octet) and int(octet) < 256 for octet in octets):
         raise LabError(
-            f"{settings.subnet!r} is not a valid subnet. Enter its first three octets.",
-            fix="Example: -s 192.168.50",
-            kind="bad-value",
+            f"{settings.subnet!r} is not a valid subnet. Enter its first three octets.", fix="Example: -s 192.168.50"
         )
     if int(octets[0]) in (0, 127) or int(octets[0]) >= 224:
-        raise LabError(f"{settings.subnet}.0/24 is reserved.", fix="Example: -s 192.168.50", kind="bad-value")
+        raise LabError(f"{settings.subnet}.0/24 is reserved.", fix="Example: -s 192.168.50")
     if not 1 <= settings.nodes <= MAX_NODES:
         raise LabError(
-            f"A lab cannot have {settings.nodes} nodes.",
-            fix=f"Choose 1 to {MAX_NODES}. The course needs 5.",
-            kind="bad-value",
+            f"A lab cannot have {settings.nodes} nodes.", fix=f"Choose 1 to {MAX_NODES}. The course needs 5."
         )
     if not settings.image or re.search(r"\s", settings.image):
-        raise LabError(
-            f"{settings.image!r} is not a valid image name.", fix=f"Example: -i {DEFAULT_IMAGE}", kind="bad-value"
-        )
+        raise LabError(f"{settings.image!r} is not a valid image name.", fix=f"Example: -i {DEFAULT_IMAGE}")
     # The password is used in environment variables, YAML, .pgpass and shell scripts.
     if not re.fullmatch(r"[\x21-\x7e]{1,128}", settings.password):
         raise LabError(
             "Invalid password: use 1 to 128 printable ASCII characters without spaces.",
             fix="Enter another password (`pghalab up -p -` asks for it).",
-            kind="bad-value",
         )
     if settings.auth_method not in ("scram-sha-256", "md5"):
         raise LabError(
             f"{settings.auth_method!r} is not a supported password method.",
             fix="Use scram-sha-256 (the default) or md5 (-m).",
-            kind="bad-value",
         )
     return settings
 

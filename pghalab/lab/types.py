@@ -37,7 +37,6 @@ ErrorKind = Literal[
     "no-lab",
     "taken",
     "subnet-taken",
-    "in-use",
     "differs",
     "not-found",
     "controlled",
@@ -47,7 +46,6 @@ ErrorKind = Literal[
     "paused",
     "no-network",
     "no-port",
-    "no-filter",
     "connecting",
     "unreachable",
     "refused",
@@ -59,17 +57,17 @@ ErrorKind = Literal[
     "state-folder",
     "no-space",
     "bad-value",
-    "no-terminal",
     # A task
     "reported",
 ]
 """The kind of an error. Code must decide by the kind, never by the text of the message.
 
+An error needs a kind only if some code handles it differently from others.
+
 - `no-engine`: no engine answers at its address; `no-permission`: the user may not use it; `engine-settings`: the docker
   client's settings are invalid; `engine-refused`: the engine returned an error; `engine-timeout`: the engine timed out.
-- `no-lab`: the lab does not exist; `taken`: a name, address or subnet is in use outside the lab; `in-use`: an object
-  cannot be removed while it is used; `differs`: the lab exists with other settings; `not-found`: the object does not
-  exist; `controlled`: another console controls the lab.
+- `no-lab`: the lab does not exist; `taken`: a name, address or subnet is in use outside the lab; `differs`: the lab
+  exists with other settings; `not-found`: the object does not exist; `controlled`: another console controls the lab.
 - `subnet-taken`: another network has got the subnet since pghalab listed the networks.
 - `connecting`: the connection is being opened; `unreachable`: the node does not answer; `refused`: the node refuses
   the login or has another host key; `busy`: all sessions are in use.

@@ -75,7 +75,7 @@ async def test_data_remains_until_the_volumes_are_removed(lab, engine):
     other = LocalLab(replace(lab.settings, origin="file", password="another"))
     with pytest.raises(LabError) as caught:
         await other.up()
-    assert caught.value.kind == "differs" and "pghalab down -f" in caught.value.fix
+    assert "were created with other settings" in caught.value.what and "pghalab down -f" in caught.value.fix
     await other.close()
     await lab.rmvolumes()
     assert await objects(engine, lab.name) == set()
@@ -179,7 +179,7 @@ async def test_console_with_another_state_folder_gets_access(lab, engine, tmp_pa
     assert links(reader) == {"refused"}
     with pytest.raises(LabError) as caught:
         await reader.stop()
-    assert caught.value.kind == "controlled"
+    assert caught.value.what == "This console is read-only."
     await reader.close()
     (access,) = [fact for fact in await doctor.check_machine(reader.settings) if fact.check == "access"]
     assert not access.ok and "pghalab up" in access.fix
@@ -213,7 +213,7 @@ async def test_killed_console_does_not_lock_the_lab(make_settings, engine, tmp_p
         lab = LocalLab(settings)
         with pytest.raises(LabError, match=f"process {other.pid}") as caught:
             await lab.up()
-        assert caught.value.kind == "controlled"
+        assert caught.value.what.startswith("Another console controls the lab")
         assert await objects(engine, settings.name) == set()
     lock = LabLock(settings.name)
     assert await asyncio.to_thread(lock.acquire) is None

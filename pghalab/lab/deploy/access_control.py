@@ -197,7 +197,7 @@ async def _set_filter(engine: Engine, name: str, container: str, state: str) -> 
         await engine.run_in(container, [FILTER, state])
     except ContainerCommandFailed as error:
         fix = "The node is still open. Stop the lab: pghalab stop. Or accept that: pghalab up --open"
-        raise LabError(error.what, node=name, fix=fix, kind="no-filter") from error
+        raise LabError(error.what, node=name, fix=fix) from error
 
 
 async def open_filter(engine: Engine, container: FoundContainer) -> None:

@@ -212,9 +212,7 @@ async def remove_volumes(engine: Engine, settings: LabSettings, report: Report, 
     containers = await engine.lab_containers(settings.name)
     if containers:
         names = ", ".join(sorted(container.name for container in containers))
-        raise LabError(
-            f"The volumes are in use by {names}.", fix="Remove the containers first: pghalab rm", kind="in-use"
-        )
+        raise LabError(f"The volumes are in use by {names}.", fix="Remove the containers first: pghalab rm")
     for volume in await engine.volumes():
         if volume.lab == settings.name and (snapshots or SNAPSHOT_LABEL not in volume.labels):
             await engine.remove(f"the volume {volume.name}", engine.api.remove_volume, volume.name)
@@ -254,7 +252,6 @@ async def down(engine: Engine, settings: LabSettings, report: Report, *, volumes
                 f"Network {network.name} is in use by containers outside the lab: {', '.join(guests)}.",
                 fix=f"Disconnect them: {find_client_command()} network disconnect {network.name} {guests[0]}. "
                 "Then run: pghalab down",
-                kind="in-use",
             ) from error
         report(f"network {network.name} removed\n")
     if volumes:
@@ -444,7 +441,6 @@ async def _require_alive(engine: Engine, settings: LabSettings, name: str, conta
                 f"{refusal[0]}. Without a filter, every user of this machine can change etcd, which has no password.",
                 node=name,
                 fix="To accept that, and start the nodes anyway: pghalab up --open",
-                kind="no-filter",
             )
         raise LabError(
             f"the container stopped right after its start. Last log lines: {last or '(none)'}",

@@ -205,12 +205,10 @@ async def _require_image(engine: Engine, settings: LabSettings) -> None:
     except LabError as error:
         if error.kind != "not-found":
             raise
-        raise LabError(
-            f"Image {settings.image} does not exist yet.", fix=f"Build it: pghalab build{option}", kind="no-image"
-        ) from error
+        raise LabError(f"Image {settings.image} does not exist yet.", fix=f"Build it: pghalab build{option}") from error
     require_built_by_pghalab(settings.image, image)
     if problem := await engine.query("Inspecting the image", describe_other_architecture, engine.api, settings.image):
-        raise LabError(problem, fix=f"Load the right image file, or build it: pghalab build{option}", kind="no-image")
+        raise LabError(problem, fix=f"Load the right image file, or build it: pghalab build{option}")
 
 
 def _resolve_name_conflict(settings: LabSettings, survey: EngineSurvey, *, auto: bool) -> LabSettings:
@@ -291,7 +289,7 @@ async def _require_same_lab(engine: Engine, settings: LabSettings, survey: Engin
     plan = plan_deployment(settings, "")
     if network is not None and (network.name, network.subnets) != (plan.network.name, (plan.network.subnet,)):
         existing_network = f"{network.name} ({', '.join(network.subnets)})"
-        raise LabError(f"Lab {settings.name} already exists on network {existing_network}.", fix=fix, kind="differs")
+        raise LabError(f"Lab {settings.name} already exists on network {existing_network}.", fix=fix)
     environment = await engine.environment(next(iter(existing.values())).id)
     expected = dict(plan.nodes[0].environment)
     for key, difference in (
@@ -301,14 +299,12 @@ async def _require_same_lab(engine: Engine, settings: LabSettings, survey: Engin
     ):
         if environment.get(key) != expected[key]:
             raise LabError(
-                f"Lab {settings.name} already exists with {difference.format(environment.get(key))}.",
-                fix=fix,
-                kind="differs",
+                f"Lab {settings.name} already exists with {difference.format(environment.get(key))}.", fix=fix
             )
     for number, container in existing.items():
         if not await _has_image(engine, container, settings):
             name = settings.node_names[number - 1]
-            raise LabError(f"{name} already exists with image {container.image}.", fix=fix, kind="differs")
+            raise LabError(f"{name} already exists with image {container.image}.", fix=fix)
 
 
 async def _has_image(engine: Engine, container: FoundContainer, settings: LabSettings) -> bool:

@@ -94,7 +94,6 @@ def require_same_settings(settings: LabSettings, volumes: Iterable[FoundVolume])
         raise LabError(
             f"The volumes of lab {settings.name} were created with other settings: {', '.join(differences)}.",
             fix=f"To use the old settings: {command}. To delete the data: pghalab down -f, then pghalab up",
-            kind="differs",
         )
 
 

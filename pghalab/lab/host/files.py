@@ -137,7 +137,7 @@ def unusable_file(path: Path, error: OSError | UnusableFile) -> LabError:
         fix = "Its folder was deleted. Set PGHALAB_STATE_DIR to the full path of another one."
     else:
         fix = f"Rename it: mv {shlex.quote(str(path))} {shlex.quote(f'{path}.old')}"
-    return LabError(f"Cannot use {path}: {cause}.", fix=fix, kind="state-folder")
+    return LabError(f"Cannot use {path}: {cause}.", fix=fix)
 
 
 def disk_full_error(error: OSError) -> LabError | None:
@@ -146,13 +146,12 @@ def disk_full_error(error: OSError) -> LabError | None:
     if error.errno in _UNWRITABLE:
         what = f"Cannot write {filename}" if filename else "Cannot write to the disk"
         fix = "Free some space, or set PGHALAB_STATE_DIR to a folder on another disk."
-        return LabError(f"{what}: {error.strerror}.", fix=fix, kind="no-space")
+        return LabError(f"{what}: {error.strerror}.", fix=fix)
     if error.errno not in _FULL:
         return None
     return LabError(
         f"The disk is full: cannot write {filename or state_root()}.",
         fix="Free some space (docker system df shows what the engine uses), or set PGHALAB_STATE_DIR to another disk.",
-        kind="no-space",
     )
 
 

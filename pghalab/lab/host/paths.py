@@ -61,7 +61,6 @@ def require_name(lab: str) -> None:
         raise LabError(
             f"{lab!r} is not a valid lab name.",
             fix="Begin with a lower-case letter, followed by at most 30 lower-case letters, digits, '-' or '_'.",
-            kind="bad-value",
         )
 
 
@@ -95,4 +94,4 @@ def _unwritable(path: Path, error: OSError) -> LabError:
     if isinstance(error, PermissionError) and os.access(state_root(), os.F_OK):
         # Progress and settings are here, so another folder would hide them.
         fix = suggest_access(path, state_root())
-    return LabError(f"Cannot write to {path}: {error.strerror}.", fix=fix, kind="state-folder")
+    return LabError(f"Cannot write to {path}: {error.strerror}.", fix=fix)

@@ -51,9 +51,7 @@ async def clone_snapshot(engine: Engine, settings: LabSettings, source: Snapshot
     The caller must hold the lab's lock. If the copy is interrupted, the next change of the lab removes it.
     """
     if source.format > FORMAT:
-        raise LabError(
-            f"Snapshot {source.name} was created by a newer pghalab release.", fix="Update pghalab.", kind="differs"
-        )
+        raise LabError(f"Snapshot {source.name} was created by a newer pghalab release.", fix="Update pghalab.")
     snapshots = store.list_finished(await engine.volumes(), settings.name)
     for snapshot in snapshots.values():
         if (snapshot.origin, snapshot.made) == (source.lab, source.made):
@@ -111,7 +109,6 @@ async def _copy(engine: Engine, settings: LabSettings, source: SnapshotInfo, nam
         raise LabError(
             f"The password of lab {source.lab} is not in snapshot {source.name}, because its nodes were not running.",
             fix="Take the snapshot while the nodes are running.",
-            kind="differs",
         )
     return password, result["size"]
 

@@ -217,7 +217,6 @@ def disk_space_error(needed: int, free: int, what: str) -> LabError:
         f"{what[0].upper()}{what[1:]} needs {needed / disk_space.GIB:.1f} GiB, but the engine's disk has only "
         f"{free / disk_space.GIB:.1f} GiB free.",
         fix=f"Remove snapshots (pghalab snapshots lists them), or free some space ({find_client_command()} system df).",
-        kind="no-space",
     )
 
 

@@ -168,9 +168,7 @@ async def _require_free_space(engine: Engine, copier: str, snapshot: SnapshotInf
 
 def _require_compatible(settings: LabSettings, snapshot: SnapshotInfo, versions: Mapping[str, str]) -> None:
     if snapshot.format > FORMAT:
-        raise LabError(
-            f"Snapshot {snapshot.name} was created by a newer pghalab release.", fix="Update pghalab.", kind="differs"
-        )
+        raise LabError(f"Snapshot {snapshot.name} was created by a newer pghalab release.", fix="Update pghalab.")
     stored = recorded_settings.from_labels(snapshot.settings)
     differences, command = recorded_settings.describe_differences(settings, stored)
     if differences:
@@ -178,7 +176,6 @@ def _require_compatible(settings: LabSettings, snapshot: SnapshotInfo, versions:
             f"Snapshot {snapshot.name} was taken with other settings: {', '.join(differences)}.",
             fix=f"Recreate the lab with these settings: pghalab down (without -f, which deletes the snapshots), "
             f"then {command}",
-            kind="differs",
         )
     for program, major_parts in (("postgresql", 1), ("etcd", 2)):
         saved = snapshot.versions.get(program, "")
@@ -188,7 +185,6 @@ def _require_compatible(settings: LabSettings, snapshot: SnapshotInfo, versions:
                 f"Snapshot {snapshot.name} contains data of {program} {saved}, "
                 f"but image {settings.image} has {current}.",
                 fix=f"Restore it with the original image ({snapshot.image}).",
-                kind="differs",
             )
 
 

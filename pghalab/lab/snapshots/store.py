@@ -176,7 +176,6 @@ def require_name(name: str) -> str:
         raise LabError(
             f"{name!r} is not a valid snapshot name.",
             fix="Use at most 41 lower-case letters, digits, '-' and '_': pghalab snapshot before-lunch",
-            kind="bad-value",
         )
     return name
 
@@ -274,7 +273,6 @@ def find(volumes: Iterable[FoundVolume], lab: str, name: str) -> SnapshotInfo:
             raise LabError(
                 f"Snapshot {name} belongs to lab {other}, not to {lab}.",
                 fix=f"Restore it there: pghalab --lab {other} restore {name}",
-                kind="differs",
             )
     if not snapshots:
         raise LabError(f"Lab {lab} has no snapshots.", fix="Take one: pghalab snapshot", kind="not-found")

@@ -46,10 +46,7 @@ async def run_shell(node: SshNode, user: User = "root", observer: ShellObserver 
     sink = get_stdout_fd()
     if not os.isatty(source) or not os.isatty(sink):
         raise LabError(
-            "a shell needs a terminal.",
-            node=node.name,
-            fix="Run the command in a terminal, without a pipe.",
-            kind="no-terminal",
+            "a shell needs a terminal.", node=node.name, fix="Run the command in a terminal, without a pipe."
         )
     size = os.get_terminal_size(sink)
     shell = await node.shell(user, (size.columns, size.lines), "dumb" if is_plain_terminal() else "xterm-256color")

@@ -179,7 +179,7 @@ def test_program_with_another_state_folder_sees_who_controls_the_lab(docker, use
     assert second.acquire().pid == os.getpid()
     with pytest.raises(LabError, match=f"process {os.getpid()}") as caught, LabLock("pgha"):
         pass
-    assert caught.value.kind == "controlled"
+    assert caught.value.what.startswith("Another console controls the lab")
     first.release()
     assert docker.vols == {}
     assert second.holder() is None and second.acquire() is None
@@ -396,7 +396,7 @@ async def test_change_within_a_change_does_not_wait(docker):
         with pytest.raises(LabError) as caught:
             async with LabLock("pgha").change(engine, "removes it", force=True):
                 pass
-    assert caught.value.kind == "controlled"
+    assert caught.value.what.startswith("Another process is changing the lab")
     assert COURSE in caught.value.what and f"kill {os.getpid()}" in caught.value.fix
     assert docker.vols == {}
 
@@ -410,7 +410,7 @@ async def test_change_of_a_lab_that_another_console_controls_needs_force(docker,
         with pytest.raises(LabError, match=f"process {other.pid} on /dev/pts/9") as caught:
             async with LabLock("pgha").change(engine, "stops its nodes"):
                 pass
-        assert caught.value.kind == "controlled"
+        assert caught.value.what.startswith("Another console controls the lab")
         async with LabLock("pgha").change(engine, "stops its nodes", force=True):
             pass
     finally:
@@ -426,7 +426,7 @@ async def test_change_does_not_wait_for_another_machine(docker, lock_as):
     with pytest.raises(LabError, match=r"far.*creates its nodes") as caught:
         async with LabLock("pgha").change(docker.engine(), "stops its nodes", collect_text(output)):
             pass
-    assert caught.value.kind == "controlled" and output == []
+    assert caught.value.what.startswith("Another process is changing the lab") and output == []
     assert "docker volume rm $(docker volume ls -q -f label=pghalab.right=pgha/change)" in caught.value.fix
 
 

@@ -221,7 +221,7 @@ async def test_read_only_lab_changes_nothing(docker, tmp_path):
     for verb in (looking.stop(), looking.up(), looking.down(volumes=True)):
         with pytest.raises(LabError) as refused:
             await verb
-        assert (refused.value.kind, refused.value.fix) == ("controlled", "Press `T` to take control.")
+        assert (refused.value.what, refused.value.fix) == ("This console is read-only.", "Press `T` to take control.")
     await looking.close()
     assert len(docker.held) == 3 and list(tmp_path.iterdir()) == []
 

@@ -409,7 +409,7 @@ async def test_lab_that_was_moved_to_the_lesson_needs_no_snapshot(saving_harness
 
 async def test_failed_snapshot_does_not_stop_the_step(saving_harness, monkeypatch):
     async def full(**_):
-        raise LabError("The disk is full.", kind="no-space")
+        raise LabError("The disk is full.")
 
     monkeypatch.setattr(saving_harness.lab, "snapshot", full)
     async with opened(saving_harness, *STEPS) as (session, published):

@@ -14,7 +14,7 @@ from tests.support.session.lab_user import LabUser
 from tests.support.session.model_course import ROWS
 
 ADVICE = "pghalab restore --undo\n"
-NO_SPACE = LabError("The disk is full.", kind="no-space")
+NO_SPACE = LabError("The disk is full.")
 
 
 @pytest.fixture

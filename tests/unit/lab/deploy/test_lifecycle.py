@@ -344,7 +344,6 @@ async def test_removing_a_container_is_retried(docker, output, monkeypatch):
 async def test_volumes_in_use_are_not_removed(docker, output):
     with pytest.raises(LabError) as caught:
         await lifecycle.remove_volumes(docker.engine(), SETTINGS, collect_text(output))
-    assert caught.value.kind == "in-use"
     assert caught.value.what == "The volumes are in use by pgha1, pgha2, pgha3."
     assert caught.value.fix == "Remove the containers first: pghalab rm"
     assert output == []
@@ -369,7 +368,6 @@ async def test_foreign_container_on_network_is_named(docker):
     docker.add("guest", network="pghanet", address="192.168.50.77")
     with pytest.raises(LabError) as caught:
         await lifecycle.down(docker.engine(), SETTINGS, quiet, volumes=True)
-    assert caught.value.kind == "in-use"
     assert caught.value.what == "Network pghanet is in use by containers outside the lab: guest."
     assert caught.value.fix == "Disconnect them: docker network disconnect pghanet guest. Then run: pghalab down"
     assert "pgha1-pgdata" in docker.vols

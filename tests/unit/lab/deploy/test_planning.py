@@ -9,7 +9,7 @@ import pytest
 
 from pghalab.lab.deploy import planning
 from pghalab.lab.settings import default_settings
-from pghalab.lab.types import ErrorKind, LabError
+from pghalab.lab.types import LabError
 from tests.support.fake_lab.engine import FakeDocker
 
 SETTINGS = replace(default_settings("pgha"), nodes=3, password="secret", image="pghalab-pg17:latest")
@@ -56,7 +56,7 @@ async def test_resources_are_sorted_by_lab_and_node(docker):
 async def test_disk_space_is_checked_first(docker, monkeypatch):
     monkeypatch.setenv("PGHALAB_MIN_FREE_GB", "900000")
     docker.images.clear()
-    assert (await refused(docker)).kind == "no-space"
+    assert "GiB are free" in (await refused(docker)).what
 
 
 @pytest.mark.parametrize(
@@ -65,7 +65,7 @@ async def test_disk_space_is_checked_first(docker, monkeypatch):
 async def test_missing_image_names_the_build_command(docker, image, command):
     docker.images.clear()
     error = await refused(docker, replace(SETTINGS, image=image))
-    assert (error.kind, error.what) == ("no-image", f"Image {image} does not exist yet.")
+    assert error.what == f"Image {image} does not exist yet."
     assert error.fix == f"Build it: {command}"
 
 
@@ -77,7 +77,9 @@ async def test_foreign_image_is_refused(docker):
 
 async def test_failed_image_query_is_not_a_missing_image(docker):
     docker.fails["inspect_image", SETTINGS.image] = OSError("broken pipe")
-    assert (await refused(docker)).kind not in ("no-image", "not-found")
+    error = await refused(docker)
+    assert error.kind != "not-found"
+    assert "does not exist" not in error.what
 
 
 async def test_used_name_suggests_a_free_one(docker):
@@ -178,7 +180,7 @@ async def test_missing_nodes_are_added(docker):
 async def test_other_settings_are_refused(docker, change, words):
     docker.deploy(SETTINGS)
     error = await refused(docker, replace(SETTINGS, **change))
-    assert (error.kind, error.what) == ("differs", f"Lab pgha already exists {words}.")
+    assert error.what == f"Lab pgha already exists {words}."
     assert error.fix.startswith("Run `pghalab up` with the original options.")
 
 
@@ -187,7 +189,7 @@ async def test_nodes_of_another_image_are_refused(docker):
     docker.images["mine:2"] = docker.images[SETTINGS.image] | {"Id": "sha256:2"}
     docker.named("pgha1").image = "mine:2"
     error = await refused(docker, replace(SETTINGS, image="mine:2"))
-    assert (error.kind, error.what) == ("differs", "pgha2 already exists with image pghalab-pg17:latest.")
+    assert error.what == "pgha2 already exists with image pghalab-pg17:latest."
 
 
 async def test_long_image_name_of_podman_is_the_same_image(docker):
@@ -201,9 +203,8 @@ async def test_long_image_name_of_podman_is_the_same_image(docker):
 async def test_volumes_of_other_settings_are_refused(docker):
     docker.deploy(SETTINGS)
     docker.held.clear()
-    kind: ErrorKind = "differs"
     error = await refused(docker, replace(SETTINGS, password="another"))
-    assert error.kind == kind and "were created with other settings" in error.what
+    assert "were created with other settings" in error.what
 
 
 async def test_clone_has_own_containers_and_the_same_nodes(docker):

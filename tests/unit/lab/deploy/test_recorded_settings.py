@@ -42,7 +42,6 @@ def test_same_settings_are_accepted():
 def test_each_difference_is_reported_with_fixes(changes, message, option):
     with pytest.raises(LabError) as caught:
         recorded_settings.require_same_settings(replace(WAS, **changes), volumes(WAS))
-    assert caught.value.kind == "differs"
     assert message in caught.value.what
     assert f"up {option}" in caught.value.fix and "pghalab down -f" in caught.value.fix
 

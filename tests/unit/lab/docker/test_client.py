@@ -125,7 +125,7 @@ def test_engine_errors_are_classified(status, message, kind):
 
 def test_default_kinds_of_errors():
     assert LabError("x").kind == "unspecified"
-    assert LabError("x", kind="controlled").kind == "controlled"
+    assert LabError("x", kind="timeout").kind == "timeout"
     assert [one("x").kind for one in (ServiceNotRunning, NoAnswer, NodeUnreachable)] == [
         "not-running",
         "no-answer",

@@ -291,9 +291,8 @@ async def test_foreign_volume_is_not_changed(lab, docker, disk):
 
 async def test_full_disk_is_reported_first(lab, docker, disk):
     disk.free = 400_000_000
-    with pytest.raises(LabError, match=r"needs 0\.6 GiB, but the engine's disk has only 0\.4 GiB") as error:
+    with pytest.raises(LabError, match=r"needs 0\.6 GiB, but the engine's disk has only 0\.4 GiB"):
         await lab.snapshot("a")
-    assert error.value.kind == "no-space"
     assert (volumes(docker), states(docker), disk.kept) == (set(), RUNNING, "")
     disk.free = 10_000_000_000
     await lab.snapshot("a")
@@ -344,7 +343,7 @@ async def test_snapshot_with_other_settings_is_refused(lab, docker, disk, change
     await lab.configure(replace(SETTINGS, **change))
     with pytest.raises(LabError) as error:
         await lab.restore("a")
-    assert message in error.value.what and error.value.kind == "differs"
+    assert message in error.value.what
     assert disk.now == "tomorrow" and not docker.held
 
 
