@@ -13,6 +13,7 @@ from typing import Any, Literal, NoReturn
 
 from pghalab.cluster.models import Publish
 from pghalab.course.recording import CourseRecording
+from pghalab.course.templating import LabNames
 from pghalab.lab.settings import LabSettings, default_settings
 from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.types import (
@@ -122,14 +123,14 @@ class RecordedLab:
     def __init__(self, position: PlaybackPosition, on_close: Callable[[], object]) -> None:
         """`on_close` is called when the lab is closed."""
         head = position.recorded.head
-        auth: Any = head.auth_method
+        names = LabNames()
         self.settings: LabSettings = replace(
             default_settings(REPLAY_LAB),
-            prefix=head.prefix,
-            subnet=head.subnet,
-            network=head.network,
+            prefix=names.prefix,
+            subnet=names.subnet,
+            network=names.network,
             nodes=head.nodes,
-            auth_method=auth,
+            auth_method=names.auth_method,
         )
         self.nodes: Mapping[str, RecordedNode] = {
             name: RecordedNode(position, name, address) for name, address in self.settings.addresses.items()
