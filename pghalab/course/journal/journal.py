@@ -95,7 +95,6 @@ class Journal:
         self._recorder = ClusterStateRecorder()
         self._versions: Versions | None = None
         self._hidden: Callable[[], tuple[str, ...]] = tuple
-        self._secrets: tuple[tuple[str, ...], Secrets] = (), Secrets()
 
     @property
     def path(self) -> Path:
@@ -109,12 +108,7 @@ class Journal:
     @property
     def secrets(self) -> Secrets:
         """The secrets that are removed from everything that is written."""
-        values = self._hidden()
-        cached_values, secrets = self._secrets
-        if values != cached_values:
-            secrets = Secrets(values)
-            self._secrets = values, secrets
-        return secrets
+        return Secrets(self._hidden())
 
     def append(self, event: Entry) -> None:
         """Add an event. Output is not added, because it is in the log of the command."""
