@@ -205,7 +205,7 @@ def test_error_names_the_state_file_and_the_fix(tmp_path, monkeypatch, capsys):
 @pytest.mark.parametrize("kind", ["pipe", "folder", "device"])
 def test_hostile_journal_is_renamed(kind, tmp_path):
     journal = Journal(tmp_path)
-    HOSTILE[kind](journal.path)
+    HOSTILE[kind](journal.commands_file.path)
     assert list(journal.entries()) == []
     journal.append(StepStarted("a", "A"))
     assert [entry["step"] for entry in journal.entries()] == ["a"]
@@ -215,7 +215,7 @@ def test_hostile_journal_is_renamed(kind, tmp_path):
 def test_damaged_journal_lines_are_skipped(tmp_path):
     journal = Journal(tmp_path)
     journal.append(StepStarted("a", "A"))
-    with journal.path.open("a") as file:
+    with journal.commands_file.path.open("a") as file:
         file.write(f'{DEEP}\n{{"x": {"1" * 9000}}}\n"text"\n\xff\n')
     journal.append(StepStarted("b", "B"))
     assert [entry["step"] for entry in journal.entries()] == ["a", "b"]

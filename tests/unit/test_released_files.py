@@ -12,7 +12,6 @@ from pghalab.codec import from_json, to_tagged_json
 from pghalab.course import events
 from pghalab.course.journal import Journal
 from pghalab.course.journal.cluster_history import ClusterTimeline
-from pghalab.course.journal.reader import read_journal
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.course_progress import exclude_prepared_steps, lesson_state
 from pghalab.course.progress.migration import load_progress, migrate_position
@@ -26,6 +25,7 @@ from pghalab.session.layout import Layout
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.support.cluster.recorded_states import parse_readings
+from tests.support.course.journal_entries import read_runs
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.backend import SessionHarness
 from tests.support.paths import RECORDINGS
@@ -133,7 +133,7 @@ def test_tutorial_of_0_9_0_continues_from_each_step(tmp_path, number, is_prepare
 def test_journal(state):
     journal = Journal(state / "journal", read_only=True)
     written = Counter(json.loads(line)["event"] for line in (RELEASED / "journal.jsonl").read_text().splitlines())
-    acts = read_journal(journal, shipped_course()).commands
+    acts = read_runs(journal)
     assert sum(bool(act.command) for act in acts) == written["CommandStarted"]
     assert sum(act.fits is not None for act in acts) == written["Compared"]
     assert {act.outcome for act in acts} <= {"done", "already"}

@@ -82,11 +82,6 @@ class JournalExport:
         begun = {lesson.id for step in steps if (lesson := self.lesson(step))}
         return [lesson for lesson in self.course.teaching_order if lesson.id in begun]
 
-    @property
-    def events(self) -> list[ClusterEvent]:
-        """The events of the cluster."""
-        return [entry for entry in self.entries if isinstance(entry, ClusterEvent)]
-
     def step(self, step: str) -> Step | None:
         """Return the step with this id; None if the course does not have it."""
         return self.course.find_step(step)

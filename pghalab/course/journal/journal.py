@@ -96,11 +96,6 @@ class Journal:
         self._versions: Versions | None = None
         self._hidden: Callable[[], tuple[str, ...]] = tuple
 
-    @property
-    def path(self) -> Path:
-        """The file of commands and their results."""
-        return self.commands_file.path
-
     def hide(self, values: Callable[[], tuple[str, ...]]) -> None:
         """Remove the values that `values` returns, such as the current password, from everything that is written."""
         self._hidden = values

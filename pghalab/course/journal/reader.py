@@ -107,11 +107,6 @@ class JournalContent:
     verdicts: list[StepVerdict] = field(default_factory=list)
     """Oldest first. Matching a verdict to its typed command needs the course; see `attempts.py`."""
 
-    @property
-    def commands(self) -> list[Run]:
-        """The runs of steps and the typed commands."""
-        return [entry for entry in self.entries if isinstance(entry, Run)]
-
 
 class _NewestEntries(deque[JournalEntry]):
     """The newest entries, and the number of older ones that were dropped."""

@@ -12,6 +12,8 @@ from pghalab.course.events import (
     StepStarted,
 )
 from pghalab.course.journal.export import select_entries
+from pghalab.course.journal.reader import read_journal
+from pghalab.course.run import Run
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandResult
 from tests.support.course.shipped import shipped_course
@@ -62,3 +64,8 @@ def select(journal, *, since="", until="", names=None, **how):
 
 def check(actual, *, ok=True):
     return CheckResult("etcd runs as postgres", ok, actual, "runs", "pgha1")
+
+
+def read_runs(journal):
+    """Return the runs of steps and the typed commands."""
+    return [entry for entry in read_journal(journal, COURSE).entries if isinstance(entry, Run)]

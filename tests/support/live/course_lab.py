@@ -157,7 +157,7 @@ class CourseLab:
         stored = load_settings(self.name)
         assert (stored, stored.origin, stored.notices) == (self.settings, "file", ())
         journal = Journal(state_dir(self.name) / "journal")
-        lines = journal.path.read_text().splitlines() if journal.path.exists() else []
+        lines = journal.commands_file.path.read_text().splitlines() if journal.commands_file.path.exists() else []
         assert len(list(journal.entries())) == len(lines)
 
 

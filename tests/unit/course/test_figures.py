@@ -5,13 +5,12 @@ import json
 import pytest
 
 from pghalab.course.figures import READ, Figures, fetch_figures
-from pghalab.course.journal.reader import read_journal
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import CommandResult, Output
-from tests.support.course.shipped import shipped_course
+from tests.support.course.journal_entries import read_runs
 from tests.support.fake_lab.lab import FakeLab
 
 SAVED = json.dumps({"lost rows 7": {"lost": 7}, "longest gap 2.5 s": {"outage": 2.5}})
@@ -70,6 +69,6 @@ async def test_figures_of_a_step_are_saved(tmp_path, is_typed):
         assert [event async for event in runner.judge(step.id, ended, REPORT, waited=0.0)][-1].outcome == "done"
     else:
         assert (await run_step(runner, step, SilentReporter())).ok
-        assert [run.figures for run in read_journal(runner.journal, shipped_course()).commands] == [Figures(2.5, 7)]
+        assert [run.figures for run in read_runs(runner.journal)] == [Figures(2.5, 7)]
     record = Progress.load(runner.progress.path).record(step.id)
     assert (record.outage, record.lost) == (2.5, 7)

@@ -39,7 +39,7 @@ from pghalab.lab.settings import default_settings, save_settings
 from pghalab.lab.types import CommandResult, LabError
 from tests.support.cluster.recorded_states import moment
 from tests.support.course.asciicast import require_asciicast
-from tests.support.course.journal_entries import COURSE, HOSTILE, OWN, START, check, ran, select, typed
+from tests.support.course.journal_entries import COURSE, HOSTILE, OWN, START, check, ran, read_runs, select, typed
 from tests.support.course.shipped import shipped_course
 from tests.support.fake_lab.updates import apply
 from tests.support.paths import RECORDINGS
@@ -89,10 +89,7 @@ def test_parallel_and_interrupted_runs_are_kept_apart(journal):
         CommandStarted("c", "pgha3", "postgres", "three", Path("c.log")),
     ):
         journal.append(event)
-    found = {
-        act.command: (act.step, act.status, act.outcome, act.how)
-        for act in read_journal(journal, shipped_course()).commands
-    }
+    found = {act.command: (act.step, act.status, act.outcome, act.how) for act in read_runs(journal)}
     assert found == {
         "one": ("a", 0, "done", "exited"),
         "two": ("b", 1, None, "exited"),
@@ -127,7 +124,7 @@ def test_invalid_entries_are_ignored(line, journal):
         with path.open("a") as file:
             file.write(line + "\n")
     ran(journal, "b", "ls")
-    assert "ls" in [act.command for act in read_journal(journal, shipped_course()).commands]
+    assert "ls" in [act.command for act in read_runs(journal)]
     for writer in (to_markdown, to_json_export, to_asciicast):
         assert "".join(writer(select(journal)))
 
@@ -353,7 +350,7 @@ def test_export_has_no_secret_and_no_control_character(writer, journal):
         },
         {"event": "VerbRan", "title": f"{HOSTILE} {secret}", "well": True, "seconds": 1.0},
     ]
-    journal.path.write_text("".join(json.dumps({"at": 1.0, **line}) + "\n" for line in lines))
+    journal.commands_file.path.write_text("".join(json.dumps({"at": 1.0, **line}) + "\n" for line in lines))
     happened = {"at": 1.0, "event": "Happened", "kind": "etcd", "text": f"{HOSTILE} {secret}", "good": True}
     versions = {"at": 1.0, "event": "Versions", "pghalab": HOSTILE, "course": secret, "image": {HOSTILE: secret}}
     journal.cluster_file.path.write_text("".join(json.dumps(one) + "\n" for one in (happened, versions)))
@@ -441,7 +438,7 @@ def runbook(journal, **how):
 def test_presentation_of_the_release(journal):
     """Later steps restart etcd on the same nodes, and change the results of earlier checks."""
     journal.folder.mkdir(parents=True)
-    shutil.copy(RECORDINGS / "release-1" / "presentation.jsonl", journal.path)
+    shutil.copy(RECORDINGS / "release-1" / "presentation.jsonl", journal.commands_file.path)
     text = runbook(journal)
     assert "✗" not in text and text.count("✓") == 10
     assert re.findall("### (.*)", text) == [

@@ -9,6 +9,7 @@ from pghalab import cli
 from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import Answered
 from pghalab.course.journal.reader import read_history, read_journal
+from pghalab.course.run import Run
 from pghalab.lab.host.paths import lab_folder
 from tests.support.cluster.recorded_states import moment
 from tests.support.course.journal_entries import START, ran, select, typed
@@ -58,7 +59,7 @@ def test_removed_entries_are_missing(journal, capsys):
 def test_entries_beyond_the_limit_of_reading_are_missing(journal):
     count = fill(journal)
     story = read_journal(journal, shipped_course(), max_entries=10)
-    assert len(story.commands) == 10
+    assert sum(isinstance(entry, Run) for entry in story.entries) == 10
     assert [gap.reason for gap in story.gaps] == [f"has {count - 10} older entries that were not read"]
 
 
@@ -87,7 +88,7 @@ def folder(path):
 def test_damaged_journal(damage, reason, journal, capsys):
     typed(journal, START.id, "first")
     typed(journal, START.id, "last")
-    damage(journal.path)
+    damage(journal.commands_file.path)
     status, _, errors = export(capsys)
     assert status == 1 and reason in errors
 
@@ -95,7 +96,7 @@ def test_damaged_journal(damage, reason, journal, capsys):
 def test_damage_outside_the_exported_time_is_not_missing(journal, monkeypatch):
     monkeypatch.setattr("time.time", lambda: 1_000_000.0)
     typed(journal, "", "old")
-    with journal.path.open("a") as file:
+    with journal.commands_file.path.open("a") as file:
         file.write("damaged\n")
     monkeypatch.setattr("time.time", lambda: 2_000_000.0)
     typed(journal, "", "new")
@@ -129,6 +130,8 @@ def test_file_of_a_newer_release_is_a_gap(tmp_path):
     journal = Journal(tmp_path)
     journal.append(Answered("quorum-question-room", 1, True))
     assert len(read_journal(journal, shipped_course()).entries) == 1
-    journal.path.write_text(journal.path.read_text().replace('"version": 1', '"version": 2'))
+    journal.commands_file.path.write_text(
+        journal.commands_file.path.read_text().replace('"version": 1', '"version": 2')
+    )
     content = read_journal(journal, shipped_course())
     assert content.entries == [] and "its version is 2" in content.gaps[0].reason

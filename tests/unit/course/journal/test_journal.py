@@ -24,7 +24,7 @@ def test_events_are_lines(tmp_path):
 def test_torn_line_is_skipped(tmp_path):
     journal = Journal(tmp_path)
     journal.append(StepStarted("a", "A"))
-    with journal.path.open("ab") as file:
+    with journal.commands_file.path.open("ab") as file:
         file.write(b'{"at": 1, "event": "StepEn')
     assert len(list(journal.entries())) == 1
     journal.append(StepStarted("b", "B"))

@@ -89,7 +89,7 @@ async def test_password_is_not_written_to_logs(make, lab):
     assert [event.output.text for event in events if isinstance(event, OutputPrinted)] == ["it is Tr0ub4dor\n"]
     started = next(event for event in events if isinstance(event, CommandStarted))
     assert (started.command, started.log.read_text()) == ("echo Tr0ub4dor", "it is (removed)\n")
-    assert "Tr0ub4dor" not in runner.journal.path.read_text()
+    assert "Tr0ub4dor" not in runner.journal.commands_file.path.read_text()
 
 
 async def test_finished_step_runs_only_on_demand(make, lab):
