@@ -11,7 +11,6 @@ from pghalab.commands.parser import CommandParser
 from pghalab.course.journal import Journal
 from pghalab.course.journal.export import JournalExport, format_time, select_entries, to_json_export
 from pghalab.course.journal.failure_table import measure_failures, to_failure_table
-from pghalab.course.journal.journal import read_info
 from pghalab.course.journal.recordings import to_asciicast, to_recording
 from pghalab.course.journal.runbook import count_commands, to_markdown
 from pghalab.course.journal.sheet import to_sheet
@@ -69,17 +68,21 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _show_info(lab: str) -> int:
-    info = read_info(Journal(lab_folder(lab) / "journal", read_only=True))
-    if not info.size:
-        say(f"The lab {lab} has no journal yet. It will be in {info.folder}")
+    journal = Journal(lab_folder(lab) / "journal", read_only=True)
+    commands_size = journal.commands_file.size()
+    cluster_size = journal.cluster_file.size()
+    log_sizes = journal.list_log_sizes()
+    size = commands_size + cluster_size + sum(log_sizes)
+    if not size:
+        say(f"The lab {lab} has no journal yet. It will be in {journal.folder}")
         return 0
-    say(f"{info.folder}")
+    say(f"{journal.folder}")
     say(
-        f"{format_size(info.size)}: {format_size(info.commands_size)} of commands, "
-        f"{format_size(info.cluster_size)} of cluster states, {format_size(info.outputs)} in {info.logs} outputs"
+        f"{format_size(size)}: {format_size(commands_size)} of commands, "
+        f"{format_size(cluster_size)} of cluster states, {format_size(sum(log_sizes))} in {len(log_sizes)} outputs"
     )
-    if info.since:
-        since = format_time(info.since)
+    if first_time := journal.find_first_time():
+        since = format_time(first_time)
         say(
             f"since {since}. Entries are deleted after {MAX_AGE_SECONDS / 86_400:.0f} days, "
             "and the oldest outputs above "

@@ -6,7 +6,7 @@ import asyncio
 import json
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -152,6 +152,19 @@ class Journal:
         """Create the log for a run of a step, and remove the oldest logs if there are too many."""
         return create_log(self.folder / "logs", step, limit, self.secrets)
 
+    def list_log_sizes(self) -> list[int]:
+        """Return the size of each log in bytes; none if they cannot be read."""
+        try:
+            return [path.lstat().st_size for path in (self.folder / "logs").glob("*.log")]
+        except OSError:
+            return []
+
+    def find_first_time(self) -> float:
+        """Return when the oldest entry was written, as `time.time`; 0 without any."""
+        files = (self.commands_file, self.cluster_file)
+        first_times = (next(filter(None, map(get_time, file.entries())), 0.0) for file in files)
+        return min(filter(None, first_times), default=0.0)
+
     def _write(self, lines: JsonLinesFile, entry: Mapping[str, Any], at: float) -> bool:
         """Add a line, and return whether it is the first of its file."""
         if self.read_only:
@@ -168,42 +181,6 @@ async def record_versions(journal: Journal, lab: Lab, course: Course) -> bool:
         image = None
     journal.record_versions(Versions(__version__, hash_course(course), dict(image or {})))
     return image is not None
-
-
-@dataclass(frozen=True, slots=True)
-class JournalInfo:
-    """The size and age of a journal; all sizes are in bytes."""
-
-    folder: Path
-    commands_size: int
-    cluster_size: int
-    outputs: int
-    logs: int
-    """The number of log files."""
-    since: float
-    """When the oldest entry was written, as `time.time`; 0 without any."""
-
-    @property
-    def size(self) -> int:
-        """The total size."""
-        return self.commands_size + self.cluster_size + self.outputs
-
-
-def read_info(journal: Journal) -> JournalInfo:
-    """Return the size and age of a journal. Unreadable files do not count."""
-    sizes: list[int] = []
-    with suppress(OSError):
-        sizes += [path.lstat().st_size for path in (journal.folder / "logs").glob("*.log")]
-    first_times = []
-    for file in (journal.commands_file, journal.cluster_file):
-        for entry in file.entries():
-            if at := get_time(entry):
-                first_times.append(at)
-                break
-    since = min(first_times, default=0.0)
-    return JournalInfo(
-        journal.folder, journal.commands_file.size(), journal.cluster_file.size(), sum(sizes), len(sizes), since
-    )
 
 
 async def record_lab_command(journal: Journal, title: str, command: Awaitable[object]) -> None:

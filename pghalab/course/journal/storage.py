@@ -12,7 +12,7 @@ import os
 import re
 import stat
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from io import FileIO
 from itertools import chain
@@ -96,46 +96,6 @@ def _note_unreadable(path: Path, error: OSError | UnusableFile, gaps: list[Journ
     _log.warning("%s cannot be read: %s", path, error)
     if gaps is not None:
         gaps.append(JournalGap(path.name, f"cannot be read: {getattr(error, 'strerror', None) or error}"))
-
-
-def read_entries(
-    paths: Iterable[Path], gaps: list[JournalGap], without: re.Pattern[bytes] | None = None
-) -> Iterator[dict[str, Any]]:
-    """Yield the entries of files, from the oldest file to the newest, and add lost ones to `gaps`.
-
-    Lines whose beginning matches `without` are skipped.
-    """
-    first = math.inf
-    removed = ""
-    for path in paths:
-        last = 0.0
-        damaged = 0
-        for line in read_lines(path, gaps):
-            if line.isspace() or (without is not None and without.match(line)):
-                continue
-            entry = parse_entry(line)
-            if entry is None:
-                damaged += 1
-                continue
-            try:
-                get_version(entry, VERSION)
-            except UnusableFile as error:
-                _note_unreadable(path, error, gaps)
-                break
-            at = get_time(entry) or last
-            if damaged:
-                gaps.append(JournalGap(path.name, "", damaged, last, at))
-            first = min(first, at)
-            last = at
-            damaged = 0
-            if entry.get("event") == REMOVED:
-                removed = path.name
-            else:
-                yield entry
-        if damaged:
-            gaps.append(JournalGap(path.name, "", damaged, last))
-    if removed:
-        gaps.append(JournalGap(removed, "lacks older entries, which were removed", until=first))
 
 
 def parse_entry(line: bytes) -> dict[str, Any] | None:
@@ -224,8 +184,42 @@ class JsonLinesFile:
     def entries(
         self, gaps: list[JournalGap] | None = None, *, without: re.Pattern[bytes] | None = None
     ) -> Iterator[dict[str, Any]]:
-        """Yield all readable entries of both files, oldest first. `read_entries` has the same arguments."""
-        return read_entries((self.before, self.path), [] if gaps is None else gaps, without)
+        """Yield all readable entries of both files, oldest first, and add lost ones to `gaps`.
+
+        Lines whose beginning matches `without` are skipped.
+        """
+        gaps = [] if gaps is None else gaps
+        first = math.inf
+        removed = ""
+        for path in (self.before, self.path):
+            last = 0.0
+            damaged = 0
+            for line in read_lines(path, gaps):
+                if line.isspace() or (without is not None and without.match(line)):
+                    continue
+                entry = parse_entry(line)
+                if entry is None:
+                    damaged += 1
+                    continue
+                try:
+                    get_version(entry, VERSION)
+                except UnusableFile as error:
+                    _note_unreadable(path, error, gaps)
+                    break
+                at = get_time(entry) or last
+                if damaged:
+                    gaps.append(JournalGap(path.name, "", damaged, last, at))
+                first = min(first, at)
+                last = at
+                damaged = 0
+                if entry.get("event") == REMOVED:
+                    removed = path.name
+                else:
+                    yield entry
+            if damaged:
+                gaps.append(JournalGap(path.name, "", damaged, last))
+        if removed:
+            gaps.append(JournalGap(removed, "lacks older entries, which were removed", until=first))
 
     def size(self) -> int:
         """Return the total size of both files."""
