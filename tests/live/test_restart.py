@@ -13,6 +13,7 @@ from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.events import SUCCESSFUL, StepEnded, explain
 from pghalab.course.models import CheckSpec
 from pghalab.course.running.run_options import RunOptions
+from pghalab.course.running.start_order_guard import find_starting_step
 from pghalab.lab.deploy import lifecycle
 from tests.support.live.cluster import START_ETCD
 from tests.support.live.mistakes import END_PATRONI
@@ -98,7 +99,7 @@ async def test_last_leader_starts_first(runner, engine):
     await lab.start()
     await lab.wait_for_connections()
 
-    start = {node: runner.course.step(runner._start_order.find_starting_step(node)) for node in list(lab.nodes)[:3]}
+    start = {node: runner.course.step(find_starting_step(runner.evaluator, node)) for node in list(lab.nodes)[:3]}
     await asyncio.gather(*(node.run(START_ETCD, user="postgres") for node in lab.nodes.values()))
     # A node without the newest rows may not start first. With the others paused, the newest rows are unknown.
     ended = await run(runner, start[old], again=True)

@@ -50,7 +50,6 @@ from pghalab.course.running.preconditions import PRECONDITIONS
 from pghalab.course.running.reference_update import update_references
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.running.service_start import revive_nodes, start_services
-from pghalab.course.running.start_order_guard import StartOrderGuard
 from pghalab.course.running.step_execution import StepExecution, fetch_target, fill_target
 from pghalab.course.running.wait_notice import report_wait
 from pghalab.course.steps import ActionStep, CommandTarget
@@ -90,7 +89,6 @@ class Runner:
         self.identity = ClusterIdentity(self.evaluator, self.tracker)
         self.diagnostician = Diagnostician(self.evaluator)
         self._node_files = NodeFiles(course, lab)
-        self._start_order = StartOrderGuard(course, self.evaluator)
 
     @classmethod
     def open(
@@ -198,7 +196,7 @@ class Runner:
 
         Patroni is started even if the nodes in `without` are unreachable. Rows that exist only there may then be lost.
         """
-        started = await start_services(self.evaluator, self._start_order, report, without, faults)
+        started = await start_services(self.evaluator, report, without, faults)
         with report_wait(report, CHECKING_IDENTITY):
             await self.recognise_cluster()
         return started
@@ -335,9 +333,7 @@ class Runner:
 
     def _create_execution(self, step: Step, options: RunOptions = DEFAULT_OPTIONS) -> StepExecution:
         save_undo = partial(self.save_undo, "files")
-        return StepExecution(
-            step, self.evaluator, self._start_order, self.diagnostician, self.journal, options, save_undo
-        )
+        return StepExecution(step, self.evaluator, self.diagnostician, self.journal, options, save_undo)
 
     def _execute(
         self, execution: StepExecution, is_done: Callable[[], Awaitable[bool]] | None

@@ -29,7 +29,7 @@ from pghalab.course.running.start_order_guard import (
     ANSWER_TIMEOUT_SECONDS,
     LEADER_TIMEOUT_SECONDS,
     RETRY_EVERY,
-    StartOrderGuard,
+    decide_nodes,
 )
 from pghalab.course.running.wait_notice import report_wait
 from pghalab.course.running.wait_watcher import ShowWait, StalledError, WaitWatcher
@@ -146,7 +146,6 @@ async def _list_mute_nodes(evaluator: StepEvaluator, nodes: Sequence[Node], repo
 
 async def start_services(
     evaluator: StepEvaluator,
-    start_order: StartOrderGuard,
     report: ReportText,
     without: Collection[str],
     faults: IntendedFaults,
@@ -182,7 +181,7 @@ async def start_services(
     watcher = WaitWatcher(evaluator)
     try:
         async with watcher.watch():
-            await _start_servers(evaluator, start_order, servers, report, without, watcher)
+            await _start_servers(evaluator, servers, report, without, watcher)
     except StalledError as error:
         raise ServiceError(error.what, is_stall=True) from error
     return True
@@ -262,7 +261,6 @@ async def is_any_running(evaluator: StepEvaluator) -> bool:
 
 async def _start_servers(
     evaluator: StepEvaluator,
-    start_order: StartOrderGuard,
     waiting: list[Node],
     report: ReportText,
     without: Collection[str],
@@ -277,7 +275,7 @@ async def _start_servers(
     while waiting:
         names = [node.name for node in waiting]
         with report_wait(report_nothing if reported else report, "Checking which server must start first"):
-            decisions = await start_order.decide_nodes(names, without)
+            decisions = await decide_nodes(evaluator, names, without)
         startable = [node for node in waiting if decisions[node.name].verdict == "start"]
         waiting = [node for node in waiting if node not in startable]
         if startable:

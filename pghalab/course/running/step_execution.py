@@ -53,7 +53,7 @@ from pghalab.course.running.reference_update import update_references
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.slow_machine import describe_timeout
 from pghalab.course.running.solution_setup import clear_attempt
-from pghalab.course.running.start_order_guard import StartOrderGuard
+from pghalab.course.running.start_order_guard import describe_refusal, find_ignorable_nodes, wait_for_decision
 from pghalab.course.running.wait_watcher import DIAGNOSE_AFTER_SECONDS, Stall, StalledError, WaitWatcher, can_stall
 from pghalab.course.step_lookup import is_measuring_step
 from pghalab.course.steps import EVERY_NODE, ActionStep, CommandStep, CommandTarget, EditStep
@@ -154,7 +154,6 @@ class StepExecution:
         self,
         step: Step,
         evaluator: StepEvaluator,
-        start_order: StartOrderGuard,
         diagnostician: Diagnostician,
         journal: Journal,
         options: RunOptions,
@@ -167,7 +166,6 @@ class StepExecution:
         self._diagnostician = diagnostician
         self._save_undo = save_undo
         self._evaluator = evaluator
-        self._start_order = start_order
         self._journal = journal
         self._options = options
         self._output = HeadTailBuffer()
@@ -297,11 +295,11 @@ class StepExecution:
         if not self.step.kind.starts_patroni_on:
             return None
         async with WaitWatcher(self._evaluator).watch() if self._ends_at_stall else nullcontext():
-            decision = await self._start_order.wait_for_decision(self.step, self._options.without)
+            decision = await wait_for_decision(self._evaluator, self.step, self._options.without)
         if decision.verdict == "start":
             return None
-        code, message, first = self._start_order.describe_refusal(self.step, decision)
-        ignorable = self._start_order.find_ignorable_nodes(self.step, decision)
+        code, message, first = describe_refusal(self._evaluator, self.step, decision)
+        ignorable = find_ignorable_nodes(self._evaluator, self.step, decision)
         return self.end("refused", message, code=code, first=first, without=ignorable)
 
     async def _check_guard(self) -> tuple[Code, str]:

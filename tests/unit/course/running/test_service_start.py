@@ -97,20 +97,22 @@ async def test_stopped_nodes_are_started(runner, lab):
 
 
 async def test_busy_node_is_asked_again(runner, order, monkeypatch):
-    decide = runner._start_order.decide_nodes
+    decide = service_start.decide_nodes
     late = [StartDecision("refuse", reason="pgha3 gave no answer", unreachable=("pgha3",))]
 
-    async def decide_nodes(names, without):
-        return dict.fromkeys(names, late.pop()) if late else await decide(names, without)
+    async def decide_nodes(evaluator, names, without):
+        return dict.fromkeys(names, late.pop()) if late else await decide(evaluator, names, without)
 
-    monkeypatch.setattr(runner._start_order, "decide_nodes", decide_nodes)
+    monkeypatch.setattr(service_start, "decide_nodes", decide_nodes)
     assert await runner.start_services(print) and sorted(order) == ["pgha1", "pgha2", "pgha3"]
 
 
 async def test_patroni_does_not_wait_for_an_etcd_that_has_stopped_again(runner, order, lab, monkeypatch):
     monkeypatch.setattr(service_start, "_SETTLE_SECONDS", 0.0)
-    waits = AsyncMock(side_effect=lambda names, without: dict.fromkeys(names, StartDecision("wait", "no leader")))
-    monkeypatch.setattr(runner._start_order, "decide_nodes", waits)
+    waits = AsyncMock(
+        side_effect=lambda evaluator, names, without: dict.fromkeys(names, StartDecision("wait", "no leader"))
+    )
+    monkeypatch.setattr(service_start, "decide_nodes", waits)
     for name, node in lab.nodes.items():
         node.answers["ls -d"] = f"{PATRONI_MARKER_PATH}\n{ETCD_MEMBER_DIR}\n"
         if name >= "pgha3":
@@ -124,13 +126,13 @@ async def test_late_answer_does_not_end_the_wait_for_the_leader(runner, order, m
     late = StartDecision("refuse", reason="no answer", unreachable=("pgha1",))
     verdicts = iter([(30.0, StartDecision("wait", "pgha2")), (32.0, late), (34.0, StartDecision("start"))])
 
-    async def decide(names, without):
+    async def decide(evaluator, names, without):
         nonlocal now
         now, decision = next(verdicts)
         return dict.fromkeys(names, decision)
 
     runner.lab.speed.clock = lambda: now
-    monkeypatch.setattr(runner._start_order, "decide_nodes", decide)
+    monkeypatch.setattr(service_start, "decide_nodes", decide)
     assert await runner.start_services(print) and len(order) == 3
 
 
