@@ -8,6 +8,7 @@ A rewind that would drop a committed transaction needs the user's consent.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing
 from dataclasses import dataclass
@@ -15,6 +16,7 @@ from functools import partial
 from typing import Final
 
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
+from pghalab.cluster.tables import format_lsn
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import UNKNOWN, find_process_user, query_nodes, result_or_unknown
 from pghalab.course.diagnostics.fixes import REPAIR_KEY
@@ -22,8 +24,8 @@ from pghalab.course.diagnostics.gate import is_working
 from pghalab.course.diagnostics.rewind import REWIND_FAILED, is_locked_out, lacks_rule, read_rewind_attempts
 from pghalab.course.diagnostics.setting_sources import HBA_FILE
 from pghalab.course.running.evaluator import StepEvaluator
-from pghalab.course.running.unreplicated_commits import count_unreplicated_commits
 from pghalab.course.running.wait_notice import report_wait
+from pghalab.image.node_programs.paths import PG_BIN, PGDATA
 from pghalab.lab.polling import MAX_PAUSE_SECONDS, poll
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import LabError, Node, ReportText
@@ -37,6 +39,8 @@ MAX_REJOIN_SECONDS: Final = 90.0
 RETRY_EVERY: Final = 1.0
 _MAX_COMMAND_SECONDS: Final = 20.0
 _RELOAD: Final = "psql -XAtc 'select pg_reload_conf()'"
+_WALDUMP: Final = f"{PG_BIN}/pg_waldump"
+_COUNT: Final = "awk '/^rmgr:/ { records++ } /desc: COMMIT/ { commits++ } END { print records + 0, commits + 0 }'"
 _MARK: Final = "# for one rewind"
 # A new session inherits the time of the postmaster's last reload, which has read pg_hba.conf by then.
 _LOAD_RULES: Final = f"""set -e
@@ -127,7 +131,7 @@ async def _require_no_commits(evaluator: StepEvaluator, lockout: RewindLockout) 
     """Raise LabError unless the WAL of each server shows that the leader has all of its transactions."""
     async with aclosing(evaluator.new_probe()) as probe:
         for server in lockout.servers:
-            commits = await count_unreplicated_commits(probe, server)
+            commits = await _count_unreplicated_commits(probe, server)
             if commits == 0:
                 continue
             if commits is None:
@@ -138,6 +142,26 @@ async def _require_no_commits(evaluator: StepEvaluator, lockout: RewindLockout) 
                 f"{loss} that {lockout.leader.name} never got, which a rewind would drop. Nothing was changed.",
                 fix=f"To rewind it anyway, press {REPAIR_KEY}. pghalab saves the lab first.",
             )
+
+
+async def _count_unreplicated_commits(probe: ClusterProbe, node: Node) -> int | None:
+    """Count the commits in a server's WAL after the switch point of their timeline; raises LabError.
+
+    Return None if the WAL has no records there. Patroni's key `history` has the LSN at which each timeline ended.
+    """
+    history = json.loads((await probe.dcs()).get("history", "[]"))
+    dumps = [
+        f"{_WALDUMP} --path={PGDATA}/pg_wal --timeline={int(timeline)} --start={format_lsn(int(end))};"
+        for timeline, end, *_ in history
+    ]
+    # pg_waldump always fails at the end of the WAL.
+    command = f"{{ {' '.join(dumps)} }} 2> /dev/null | {_COUNT}"
+    _, output = await probe.command(node, command, user="postgres", timeout=_MAX_COMMAND_SECONDS)
+    match output.split():
+        # A server that has diverged has at least one such record.
+        case [records, commits] if int(records):
+            return int(commits)
+    return None
 
 
 async def _have_tried_to_follow(probe: ClusterProbe) -> bool:
