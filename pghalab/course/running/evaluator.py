@@ -19,10 +19,11 @@ from pghalab.course.checks import evaluate
 from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.sources import ProbeSources
+from pghalab.course.diagnostics.dynamic_config import MISTAKES, SETTINGS_LOST
+from pghalab.course.diagnostics.gate import detect_mistake
 from pghalab.course.events import CheckResult
 from pghalab.course.models import CheckSpec, Course, Step
 from pghalab.course.progress.progress import Progress
-from pghalab.course.running.config_guard import add_lost_settings
 from pghalab.course.running.failure_messages import FailureMessages, decide_disclosure
 from pghalab.course.running.manual_completion import ManualCompletion, Results
 from pghalab.course.running.slow_machine import SLOW_ADVICE
@@ -174,7 +175,7 @@ class StepEvaluator:
             checked = []
             for step, groups in zip(steps, results, strict=True):
                 accepted = self.manual_completion.accept(step, self._label_results(step, groups))
-                checked.append(await add_lost_settings(step, accepted, probe))
+                checked.append(await _add_lost_settings(step, accepted, probe))
         return checked
 
     async def wait_for_results(
@@ -228,3 +229,17 @@ class StepEvaluator:
                     raise LabError("no replica is streaming, so this cannot run on a replica")
                 values["replica"] = streaming[0].name
         return values
+
+
+async def _add_lost_settings(step: Step, groups: Results, probe: ClusterProbe) -> Results:
+    """Return the results of a step's checks, with a failure before all others if settings were lost.
+
+    A step that edits the dynamic configuration thus fails as long as they are missing, even if its own checks pass.
+    """
+    # A setup step is not the learner's edit, and may have to clean up after it. A disruption may do this on purpose.
+    if not groups or step.kind.is_setup or step.disrupts or "edit-config" not in step.kind.target.command:
+        return groups
+    detections = await detect_mistake(SETTINGS_LOST, MISTAKES[SETTINGS_LOST], probe, ())
+    problems = [detection.describe(LabNames.from_lab(probe.lab), in_step=True).problem for detection in detections]
+    failures = [CheckResult("the other settings are kept", False, problem, "") for problem in problems]
+    return ((*failures, *groups[0]), *groups[1:])

@@ -7,8 +7,7 @@ subclass of `StepType` and list it in `KINDS`.
 
 from __future__ import annotations
 
-from pghalab.course.steps.base import AS_POSTGRES, EVERY_NODE, CommandTarget, StepCardSpec, StepType
-from pghalab.course.steps.pages import is_page
+from pghalab.course.steps.base import AS_POSTGRES, EVERY_NODE, CommandTarget, StepCardSpec, StepType, is_page
 from pghalab.course.steps.types import (
     ActionStep,
     CommandStep,

@@ -198,3 +198,8 @@ class StepType:
 
     def mark_completed(self, record: Record) -> None:
         """Update `record` so that a step that is only read or answered counts as completed."""
+
+
+def is_page(step: Step) -> bool:
+    """Return whether the learner sees a step. Only a setup step without text or an output to show is hidden."""
+    return not step.kind.is_setup or bool(step.prose or step.after or (step.expect and step.page))
