@@ -74,7 +74,7 @@ class Diagnostician:
         found = self._select_unintended(step, unlisted)
         if lab.unchecked and not found:
             # On a busy machine, the doctor can run out of time before it has read the logs.
-            found = await self.find_program_errors(step)
+            found = await self.find_wait_causes(step)
         return (*listed, *found, *lab.drifts)
 
     async def find_listed(self, step: Step) -> tuple[Diagnosis, ...]:
@@ -100,31 +100,23 @@ class Diagnostician:
                 return (Diagnosis(NODE_UNREACHABLE, f"{join_words(mute)} cannot be reached.", "", mute),)
             return self._select_unintended(step, await diagnose([SERVICE_FROZEN], probe, (), self._evaluator.names))
 
-    async def find_program_errors(
-        self, step: Step, *, with_settings: bool = False, with_differences: bool = False
+    async def find_wait_causes(
+        self, step: Step, quiet_seconds: float = 0.0, *, is_typed: bool = False
     ) -> tuple[Diagnosis, ...]:
         """Return the programs that have exited or keep logging an error. This is cheap enough to repeat.
 
-        `with_differences` adds the notices of `find_differences`, unless an error already shows a file's differences.
+        If the cluster has not changed for long (`quiet_seconds`), add the notices of `find_differences`, unless an
+        error already shows a file's differences. A typed `patronictl edit-config` succeeds even with a wrong setting,
+        so those are checked with `is_typed`.
         """
         names = list(_PROGRAM_ERRORS)
-        if with_settings and not self._conceals_cause(step):
+        if is_typed and not self._conceals_cause(step):
             names += _SETTING_ERRORS
         diagnoses, drifts = await self._find(step, names)
         errors = self._select_unintended(step, [diagnosis for diagnosis in diagnoses if diagnosis.name in MISTAKES])
-        if with_differences and not any(error.has_drift for error in errors):
+        if quiet_seconds >= DIFFERENCES_AFTER_SECONDS and not any(error.has_drift for error in errors):
             return errors + describe_other_drift((), drifts)
         return errors
-
-    async def find_wait_causes(
-        self, step: Step, quiet_seconds: float, *, is_typed: bool = False
-    ) -> Sequence[Diagnosis]:
-        """Return what may hold up a step whose cluster has not changed for some seconds.
-
-        A typed `patronictl edit-config` succeeds even with a wrong setting, so those are checked with `is_typed`.
-        """
-        with_differences = quiet_seconds >= DIFFERENCES_AFTER_SECONDS
-        return await self.find_program_errors(step, with_settings=is_typed, with_differences=with_differences)
 
     async def find_differences(self, step: Step) -> tuple[Diagnosis, ...]:
         """Return a notice for each configuration file that differs from its last known-good copy."""

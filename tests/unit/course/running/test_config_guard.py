@@ -46,7 +46,7 @@ async def test_step_names_the_loss_and_the_version_before_it(run):
     assert not report.ok
     (failure,) = (result for result in (await runner.check(["edit"]))["edit"] if not result.ok)
     assert failure.actual.startswith("The dynamic configuration has lost")
-    (diagnosis,) = await runner.diagnostician.find_program_errors(runner.course.step("edit"), with_settings=True)
+    (diagnosis,) = await runner.diagnostician.find_wait_causes(runner.course.step("edit"), is_typed=True)
     assert "--rev=7 " in diagnosis.fix
 
 
