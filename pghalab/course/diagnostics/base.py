@@ -341,15 +341,11 @@ async def cluster_config(probe: ClusterProbe) -> Mapping[str, Any]:
     return config if isinstance(config, Mapping) else {}
 
 
-def has_stopped(process: str, trace: str) -> NodeDetector:
-    """Return a detector for a process that is not running although the file `trace` shows that it once did."""
-
-    async def detect(probe: ClusterProbe, node: Node) -> str | None:
-        if await find_process_user(probe, node, process):
-            return None
-        return None if await probe.file(node, trace) is None else ""
-
-    return detect
+async def has_stopped(probe: ClusterProbe, node: Node, process: str, trace: str) -> str | None:
+    """Detect a process that is not running although the file `trace` shows that it once did."""
+    if await find_process_user(probe, node, process):
+        return None
+    return None if await probe.file(node, trace) is None else ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,25 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import Protocol
 
 from pghalab.cluster.alerts import RANK
-from pghalab.course.diagnostics.base import Detection, MistakeType
+from pghalab.course.diagnostics.base import Detection, Diagnosis, MistakeType
 
 
-class DetectedMistake(Protocol):
-    """A mistake that was found in the lab, whether or not its messages for the user have been filled in yet."""
-
-    @property
-    def nodes(self) -> tuple[str, ...]:
-        """Where it was detected; empty for the whole cluster."""
-
-    @property
-    def explains(self) -> tuple[str, ...]:
-        """The names of the mistakes and alerts that follow from it."""
-
-
-def find_unexplained(name: str, nodes: tuple[str, ...], causes: Iterable[DetectedMistake]) -> tuple[str, ...] | None:
+def find_unexplained(
+    name: str, nodes: tuple[str, ...], causes: Iterable[Detection | Diagnosis]
+) -> tuple[str, ...] | None:
     """Return the nodes on which no cause explains a problem, or None if it is explained completely.
 
     A problem or a cause without nodes concerns the whole cluster.

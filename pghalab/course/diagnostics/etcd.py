@@ -7,6 +7,7 @@ import re
 import shlex
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from functools import partial
 from posixpath import dirname
 
 from pghalab.cluster.alert_kind import AlertKind
@@ -78,7 +79,7 @@ async def was_removed(probe: ClusterProbe, node: Node) -> Symptom | None:
 
 async def _has_joined_unlisted(probe: ClusterProbe, node: Node) -> bool:
     """Return whether etcd has tried to join a cluster whose member list has no entry for the node."""
-    if await exited_with("etcd", "error validating peerURLs")(probe, node) is None:
+    if await exited_with(probe, node, "etcd", "error validating peerURLs") is None:
         return False
     view = await probe.etcd_view()
     return bool(view.listed) and find_member(probe, view, node) is None
@@ -86,7 +87,7 @@ async def _has_joined_unlisted(probe: ClusterProbe, node: Node) -> bool:
 
 async def lost_data(probe: ClusterProbe, node: Node) -> Symptom | None:
     """Detect a member without data that the cluster still lists."""
-    if await exited_with("etcd", "has already been bootstrapped")(probe, node) is None:
+    if await exited_with(probe, node, "etcd", "has already been bootstrapped") is None:
         return None
     return Symptom((), command=await describe_replacement(probe, node))
 
@@ -259,7 +260,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "etcd-ended": MistakeType(
         Failure.ETCD,
-        on_nodes(has_stopped("etcd", ETCD_MEMBER_DIR)),
+        on_nodes(partial(has_stopped, process="etcd", trace=ETCD_MEMBER_DIR)),
         "etcd is not running on {nodes}.",
         START_AGAIN,
         fix_in_step="Run `sudo systemctl start etcd` there. If it stops again, `journalctl -u etcd` shows why.",

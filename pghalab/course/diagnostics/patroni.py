@@ -91,7 +91,7 @@ async def patroni_as_root(probe: ClusterProbe, node: Node) -> Symptom | str | No
     user = await find_process_user(probe, node, "patroni")
     if user and user != "postgres":
         return user
-    return await exited_with("patroni", "cannot be run as (root)")(probe, node)
+    return await exited_with(probe, node, "patroni", "cannot be run as (root)")
 
 
 async def no_password(probe: ClusterProbe, node: Node) -> Symptom | None:
@@ -150,7 +150,7 @@ def _find_times(log: str, pattern: str) -> list[float]:
 
 async def system_id_mismatch(probe: ClusterProbe, node: Node) -> Symptom | None:
     """Detect that Patroni has exited with a system ID mismatch, because the data belongs to another cluster."""
-    if await exited_with("patroni", "system ID mismatch")(probe, node) is None:
+    if await exited_with(probe, node, "patroni", "system ID mismatch") is None:
         return None
     version = f"{PGDATA}/PG_VERSION"
     if await probe.file(node, version) is None or await has_changed_since_exit(probe, node, "patroni", version):
@@ -225,7 +225,7 @@ async def paused(context: DiagnosisContext) -> Sequence[Symptom]:
 
 async def patroni_stopped(probe: ClusterProbe, node: Node) -> str | None:
     """Detect that Patroni has stopped, unless starting it would discard rows."""
-    if await has_stopped("patroni", PATRONI_MARKER_PATH)(probe, node) is None:
+    if await has_stopped(probe, node, "patroni", PATRONI_MARKER_PATH) is None:
         return None
     writes = await find_process_user(probe, node, "postgres") and await writes_beside_leader(probe, node) is not None
     return None if writes else ""
@@ -328,7 +328,7 @@ async def was_given_wrong_file(probe: ClusterProbe, node: Node) -> Symptom | str
     file = await probe.file(node, PATRONI_YAML)
     if file is None or not file.text.strip():
         return None
-    return await exited_with("patroni", "Config is empty")(probe, node)
+    return await exited_with(probe, node, "patroni", "Config is empty")
 
 
 MISTAKES: Mapping[str, MistakeType] = {

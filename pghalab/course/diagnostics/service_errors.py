@@ -16,7 +16,6 @@ from pghalab.course.diagnostics.base import (
     NO_SERVER,
     Failure,
     MistakeType,
-    NodeDetector,
     find_process_user,
     is_patroni_server,
     on_nodes,
@@ -44,15 +43,11 @@ async def has_changed_since_exit(probe: ClusterProbe, node: Node, program: Progr
     return newest.strip() == path
 
 
-def exited_with(program: Program, pattern: str) -> NodeDetector:
-    """Return a detector for an exit whose error matches `pattern`; the detail is the captured group, if any."""
-
-    async def detect(probe: ClusterProbe, node: Node) -> str | None:
-        ended = await read_current_exit(probe, node, program)
-        match = None if ended is None else re.search(pattern, ended.error)
-        return None if match is None else "".join(match.groups())
-
-    return detect
+async def exited_with(probe: ClusterProbe, node: Node, program: Program, pattern: str) -> str | None:
+    """Detect an exit whose error matches `pattern`; the detail is the captured group, if any."""
+    ended = await read_current_exit(probe, node, program)
+    match = None if ended is None else re.search(pattern, ended.error)
+    return None if match is None else "".join(match.groups())
 
 
 async def has_exited(probe: ClusterProbe, node: Node, program: Program) -> str | None:
