@@ -102,9 +102,7 @@ def _compare_member_key(probe: ClusterProbe, node: Node, text: str) -> Iterator[
 
 def _is_own_address(probe: ClusterProbe, node: Node, text: object, port: int) -> bool:
     address = parse_address(str(text))
-    alias = f"etcd{list(probe.lab.nodes).index(node.name) + 1}"
-    has_host = address.host == node.address or address.host.partition(".")[0] in (node.name, alias)
-    return has_host and (address.port or POSTGRES_PORT) == port
+    return probe.is_node_address(node, address) and (address.port or POSTGRES_PORT) == port
 
 
 def _contrast(key: str, value: object, expected: str) -> str:

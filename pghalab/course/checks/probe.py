@@ -17,6 +17,7 @@ from pghalab.cluster import services
 from pghalab.cluster.http import ServiceNotRunning
 from pghalab.cluster.models import ClusterState, EtcdEndpoint, EtcdMember, EtcdView, build_etcd_view, select_own_cluster
 from pghalab.cluster.patroni import PREFIX
+from pghalab.course.checks.addresses import Address
 from pghalab.course.checks.sources import ProbeSources
 from pghalab.image.node_programs import discovery
 from pghalab.image.node_programs.discovery import NodeServices
@@ -190,6 +191,14 @@ class ClusterProbe:
     def data_nodes(self) -> list[Node]:
         """Return the nodes that run PostgreSQL."""
         return list(self.lab.nodes.values())[: self._data_nodes]
+
+    def list_hosts(self, node: Node) -> tuple[str, ...]:
+        """Return the three ways to address a node: its name, its etcd alias such as `etcd1`, and its IP address."""
+        return node.name, f"etcd{list(self.lab.nodes).index(node.name) + 1}", node.address
+
+    def is_node_address(self, node: Node, address: Address) -> bool:
+        """Return whether an address leads to a node, also if its name has a domain."""
+        return not {address.host, address.host.partition(".")[0]}.isdisjoint(self.list_hosts(node))
 
     async def _cached(self, key: tuple[Any, ...], ask: Callable[[], Awaitable[T]]) -> T:
         task = self._answers.get(key)

@@ -120,9 +120,7 @@ async def _describe_unexpected_cluster(probe: ClusterProbe, node: Node, endpoint
     Its member list must contain most of the lab's nodes, and it must have the cluster ID of the other members.
     """
     nodes = probe.lab.nodes.values()
-    hosts = {
-        host for number, lab_node in enumerate(nodes, 1) for host in (lab_node.name, lab_node.address, f"etcd{number}")
-    }
+    hosts = {host for lab_node in nodes for host in probe.list_hosts(lab_node)}
     listed = await probe.etcd_members(node)
     ours = [member for member in listed if any(urlsplit(url).hostname in hosts for url in member.peer_urls)]
     if len(ours) <= len(nodes) // 2:

@@ -19,7 +19,6 @@ from typing import Any, Final, NoReturn, TypeVar
 
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.models import Severity
-from pghalab.course.checks.addresses import Address
 from pghalab.course.checks.node_files import parse_node_yaml
 from pghalab.course.checks.probe import ClusterProbe, Process
 from pghalab.course.checks.program_logs import Program
@@ -306,16 +305,6 @@ async def list_foreign_paths(probe: ClusterProbe, node: Node, read: str, written
 async def find_process_user(probe: ClusterProbe, node: Node, name: str) -> str:
     """Return the user that runs a program on a node, or an empty string if it is not running."""
     return next((process.user for process in await probe.processes(node) if process.name == name), "")
-
-
-def list_hosts(probe: ClusterProbe, node: Node) -> tuple[str, ...]:
-    """Return the three ways to address a node: its name, its etcd alias such as `etcd1`, and its IP address."""
-    return node.name, f"etcd{list(probe.lab.nodes).index(node.name) + 1}", node.address
-
-
-def is_node_address(probe: ClusterProbe, node: Node, address: Address) -> bool:
-    """Return whether an address leads to a node, also if its name has a domain."""
-    return not {address.host, address.host.partition(".")[0]}.isdisjoint(list_hosts(probe, node))
 
 
 def is_patroni_server(process: Process) -> bool:

@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
 from pghalab.cluster.models import EtcdMember, EtcdView
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.diagnostics.base import UNKNOWN, find_process_user, list_hosts, read_config, result_or_unknown
+from pghalab.course.diagnostics.base import UNKNOWN, find_process_user, read_config, result_or_unknown
 from pghalab.course.diagnostics.fixes import MOVE_ETCD_DATA, format_commands
 from pghalab.image.node_programs.discovery import ETCD_PORT, LOOPBACK
 from pghalab.image.node_programs.paths import ETCD_YAML
@@ -26,7 +26,7 @@ _NO_QUORUM = (
 
 def find_member(probe: ClusterProbe, view: EtcdView, node: Node) -> EtcdMember | None:
     """Return a node's entry in the member list."""
-    hosts = list_hosts(probe, node)
+    hosts = probe.list_hosts(node)
     return next(
         (member for member in view.listed if any(urlsplit(url).hostname in hosts for url in member.peer_urls)), None
     )

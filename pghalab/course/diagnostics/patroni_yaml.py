@@ -23,7 +23,6 @@ from pghalab.course.diagnostics.base import (
     Symptom,
     cluster_config,
     config_unreadable,
-    is_node_address,
     on_servers,
     query_nodes,
     read_config,
@@ -56,7 +55,7 @@ async def has_wrong_address(probe: ClusterProbe, node: Node) -> str | None:
     config = await read_config(probe, node, PATRONI_YAML)
     for keys in _ADDRESSES:
         address = str(get_value(config, *keys) or "")
-        if address and not is_node_address(probe, node, parse_address(address)):
+        if address and not probe.is_node_address(node, parse_address(address)):
             return f"{'.'.join(keys)} is {address}"
     return None
 
