@@ -17,7 +17,6 @@ from pghalab.course.yaml_lines import (
     LessonError,
     LocatedMapping,
     ReportError,
-    YamlError,
     normalize_spaces,
     parse_yaml,
     raise_error,
@@ -188,12 +187,9 @@ def read_definition(path: Path, report: ReportError = raise_error) -> CourseDefi
     The callback `report` gets the error of each invalid key. By default, it raises the first one.
     """
     text = normalize_spaces(read_text(path, MAX_FILE_BYTES))
-    try:
-        block = parse_yaml(text, 1).with_known_keys(_READERS)
-        if isinstance(prefix := block.data.get("node_prefix"), str) and prefix:
-            block = parse_yaml(replace_node_names(text, prefix), 1).with_known_keys(_READERS)
-    except YamlError as error:
-        raise LessonError(error.line, error.message) from error
+    block = parse_yaml(text, 1).with_known_keys(_READERS)
+    if isinstance(prefix := block.data.get("node_prefix"), str) and prefix:
+        block = parse_yaml(replace_node_names(text, prefix), 1).with_known_keys(_READERS)
     block = replace(block, report=report)
     block.reject_unknown_keys(_READERS)
     for key in ("id", "title"):

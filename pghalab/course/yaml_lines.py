@@ -64,15 +64,6 @@ _EXPLAINED = {
 _TAB_INDENTATION = re.compile(r" *\t")
 
 
-class YamlError(Exception):
-    """The text is not a valid YAML mapping; `line` is the line in the file."""
-
-    def __init__(self, message: str, line: int) -> None:
-        super().__init__(message)
-        self.message = message
-        self.line = line
-
-
 @dataclass(frozen=True, slots=True)
 class LocatedMapping:
     """A mapping with the line numbers of its keys, and of the entries of their lists and mappings.
@@ -126,13 +117,13 @@ class LocatedMapping:
         return self.lines.get(key, self.start)
 
     def with_known_keys(self, known_keys: Container[str]) -> LocatedMapping:
-        """Return the mapping with known keys in lower case, `Title` as `title`; raises YamlError if it has both."""
+        """Return the mapping with known keys in lower case, `Title` as `title`; raises LessonError if it has both."""
         names = {key: key.lower() if key not in known_keys and key.lower() in known_keys else key for key in self.data}
         if all(key == name for key, name in names.items()):
             return self
         for key, name in names.items():
             if key != name and name in self.data:
-                raise YamlError(f"duplicate key `{key}`", self.line(key))
+                raise LessonError(self.line(key), f"duplicate key `{key}`")
         return LocatedMapping(
             {names[key]: value for key, value in self.data.items()},
             self.start,
@@ -163,7 +154,7 @@ def _loader() -> Any:
 
 
 def parse_yaml(text: str, first_line: int) -> LocatedMapping:
-    """Parse a YAML mapping that starts at line `first_line` of a file; raises YamlError.
+    """Parse a YAML mapping that starts at line `first_line` of a file; raises LessonError.
 
     The file may be hostile. PyYAML's own constructor crashes on deep nesting, and a small text with aliases can fill
     the memory. So the values are built here from the parser's events, with limits.
@@ -174,11 +165,11 @@ def parse_yaml(text: str, first_line: int) -> LocatedMapping:
         problem = getattr(error, "problem", None) or str(error).splitlines()[0]
         mark = getattr(error, "problem_mark", None)
         if mark is not None and _TAB_INDENTATION.match(text, mark.index - mark.column):
-            raise YamlError("this line is indented with a tab; use spaces", first_line + mark.line) from error
+            raise LessonError(first_line + mark.line, "this line is indented with a tab; use spaces") from error
         line = first_line + _find_error_line(error, text)
-        raise YamlError(f"not valid YAML: {_EXPLAINED.get(problem, problem)}", line) from error
+        raise LessonError(line, f"not valid YAML: {_EXPLAINED.get(problem, problem)}") from error
     except (ValueError, TypeError) as error:
-        raise YamlError(f"not valid YAML: {error}", first_line) from error
+        raise LessonError(first_line, f"not valid YAML: {error}") from error
 
 
 def _find_error_line(error: Any, text: str) -> int:
@@ -209,11 +200,11 @@ class _Reader:
         while isinstance(event, (yaml.StreamStartEvent, yaml.DocumentStartEvent)):
             event = self._next()
         if not isinstance(event, yaml.MappingStartEvent):
-            raise YamlError("expected `key: value` lines", self._first)
+            raise LessonError(self._first, "expected `key: value` lines")
         data = self._mapping(1)
         self._next()  # the document's end
         if not isinstance(self._next(), yaml.StreamEndEvent):
-            raise YamlError("a second YAML document starts here", self._line)
+            raise LessonError(self._line, "a second YAML document starts here")
         return LocatedMapping(
             {str(key): value for key, value in data.items()}, self._first, self._lines, self._entries, self._ends
         )
@@ -223,11 +214,11 @@ class _Reader:
         self._line = self._first + event.start_mark.line
         self._events_left -= 1
         if self._events_left < 0:
-            raise YamlError("too much YAML for one step", self._line)
+            raise LessonError(self._line, "too much YAML for one step")
         if isinstance(event, yaml.AliasEvent) or getattr(event, "anchor", None):
-            raise YamlError("anchors (`&`) and aliases (`*`) are not supported; use quotes", self._line)
+            raise LessonError(self._line, "anchors (`&`) and aliases (`*`) are not supported; use quotes")
         if getattr(event, "tag", None):
-            raise YamlError(f"the tag `{event.tag}` is not supported", self._line)
+            raise LessonError(self._line, f"the tag `{event.tag}` is not supported")
         return event
 
     def _mapping(self, depth: int, parent: str = "") -> dict[Any, Any]:
@@ -235,10 +226,10 @@ class _Reader:
         keys: list[int] = []
         while not isinstance(event := self._next(), yaml.MappingEndEvent):
             if not isinstance(event, yaml.ScalarEvent):
-                raise YamlError("put a text that starts with { or [ in quotes", self._line)
+                raise LessonError(self._line, "put a text that starts with { or [ in quotes")
             key = self._scalar(event)
             if key in mapping:
-                raise YamlError(f"duplicate key `{event.value}`", self._line)
+                raise LessonError(self._line, f"duplicate key `{event.value}`")
             name = str(key) if depth == 1 else ""
             if name:
                 self._lines[name] = self._line
@@ -255,7 +246,7 @@ class _Reader:
                 self._ends[name] = self._first + event.end_mark.line + (1 if event.end_mark.column else 0)
             return self._scalar(event)
         if depth > MAX_NESTING_LEVELS:
-            raise YamlError(f"nested deeper than {MAX_NESTING_LEVELS} levels", self._line)
+            raise LessonError(self._line, f"nested deeper than {MAX_NESTING_LEVELS} levels")
         if isinstance(event, yaml.MappingStartEvent):
             return self._mapping(depth, name)
         entries: list[Any] = []
@@ -271,7 +262,7 @@ class _Reader:
         tag = self._loader.resolve(yaml.ScalarNode, event.value, event.implicit)
         kind = tag.rpartition(":")[2]
         if not event.style and event.value[:1] in ("“", "„") and event.value[-1:] in ("”", "“"):
-            raise YamlError("these quotes are part of the text; use straight ones", self._line)
+            raise LessonError(self._line, "these quotes are part of the text; use straight ones")
         if kind not in ("int", "float", "bool", "null"):
             return event.value
         return self._loader.construct_object(yaml.ScalarNode(tag, event.value))

@@ -13,7 +13,6 @@ from typing import Any
 
 import yaml
 
-from pghalab.course.yaml_lines import YamlError
 from pghalab.redact import MARK, list_secrets
 
 MAX_VALUES = 100_000
@@ -22,6 +21,15 @@ UNDECODED = "\ufffd"
 """Stands for a byte of a node's file that is not UTF-8."""
 _QUOTED_TOKEN = re.compile(r"""(?<!\S)(?!'<[a-z ]+>'|'\\?.')(?:'\S+'|"\S+")""")
 """Matches file content that a parser's error quotes, which may be a password; not single characters or token types."""
+
+
+class YamlError(Exception):
+    """A node's file is not valid YAML; `line` is the line in the file."""
+
+    def __init__(self, message: str, line: int) -> None:
+        super().__init__(message)
+        self.message = message
+        self.line = line
 
 
 def parse_node_yaml(path: str, text: str) -> Any:

@@ -12,10 +12,9 @@ from pghalab.cluster.data_dirs import PATRONI_MARKER
 from pghalab.course.checks.addresses import ExpectedAddresses
 from pghalab.course.checks.base import FLAG, ON, TEXT, TEXTS, VALUES, CheckContext, CheckType, Param, contrast
 from pghalab.course.checks.hba_rules import describe_rule_differences
-from pghalab.course.checks.node_files import parse_node_yaml
+from pghalab.course.checks.node_files import YamlError, parse_node_yaml
 from pghalab.course.checks.probe import LABELS, File
 from pghalab.course.events import NO_EXPECTATION, CheckResult
-from pghalab.course.yaml_lines import YamlError
 from pghalab.lab.types import LabError, Node
 from pghalab.redact import Secrets, list_secrets
 

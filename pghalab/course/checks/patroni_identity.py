@@ -14,10 +14,9 @@ from typing import Any, Final
 from pghalab.cluster.patroni import NAMESPACE, PREFIX, SCOPE
 from pghalab.course.checks.addresses import parse_address
 from pghalab.course.checks.base import FLAG, ON, CheckContext, CheckType, or_error
-from pghalab.course.checks.node_files import get_value, parse_node_yaml
+from pghalab.course.checks.node_files import YamlError, get_value, parse_node_yaml
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.events import CheckResult
-from pghalab.course.yaml_lines import YamlError
 from pghalab.image.node_programs.discovery import PATRONI_PORT, POSTGRES_PORT, is_same_path
 from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
 from pghalab.lab.types import LabError, Node

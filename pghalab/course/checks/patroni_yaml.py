@@ -18,10 +18,9 @@ from pghalab.cluster import etcd, patroni, postgres
 from pghalab.course.checks.addresses import ANY_HOST, LOOPBACK, ExpectedAddresses, parse_addresses
 from pghalab.course.checks.base import FLAG, ON, TEXT, TEXTS, CheckContext, CheckType
 from pghalab.course.checks.hba_rules import find_method
-from pghalab.course.checks.node_files import get_value, parse_node_yaml
+from pghalab.course.checks.node_files import YamlError, get_value, parse_node_yaml
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.events import NO_EXPECTATION, CheckResult
-from pghalab.course.yaml_lines import YamlError
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
 from pghalab.redact import Secrets, list_secrets

@@ -15,8 +15,8 @@ from difflib import get_close_matches
 from functools import lru_cache
 from itertools import islice
 
+from pghalab.course.checks.node_files import YamlError
 from pghalab.course.config_files.values import Key, YamlValue, read_values
-from pghalab.course.yaml_lines import YamlError
 
 MAX_FILE_CHARACTERS = 20_000
 """Larger files are not compared, because each trial parses the whole file. The lessons' files have a tenth of it."""

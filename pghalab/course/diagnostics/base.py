@@ -19,13 +19,12 @@ from typing import Any, Final, NoReturn, TypeVar
 
 from pghalab.cluster.alert_kind import AlertKind
 from pghalab.cluster.models import Severity
-from pghalab.course.checks.node_files import parse_node_yaml
+from pghalab.course.checks.node_files import YamlError, parse_node_yaml
 from pghalab.course.checks.probe import ClusterProbe, Process
 from pghalab.course.checks.program_logs import Program
 from pghalab.course.config_files.values import Key
 from pghalab.course.diagnostics.fixes import REPAIR_KEY
 from pghalab.course.templating import LabNames
-from pghalab.course.yaml_lines import YamlError
 from pghalab.image.node_programs.discovery import is_same_path
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final
 
-from pghalab.course.checks.node_files import get_value, parse_node_yaml
+from pghalab.course.checks.node_files import YamlError, get_value, parse_node_yaml
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.program_logs import format_log_excerpt
 from pghalab.course.config_files.reference import read_config_files, read_config_load
@@ -46,7 +46,6 @@ from pghalab.course.diagnostics.setting_sources import (
     read_file_rules,
 )
 from pghalab.course.diagnostics.unapplied_settings import MANAGED, is_same_value
-from pghalab.course.yaml_lines import YamlError
 from pghalab.image.node_programs.paths import PATRONI_YAML, PGDATA
 from pghalab.lab.types import Node
 from pghalab.text import join_words

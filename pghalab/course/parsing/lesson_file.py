@@ -47,7 +47,6 @@ from pghalab.course.yaml_lines import (
     LessonError,
     LocatedMapping,
     ReportError,
-    YamlError,
     normalize_spaces,
     parse_yaml,
     raise_error,
@@ -206,8 +205,8 @@ def _parse_block(text: str, first_line: int, keys: Collection[str], report: Repo
     """Parse YAML into a mapping that passes its errors to `report`. It is empty if the text is not valid YAML."""
     try:
         block = parse_yaml(text, first_line).with_known_keys(keys)
-    except YamlError as error:
-        report(LessonError(error.line, error.message))
+    except LessonError as error:
+        report(error)
         return LocatedMapping({}, first_line, {}, report=report, unread_keys=set(keys))
     return replace(block, report=report)
 
@@ -327,7 +326,7 @@ def _read_debrief_remarks(front: LocatedMapping, key: str) -> tuple[DebriefRemar
 
 
 def read_step_block(section: Section) -> LocatedMapping:
-    """Return the block that defines the step of a section; raises YamlError."""
+    """Return the block that defines the step of a section; raises LessonError."""
     return parse_yaml(section.block or "", section.block_line).with_known_keys(_STEP_KEYS)
 
 

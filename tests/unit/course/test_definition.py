@@ -19,7 +19,7 @@ from pghalab.course.parsing.lint import lint
 from pghalab.course.parsing.loader import load_course
 from pghalab.course.progress.progress import Progress
 from pghalab.course.templating import LabNames
-from pghalab.course.yaml_lines import YamlError, parse_yaml
+from pghalab.course.yaml_lines import LessonError, parse_yaml
 from pghalab.lab.image.build import add_packages
 from pghalab.lab.settings import default_settings, load_settings, save_settings
 from pghalab.lab.types import CommandOutput, LinkChanged
@@ -242,6 +242,6 @@ async def test_course_decides_which_nodes_have_data(folder, lab, sources, tmp_pa
     ],
 )
 def test_tab_is_named_if_it_is_the_mistake(text, line, words):
-    with pytest.raises(YamlError, match=words) as caught:
+    with pytest.raises(LessonError, match=words) as caught:
         parse_yaml(text, 1)
     assert caught.value.line == line
