@@ -9,17 +9,15 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
 
 from pghalab.cluster.etcd_ids import TOKEN, compute_member_id
 from pghalab.course.diagrams import Diagram, replace_words, rewrite
 from pghalab.course.node_names import LESSON_PREFIX, replace_node_names
+from pghalab.lab.settings import DEFAULT_NODES, LabSettings
 from pghalab.lab.types import Lab, LabError
 from pghalab.suggested_commands import add_lab_option
 from pghalab.text import map_texts
-
-if TYPE_CHECKING:
-    from pghalab.lab.settings import LabSettings
 
 MEMBER_PLACEHOLDERS = ("leader", "replica")
 """Placeholders for the current leader and a streaming replica."""
@@ -44,7 +42,6 @@ def fill_placeholders(text: str, values: Mapping[str, str]) -> str:
     return PLACEHOLDER.sub(lambda match: values.get(match[1], match[0]), text)
 
 
-_NODE = re.compile(r"(?<![A-Za-z0-9_])pgha(?=[1-9][0-9]*(?![A-Za-z0-9_]))")
 _NETWORK = re.compile(r"(?<![\d.])192\.168\.50(?=\.\d{1,3}(?!\d))")
 
 # After `-w` it is an argument of the tutorial's own tool, which keeps its name.
@@ -77,7 +74,7 @@ class LabNames:
 
     def _replace_names(self, text: str) -> str:
         if self.prefix != LESSON_PREFIX:
-            text = _NODE.sub(lambda _: self.prefix, text)
+            text = replace_node_names(text, LESSON_PREFIX, self.prefix)
         if self.subnet != "192.168.50":
             text = _NETWORK.sub(lambda _: self.subnet, text)
         if self.network != "pghanet":
@@ -103,10 +100,6 @@ class LabNames:
     def adapt_value(self, value: Any) -> Any:
         """Apply `adapt_command` to every string in a nested value, such as a parameter of a step's file edit."""
         return map_texts(value, self.adapt_command, self.adapt_value)
-
-
-LESSON_NODES = tuple(f"{LESSON_PREFIX}{number}" for number in range(1, 6))
-"""The names of the nodes in lessons."""
 
 
 def list_lesson_nodes(number: int) -> tuple[str, ...]:
@@ -135,7 +128,7 @@ def use_lesson_names(text: str, names: LabNames) -> str:
         text = re.sub(rf"(?<![\w-]){re.escape(names.prefix)}(?=[1-9]\d*(?!\w))", ours.prefix, text)
     if names.subnet != ours.subnet:
         text = re.sub(rf"(?<![\d.]){re.escape(names.subnet)}(?=\.\d{{1,3}}(?!\d))", ours.subnet, text)
-        for number in range(len(LESSON_NODES)):
+        for number in range(DEFAULT_NODES):
             # etcd derives the member ids from the addresses.
             lab_id = compute_member_id(f"http://{names.subnet}.{10 + number}:2380", TOKEN)
             lesson_id = compute_member_id(f"http://{ours.subnet}.{10 + number}:2380", TOKEN)

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from functools import lru_cache
 from typing import Final, Literal, NamedTuple
 
 from pghalab.course.models import Answer, Course
@@ -64,11 +63,6 @@ def split_page(markdown: str) -> list[Part]:
 
 def to_pattern(placeholders: Iterable[str]) -> re.Pattern[str]:
     """Return the pattern that finds these names in a text."""
-    return _compile_names(tuple(placeholders))
-
-
-@lru_cache
-def _compile_names(placeholders: tuple[str, ...]) -> re.Pattern[str]:
     names = "|".join(map(re.escape, placeholders))
     return re.compile(rf"\b(?:{names})\b" if names else r"(?!)")
 
