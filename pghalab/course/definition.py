@@ -234,10 +234,16 @@ def _read_extends(block: LocatedMapping, key: str) -> bool:
     return bool(block.data[key])
 
 
+def _get_mapping(block: LocatedMapping, key: str, form: str, types: type | tuple[type, ...] = object) -> dict[Any, Any]:
+    """Return the mapping under a key, whose values must have these types. `form` describes it for the LessonError."""
+    mapping = block.data[key]
+    if not isinstance(mapping, dict) or not all(isinstance(value, types) for value in mapping.values()):
+        raise LessonError(block.line(key), f"`{key}` must have {form}")
+    return mapping
+
+
 def _read_parts(block: LocatedMapping, key: str) -> Mapping[str, str]:
-    parts = block.data[key]
-    if not isinstance(parts, dict) or not all(isinstance(title, str) for title in parts.values()):
-        raise LessonError(block.line(key), f"`{key}` must have lines `id: Heading`")
+    parts = _get_mapping(block, key, "lines `id: Heading`", str)
     for index, part in enumerate(parts):
         if not ID.fullmatch(str(part)):
             raise LessonError(block.entry(key, index), f"the part `{part}` must be lower-case words joined by hyphens")
@@ -245,16 +251,12 @@ def _read_parts(block: LocatedMapping, key: str) -> Mapping[str, str]:
 
 
 def _read_links(block: LocatedMapping, key: str) -> Mapping[str, str]:
-    links = block.data[key]
-    if not isinstance(links, dict) or not all(isinstance(reason, str) for reason in links.values()):
-        raise LessonError(block.line(key), f"`{key}` must have lines `name: reason`")
+    links = _get_mapping(block, key, "lines `name: reason`", str)
     return {str(address): reason.strip() for address, reason in links.items()}
 
 
 def _read_by_heart(block: LocatedMapping, key: str) -> Mapping[str, str]:
-    commands = block.data[key]
-    if not isinstance(commands, dict):
-        raise LessonError(block.line(key), f"`{key}` must have lines `command: purpose`")
+    commands = _get_mapping(block, key, "lines `command: purpose`")
     for index, (command, purpose) in enumerate(commands.items()):
         if not isinstance(purpose, str) or not purpose.strip():
             raise LessonError(block.entry(key, index), f"the command `{command}` needs its purpose as text")
@@ -262,9 +264,7 @@ def _read_by_heart(block: LocatedMapping, key: str) -> Mapping[str, str]:
 
 
 def _read_questions(block: LocatedMapping, key: str) -> Mapping[str, str]:
-    questions = block.data[key]
-    if not isinstance(questions, dict) or not all(isinstance(place, (str, int)) for place in questions.values()):
-        raise LessonError(block.line(key), f"`{key}` must have lines `question: lesson or step`")
+    questions = _get_mapping(block, key, "lines `question: lesson or step`", (str, int))
     return {str(question): str(place) for question, place in questions.items()}
 
 
@@ -276,9 +276,7 @@ def _read_synonyms(block: LocatedMapping, key: str) -> tuple[tuple[str, ...], ..
 
 
 def _read_index(block: LocatedMapping, key: str) -> Mapping[str, tuple[str, ...]]:
-    index = block.data[key]
-    if not isinstance(index, dict):
-        raise LessonError(block.line(key), f"`{key}` must have lines `lesson or step: [phrase, another phrase]`")
+    index = _get_mapping(block, key, "lines `lesson or step: [phrase, another phrase]`")
     for number, (name, phrases) in enumerate(index.items()):
         if not isinstance(phrases, list) or not all(isinstance(phrase, str) for phrase in phrases):
             raise LessonError(block.entry(key, number), f"`{name}` needs a list of texts; quote those with a colon")
@@ -286,9 +284,7 @@ def _read_index(block: LocatedMapping, key: str) -> Mapping[str, tuple[str, ...]
 
 
 def _read_routes(block: LocatedMapping, key: str) -> Mapping[str, Route]:
-    routes = block.data[key]
-    if not isinstance(routes, dict):
-        raise LessonError(block.line(key), f"`{key}` must have a name for each route")
+    routes = _get_mapping(block, key, "a name for each route")
     for index, (name, route) in enumerate(routes.items()):
         fits = isinstance(route, dict) and set(route) - {"summary", "night", "then"} == {"title", "lessons"}
         fits = fits and isinstance(route["title"], str)
@@ -310,9 +306,7 @@ def _read_routes(block: LocatedMapping, key: str) -> Mapping[str, Route]:
 
 
 def _read_failures(block: LocatedMapping, key: str) -> tuple[Failure, ...]:
-    failures = block.data[key]
-    if not isinstance(failures, dict):
-        raise LessonError(block.line(key), f"`{key}` must have a name for each failure")
+    failures = _get_mapping(block, key, "a name for each failure")
     for index, (name, failure) in enumerate(failures.items()):
         fits = isinstance(failure, dict) and set(failure) - {"outage"} == {"measured_by", "setting"}
         if not fits or not all(isinstance(text, str) for text in failure.values()):
@@ -321,9 +315,7 @@ def _read_failures(block: LocatedMapping, key: str) -> tuple[Failure, ...]:
 
 
 def _read_recipes(block: LocatedMapping, key: str) -> Mapping[str, tuple[str, ...]]:
-    recipes = block.data[key]
-    if not isinstance(recipes, dict):
-        raise LessonError(block.line(key), f"`{key}` must have lines `name: [step, next step]`")
+    recipes = _get_mapping(block, key, "lines `name: [step, next step]`")
     for index, (name, steps) in enumerate(recipes.items()):
         if not isinstance(steps, list) or not steps or not all(isinstance(step, str) for step in steps):
             raise LessonError(block.entry(key, index), f"the recipe `{name}` needs a list of steps")
@@ -343,9 +335,7 @@ def _read_placeholders(block: LocatedMapping, key: str) -> Mapping[str, str]:
 
 
 def _read_sheet(block: LocatedMapping, key: str) -> Sheet:
-    sheet = block.data[key]
-    if not isinstance(sheet, dict):
-        raise LessonError(block.line(key), f"`{key}` must have a heading for each group of commands")
+    sheet = _get_mapping(block, key, "a heading for each group of commands")
     for index, (heading, commands) in enumerate(sheet.items()):
         if not _is_text_mapping(commands):
             raise LessonError(block.entry(key, index), f"`{heading}` must have lines `purpose: step`")
@@ -373,9 +363,7 @@ def _read_widgets(block: LocatedMapping, key: str) -> tuple[str, ...]:
 
 
 def _read_diagnoses(block: LocatedMapping, key: str) -> Mapping[str, DiagnosisSpec]:
-    diagnoses = block.data[key]
-    if not isinstance(diagnoses, dict):
-        raise LessonError(block.line(key), f"`{key}` must have a name for each diagnosis")
+    diagnoses = _get_mapping(block, key, "a name for each diagnosis")
     specs = {}
     for index, (name, spec) in enumerate(diagnoses.items()):
         line = block.entry(key, index)
